@@ -1,14 +1,10 @@
 //! The registrations by which other API servers send their writes here.
 
-use super::protection::{CLUSTER, CLUSTER_PREFIXES, MANAGED_BY, MARKER, PROTECTED_BY};
-use crate::application::kinds::APPLICATIONS;
-use crate::kinds::{
-    GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES,
-};
-use crate::tenancy::TENANT_LABEL;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::Resource;
 use object::{Map, Value, map};
+use tenancy::admission::webhooks;
+use tenancy::api::GROUP;
 
 /// MutatingWebhookConfigurations.
 pub const MUTATING: Resource = known("mutatingwebhookconfigurations", "MutatingWebhookConfiguration");
@@ -20,8 +16,6 @@ pub const NAME: &str = "stanchion-manager";
 pub const MUTATE_PATH: &str = "/mutate";
 /// Where verdicts are asked for.
 pub const VALIDATE_PATH: &str = "/validate";
-/// How long a server waits for an answer, in seconds.
-const TIMEOUT: i64 = 10;
 
 const fn known(plural: &'static str, kind: &'static str) -> Resource {
     Resource::known("admissionregistration.k8s.io", "v1", plural, kind, false)
@@ -68,75 +62,16 @@ pub fn registrations(
     user: &str,
     authenticates: bool,
 ) -> [(Resource, Value); 2] {
-    let own = |resources: &[&Resource]| resources.iter().map(|r| r.plural.to_string()).collect::<Vec<_>>();
-    let replications = [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES];
-    let templates = [&PERMIT_TEMPLATES, &GLOBAL_PERMIT_TEMPLATES];
-    let written = ["CREATE", "UPDATE"];
-    let all = ["CREATE", "UPDATE", "DELETE"];
-    let status = vec![PERMITS.plural.to_string(), format!("{}/status", PERMITS.plural)];
-    let others = condition("not-the-manager", format!("request.userInfo.username != {}", quoted(user)));
-    let outsiders = condition("not-the-cluster", outsiders());
-    let marked = condition("is-marked", marked());
-    let of_tenants = condition("is-of-a-tenant", of_tenants());
-    let make = |path: &str, webhooks: Vec<(&str, Value, Vec<Value>)>| -> Vec<Value> {
-        let webhook = |(name, rule, conditions): (&str, Value, Vec<Value>)| {
-            let mut webhook = map! {
-                "name" => format!("{name}.{NAME}.{GROUP}"),
-                "clientConfig" => endpoint.client_config(path, authorities),
-                "rules" => vec![rule],
-                "failurePolicy" => "Fail", "sideEffects" => "None", "matchPolicy" => "Equivalent",
-                "admissionReviewVersions" => vec!["v1"], "timeoutSeconds" => TIMEOUT,
-            };
-            if !conditions.is_empty() {
-                webhook.insert("matchConditions", conditions);
-            }
-            Value::from(webhook)
-        };
-        webhooks.into_iter().map(webhook).collect()
-    };
-    let of_namespaces = vec![others.clone(), outsiders.clone(), of_tenants];
-    // Administrators may do everything, with or without a manager.
-    let by_people = vec![others.clone(), outsiders.clone(), condition("not-an-administrator", people())];
-    let mut mutating = make(
-        MUTATE_PATH,
-        vec![
-            ("defaults", rule(GROUP, own(&replications), &written), Vec::new()),
-            ("permits", rule(GROUP, status, &written), vec![others.clone()]),
-            ("namespaces", rule("", vec!["namespaces".to_owned()], &written), of_namespaces.clone()),
-            ("metadata", rule("*", vec!["*".to_owned()], &written), vec![outsiders.clone()]),
-        ],
-    );
-    if authenticates {
-        let of_applications = rule(&APPLICATIONS.group, own(&[&APPLICATIONS]), &written);
-        mutating.splice(0..0, make(MUTATE_PATH, vec![("applications", of_applications, vec![others.clone()])]));
-    }
-    if let Some(metadata) = mutating.last_mut() {
-        // Labels are no reason to refuse a write.
-        metadata.set_at(&["failurePolicy"], "Ignore".into());
-        let expression = map! { "key" => TENANT_LABEL, "operator" => "Exists" };
-        metadata.set_at(&["namespaceSelector"], map! { "matchExpressions" => vec![Value::from(expression)] }.into());
-        if let Some(rule) = metadata.get_mut("rules").and_then(Value::as_array_mut).and_then(|rules| rules.first_mut())
-        {
-            rule.set_at(&["scope"], "Namespaced".into());
+    let complete = |path: &str, mut webhooks: Vec<Value>| {
+        for webhook in &mut webhooks {
+            let name = format!("{}.{NAME}.{GROUP}", webhook.str_at(&["name"]).unwrap_or_default());
+            webhook.set_at(&["name"], name.into());
+            webhook.set_at(&["clientConfig"], endpoint.client_config(path, authorities));
         }
-    }
-    let kinds = own(&[replications, templates].concat());
-    let statuses = replications.iter().map(|kind| format!("{}/status", kind.plural)).collect();
-    let validating = make(
-        VALIDATE_PATH,
-        vec![
-            ("kinds", rule(GROUP, kinds, &written), Vec::new()),
-            ("permits", rule(GROUP, own(&[&PERMITS]), &all), vec![others.clone(), outsiders.clone()]),
-            ("statuses", rule(GROUP, statuses, &["UPDATE"]), by_people.clone()),
-            ("namespaces", rule("", vec!["namespaces".to_owned()], &all), by_people),
-            (
-                "accounts",
-                rule("", vec!["serviceaccounts".to_owned()], &["DELETE"]),
-                vec![others.clone(), outsiders.clone()],
-            ),
-            ("protection", rule("*", vec!["*".to_owned()], &all), vec![others, outsiders, marked]),
-        ],
-    );
+        webhooks
+    };
+    let mutating = [application::admission::mutating_webhooks(user, authenticates), webhooks::mutating(user)].concat();
+    let (mutating, validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, webhooks::validating(user)));
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }
 
@@ -146,55 +81,6 @@ fn configuration(resource: &Resource, webhooks: Vec<Value>) -> Value {
         "metadata" => map! { "name" => NAME }, "webhooks" => webhooks,
     }
     .into()
-}
-
-fn rule(group: &str, resources: Vec<String>, operations: &[&str]) -> Value {
-    map! {
-        "apiGroups" => vec![group], "apiVersions" => vec!["*"], "resources" => resources,
-        "operations" => operations.to_vec(), "scope" => "*",
-    }
-    .into()
-}
-
-fn condition(name: &str, expression: String) -> Value {
-    map! { "name" => name, "expression" => expression }.into()
-}
-
-/// The cluster's own controllers do what belongs to a kind even while nobody answers here.
-fn outsiders() -> String {
-    let users: Vec<String> = CLUSTER.iter().map(|user| quoted(user)).collect();
-    let prefixes = CLUSTER_PREFIXES.map(|p| format!("!request.userInfo.username.startsWith({})", quoted(p)));
-    format!("!(request.userInfo.username in [{}]) && {}", users.join(", "), prefixes.join(" && "))
-}
-
-/// Namespaces that are of a tenant, and those that somebody makes who is no administrator of the cluster.
-fn of_tenants() -> String {
-    let label = quoted(TENANT_LABEL);
-    format!(
-        "{} || [object, oldObject].exists(o, o != null && \
-         has(o.metadata.labels) && {label} in o.metadata.labels)",
-        people()
-    )
-}
-
-fn people() -> String {
-    "!('system:masters' in request.userInfo.groups)".to_owned()
-}
-
-/// What bears, or is given, a mark of the manager.
-fn marked() -> String {
-    format!(
-        "[object, oldObject].exists(o, o != null && has(o.metadata.labels) && o.metadata.labels.exists(k, \
-         k == {} || k.startsWith({}) || k == {} && o.metadata.labels[k] == 'controller'))",
-        quoted(PROTECTED_BY),
-        quoted(MARKER),
-        quoted(MANAGED_BY)
-    )
-}
-
-/// A text as a literal of CEL.
-fn quoted(text: &str) -> String {
-    object::go::quote(text)
 }
 
 /// What a registration has that is not as it should be; nothing if there is no such thing.

@@ -1,0 +1,21 @@
+//! Admission for Applications.
+
+pub mod identity;
+
+use crate::api::kinds::APPLICATIONS;
+use object::Value;
+use runtime::admission::{Request, not_the_manager, rule, webhook};
+
+/// Returns whether a request writes an Application, as opposed to a subresource or another kind.
+pub fn is_application(request: &Request<'_>) -> bool {
+    (request.group, request.resource, request.subresource) == (&*APPLICATIONS.group, &*APPLICATIONS.plural, "")
+}
+
+/// Returns the mutating webhooks of a manager that authenticates as `user`.
+pub fn mutating_webhooks(user: &str, authenticates: bool) -> Vec<Value> {
+    if !authenticates {
+        return Vec::new();
+    }
+    let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
+    vec![webhook("applications", writes, vec![not_the_manager(user)])]
+}

@@ -1,0 +1,27 @@
+//! The controller for KubeVela's kinds.
+//!
+//! [`Controller`] reconciles an Application in stages:
+//!
+//! 1. resolve its [`definition`]s and each [`policy`];
+//! 2. [`render`] components into objects;
+//! 3. run the [`workflow`];
+//! 4. [`dispatch`] the objects, recording each in a [`tracker`] first, and correct drift (state-keep);
+//! 5. assess [`health`];
+//! 6. collect garbage ([`gc`]).
+//!
+//! [`api`] has the kinds, and [`multicluster`] the connections to managed clusters.
+
+pub mod admission;
+pub mod api;
+mod controller;
+pub mod definition;
+pub mod dispatch;
+pub mod gc;
+pub mod health;
+pub mod multicluster;
+pub mod policy;
+pub mod render;
+pub mod tracker;
+pub mod workflow;
+
+pub use controller::{Controller, Options};

@@ -1,0 +1,11 @@
+//! The workflow of an Application: which steps there are, which may run, and what a run has come to.
+
+pub(crate) mod builtin;
+pub(crate) mod condition;
+pub mod execute;
+mod state;
+mod steps;
+
+pub(crate) use state::duration;
+pub use state::{Phase, Reason, Run, RunPhase, StepOutcome, StepState, backoff};
+pub use steps::{Mode, Plan, Step, plan};

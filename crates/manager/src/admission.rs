@@ -1,0 +1,9 @@
+//! Admission. A server in the same process calls [`Admission`]. Other servers send AdmissionReviews ([`review`]) as the
+//! webhook configurations ([`registration`]) specify.
+
+mod chain;
+pub mod registration;
+pub mod review;
+
+pub use chain::Admission;
+pub use runtime::admission::Request;

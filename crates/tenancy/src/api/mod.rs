@@ -1,0 +1,50 @@
+//! The kinds of `capsule.clastix.io/v1beta2`, and the definitions that make a server serve them.
+
+use client::{Client, Error, Resource};
+use object::Value;
+use runtime::crds;
+
+/// The group of all kinds.
+pub const GROUP: &str = "capsule.clastix.io";
+
+/// Tenants.
+pub const TENANTS: Resource = known("tenants", "Tenant", false);
+/// Resources of one tenant.
+pub const TENANT_RESOURCES: Resource = known("tenantresources", "TenantResource", true);
+/// Resources of many tenants.
+pub const GLOBAL_TENANT_RESOURCES: Resource = known("globaltenantresources", "GlobalTenantResource", false);
+/// Permits.
+pub const PERMITS: Resource = known("resourcepermits", "ResourcePermit", true);
+/// Templates of permits in one namespace.
+pub const PERMIT_TEMPLATES: Resource = known("resourcepermittemplates", "ResourcePermitTemplate", true);
+/// Templates of permits everywhere.
+pub const GLOBAL_PERMIT_TEMPLATES: Resource =
+    known("globalresourcepermittemplates", "GlobalResourcePermitTemplate", false);
+/// The configuration, an object called `default`.
+pub const CONFIGURATIONS: Resource = known("capsuleconfigurations", "CapsuleConfiguration", false);
+
+const fn known(plural: &'static str, kind: &'static str, namespaced: bool) -> Resource {
+    Resource::known(GROUP, "v1beta2", plural, kind, namespaced)
+}
+
+/// The CustomResourceDefinitions of all kinds.
+///
+/// # Errors
+///
+/// None, unless the file that comes with the program is broken.
+pub fn definitions() -> Result<Vec<Value>, String> {
+    crds::parse(include_bytes!("crds.yaml"))
+}
+
+/// Makes the server serve the kinds, and waits until it does.
+///
+/// # Errors
+///
+/// The server refuses a definition, or its names.
+pub async fn install(client: &Client) -> Result<(), Error> {
+    let all = definitions().map_err(Error::Content)?;
+    crds::install(client, &all).await
+}
+
+/// The field manager of what belongs to the manager itself, and to tenants.
+pub const MANAGER: &str = "projectcapsule.dev/controller";

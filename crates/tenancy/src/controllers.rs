@@ -1,0 +1,291 @@
+//! Connects the caches, queues and controllers.
+
+use crate::admission::{Admission, BY_PENDING, BY_PROTECTED, pending, protected, reduce};
+use crate::api::{
+    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES,
+    TENANTS,
+};
+use crate::permit::controller as permit_controller;
+use crate::permit::controller::Permits;
+use crate::permit::template_controller::PermitTemplates;
+use crate::replication::controller::Replications;
+use crate::replication::pending::PendingScopes;
+use crate::replication::{self, controller as replication_controller};
+use crate::resources::identity::Defaults;
+use crate::shared::{BY_ACCOUNT, Shared};
+use crate::tenant::controller::{ROLE_BINDINGS, Tenants, role_bindings_selection};
+use crate::tenant::fairness;
+use crate::tenant::index::{TENANT_LABEL, Tenancy};
+use client::cache::Selection;
+use client::events::Recorder;
+use client::resources::NAMESPACES;
+use client::{Cache, Change, Client, Clock, Queue};
+use keeper::Keeper;
+use object::Value;
+use parking_lot::Mutex;
+use runtime::metrics::Metrics;
+use runtime::runner::{self, Reconciler};
+use runtime::status::{self, is_deleted};
+use std::sync::Arc;
+use tokio::task::JoinSet;
+
+/// Workers of the controller of tenants.
+const WIDTH: usize = 8;
+
+/// Settings of the controllers.
+#[derive(Clone)]
+pub struct Options {
+    /// The source of the current time.
+    pub clock: Clock,
+    /// The user that the client authenticates as, which admission exempts.
+    pub user: String,
+    /// The admission handler to connect to the caches.
+    pub admission: Admission,
+    /// The metrics registry.
+    pub metrics: Metrics,
+}
+
+/// The controllers, with synced caches but not yet running. Admission already works.
+pub struct Controllers {
+    shared: Arc<Shared>,
+    tenants: Arc<Cache>,
+    namespaces: Arc<Cache>,
+    bindings: Arc<Cache>,
+}
+
+impl Controllers {
+    /// Opens the caches and waits until they have synced.
+    pub async fn open(client: Client, options: Options) -> Self {
+        let open = |resource: &client::Resource| Cache::open(client.api(resource), Selection::default());
+        let reduced = |resource| Cache::open_reduced(client.api(resource), Selection::default(), reduce);
+        let (tenants, namespaces) = (open(&TENANTS), open(&NAMESPACES));
+        let bindings = Cache::open(client.api(&ROLE_BINDINGS), role_bindings_selection());
+        let shared = Arc::new(Shared {
+            keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
+            recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
+            metrics: options.metrics.clone(),
+            tenancy: Tenancy::new(tenants.clone(), namespaces.clone()),
+            replications: fairness::queue(&namespaces),
+            configurations: open(&CONFIGURATIONS),
+            tenant_resources: reduced(&TENANT_RESOURCES),
+            global_tenant_resources: reduced(&GLOBAL_TENANT_RESOURCES),
+            permits: open(&PERMITS),
+            permit_templates: open(&PERMIT_TEMPLATES),
+            global_permit_templates: open(&GLOBAL_PERMIT_TEMPLATES),
+            pending: PendingScopes::default(),
+            user: options.user,
+            accounts: Mutex::default(),
+            clock: options.clock,
+            client,
+        });
+        for cache in [
+            &tenants,
+            &namespaces,
+            &bindings,
+            &shared.configurations,
+            &shared.tenant_resources,
+            &shared.global_tenant_resources,
+            &shared.permits,
+            &shared.permit_templates,
+            &shared.global_permit_templates,
+        ] {
+            cache.synced().await;
+        }
+        for cache in shared.parents() {
+            cache.index(BY_PROTECTED, protected);
+            cache.index(BY_PENDING, pending);
+            cache.index(BY_ACCOUNT, recorded_accounts);
+        }
+        options.admission.begin(&shared);
+        let weak = Arc::downgrade(&shared);
+        options.metrics.add_collector(move |out| {
+            if let Some(shared) = weak.upgrade() {
+                crate::metrics::collect(out, &shared);
+            }
+        });
+        Controllers { shared, tenants, namespaces, bindings }
+    }
+
+    /// Runs the controllers, until it is dropped.
+    pub async fn run(self) {
+        let Controllers { shared, tenants, namespaces, bindings } = self;
+        let mut tasks = JoinSet::new();
+
+        let queue = Queue::default();
+        on_tenancy(&tenants, &namespaces, &bindings, &queue);
+        runner::run(&mut tasks, Arc::new(Tenants::new(shared.clone(), bindings)), &queue, WIDTH, &shared.metrics);
+
+        // What was managed before is known before anything is done, so that nothing is taken for nobody's.
+        let replications = Replications::new(shared.clone());
+        replications.load().await;
+        on_replications(&shared, &tenants, &namespaces);
+        runner::run(&mut tasks, Arc::new(replications), &shared.replications, fairness::WORKERS, &shared.metrics);
+
+        let permits = fairness::queue(&namespaces);
+        let controller = Permits::new(shared.clone());
+        shared.permits.list().iter().for_each(|permit| controller.load(permit));
+        on_permits(&shared.permits, &permits);
+        runner::run(&mut tasks, Arc::new(controller), &permits, fairness::WORKERS, &shared.metrics);
+
+        let queue = fairness::queue(&namespaces);
+        on_templates([&shared.permit_templates, &shared.global_permit_templates], &namespaces, &queue);
+        runner::run(&mut tasks, Arc::new(PermitTemplates::new(shared.clone())), &queue, WIDTH, &shared.metrics);
+
+        let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());
+        let keeper = shared.keeper.clone();
+        tasks.spawn(async move { keeper.watch(cluster).await });
+        tasks.spawn(heal(shared, permits));
+        while tasks.join_next().await.is_some() {}
+    }
+}
+
+/// Puts parents to work whose objects are not as they should be.
+async fn heal(shared: Arc<Shared>, permits: Queue) {
+    loop {
+        let drift = shared.keeper.drifted().await;
+        if let Some(key) = drift.parent.strip_prefix(replication_controller::PREFIX) {
+            shared.metrics.drifted(Replications::NAME, key);
+            shared.enqueue(key);
+        } else if let Some(key) = drift.parent.strip_prefix(permit_controller::PREFIX) {
+            shared.metrics.drifted(Permits::NAME, key);
+            permits.add(key.to_owned());
+        }
+    }
+}
+
+/// The users that a parent recorded as those who work for it.
+fn recorded_accounts(parent: &Value) -> Vec<String> {
+    let replication = replication_controller::recorded_account(parent);
+    replication
+        .or_else(|| permit_controller::recorded_account(parent))
+        .map(|account| account.user())
+        .into_iter()
+        .collect()
+}
+
+/// Permits are worked on when they are declared anew, or somebody moved them.
+fn on_permits(permits: &Cache, queue: &Queue) {
+    let queue = queue.clone();
+    permits.subscribe(move |change| {
+        let phase = |o: &Option<Arc<Value>>| o.as_deref().and_then(|o| o.at(&["status", "phase"])).cloned();
+        if is_declared_anew(change) || phase(&change.old) != phase(&change.new) {
+            queue.add(change.key());
+        }
+    });
+}
+
+/// Templates are worked on when they change, those for some namespaces also when namespaces do.
+fn on_templates(templates: [&Arc<Cache>; 2], namespaces: &Cache, queue: &Queue) {
+    for cache in templates {
+        let queue = queue.clone();
+        cache.subscribe(move |change| {
+            if is_declared_anew(change) {
+                queue.add(change.key());
+            }
+        });
+    }
+    let (global, queue) = (Arc::downgrade(templates[1]), queue.clone());
+    namespaces.subscribe(move |change| {
+        if let Some(global) = global.upgrade().filter(|_| is_declared_anew(change)) {
+            for template in global.list().iter().filter(|t| t.at(&["spec", "namespaceSelectors"]).is_some()) {
+                queue.add(template.name().to_owned());
+            }
+        }
+    });
+}
+
+/// Tenants are worked on when they, their namespaces or their role bindings change.
+fn on_tenancy(tenants: &Cache, namespaces: &Cache, bindings: &Cache, queue: &Queue) {
+    let own = queue.clone();
+    tenants.subscribe(move |change| {
+        if is_declared_anew(change) {
+            own.add(change.key());
+        }
+    });
+    for cache in [namespaces, bindings] {
+        let queue = queue.clone();
+        cache.subscribe(move |change| {
+            for tenant in [&change.old, &change.new].into_iter().flatten().filter_map(|o| o.label(TENANT_LABEL)) {
+                queue.add(tenant.to_owned());
+            }
+        });
+    }
+}
+
+/// Whether a change is more than one of the status.
+fn is_declared_anew(change: &Change) -> bool {
+    let (Some(old), Some(new)) = (&change.old, &change.new) else { return true };
+    let metadata = |o: &Value, key: &str| o.at(&["metadata", key]).cloned();
+    ["generation", "deletionTimestamp", "labels", "annotations", "finalizers"]
+        .iter()
+        .any(|key| metadata(old, key) != metadata(new, key))
+}
+
+fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
+    for cache in [&shared.tenant_resources, &shared.global_tenant_resources] {
+        let weak = Arc::downgrade(shared);
+        cache.subscribe(move |change| {
+            let Some(shared) = weak.upgrade() else { return };
+            if is_declared_anew(change) {
+                shared.enqueue(&change.key());
+            }
+            let ready = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(status::is_ready);
+            if ready(&change.old) != ready(&change.new) {
+                let (namespace, name) = (change.object().namespace().to_owned(), change.object().name().to_owned());
+                let of = if namespace.is_empty() { &shared.global_tenant_resources } else { &shared.tenant_resources };
+                // The cache tells changes while it holds its lock for writing no longer: it may be read here.
+                for other in of.in_namespace(&namespace) {
+                    if replication::depends_on(&other).any(|d| d == name) {
+                        shared.enqueue(&client::cache::key(&other));
+                    }
+                }
+            }
+        });
+    }
+    let weak = Arc::downgrade(shared);
+    tenants.subscribe(move |change| {
+        let Some(shared) = weak.upgrade() else { return };
+        if is_declared_anew(change) {
+            enqueue(&shared, change.object().name(), None);
+        }
+    });
+    let weak = Arc::downgrade(shared);
+    namespaces.subscribe(move |change| {
+        let Some(shared) = weak.upgrade() else { return };
+        let tenant = |o: &Option<Arc<Value>>| o.as_deref().and_then(|o| o.label(TENANT_LABEL)).map(str::to_owned);
+        let (old, new) = (tenant(&change.old), tenant(&change.new));
+        let goes = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(is_deleted);
+        if old != new || is_declared_anew(change) || goes(&change.old) != goes(&change.new) {
+            // What is new changes nothing for what was there.
+            let fresh = if change.old.is_none() { change.new.as_deref().map(Value::name) } else { None };
+            for tenant in [old, new].into_iter().flatten() {
+                enqueue(&shared, &tenant, fresh);
+            }
+        }
+    });
+    let weak = Arc::downgrade(shared);
+    shared.configurations.subscribe(move |change| {
+        let Some(shared) = weak.upgrade() else { return };
+        let part = |o: &Option<Arc<Value>>| o.as_deref().map(|o| Defaults::read(Some(o))).unwrap_or_default();
+        if part(&change.old) != part(&change.new) {
+            for cache in [&shared.tenant_resources, &shared.global_tenant_resources] {
+                cache.list().iter().for_each(|o| shared.enqueue(&client::cache::key(o)));
+            }
+        }
+    });
+}
+
+/// What a tenant's change means work for: perhaps only in a new namespace.
+fn enqueue(shared: &Shared, tenant: &str, fresh: Option<&str>) {
+    let ask = |parent: &Value| {
+        let key = client::cache::key(parent);
+        match fresh {
+            Some(namespace) => shared.enqueue_namespace(&key, namespace),
+            None => shared.enqueue(&key),
+        }
+    };
+    shared.global_tenant_resources.list().iter().for_each(|global| ask(global));
+    for namespace in shared.tenancy.all_namespaces(tenant) {
+        shared.tenant_resources.in_namespace(namespace.name()).iter().for_each(|own| ask(own));
+    }
+}

@@ -1,0 +1,18 @@
+//! Controllers and admission for Capsule's kinds.
+//!
+//! * [`api`]: the kinds and their CRDs;
+//! * [`tenant`], [`replication`], [`permit`]: one folder per controller;
+//! * [`resources`]: the `resources` blocks that replications and permits share;
+//! * [`admission`]: defaults, validation and the protection of managed objects.
+
+pub mod admission;
+pub mod api;
+mod controllers;
+mod metrics;
+pub mod permit;
+pub mod replication;
+pub mod resources;
+mod shared;
+pub mod tenant;
+
+pub use controllers::{Controllers, Options};

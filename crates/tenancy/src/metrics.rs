@@ -1,0 +1,86 @@
+//! Gauges for tenants, replications and permits, under Capsule's metric names.
+
+use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
+use crate::permit::record::phase;
+use crate::shared::Shared;
+use client::Cache;
+use object::Value;
+use runtime::metrics::{Families, Gauge};
+use std::sync::Arc;
+
+/// Computes the gauges from the caches.
+pub(crate) fn collect(out: &mut Families, shared: &Shared) {
+    tenants(out, shared);
+    parents(out, shared);
+    permits(out, &shared.permits);
+    inventory(out, shared);
+}
+
+fn count(count: usize) -> i64 {
+    i64::try_from(count).unwrap_or(i64::MAX)
+}
+
+fn tenants(out: &mut Families, shared: &Shared) {
+    let all = shared.tenancy.tenants();
+    let mut conditions = Gauge::new(out, "capsule_tenant_condition", "Conditions of tenants.");
+    all.iter().for_each(|tenant| conditions.conditions(&[("tenant", tenant.name())], tenant));
+    let mut counts = Gauge::new(out, "capsule_tenant_namespace_count", "Namespaces of tenants.");
+    for tenant in &all {
+        let size = tenant.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
+        counts.sample(&[("tenant", tenant.name())], size);
+    }
+    let name = "capsule_tenant_namespace_relationship";
+    let mut related = Gauge::new(out, name, "Which namespace belongs to which tenant.");
+    for tenant in &all {
+        for namespace in tenant.at(&["status", "namespaces"]).and_then(Value::as_array).unwrap_or_default() {
+            let namespace = namespace.as_str().unwrap_or_default();
+            related.sample(&[("tenant", tenant.name()), ("target_namespace", namespace)], 1);
+        }
+    }
+}
+
+/// The conditions of everything that declares objects.
+fn parents(out: &mut Families, shared: &Shared) {
+    let kinds: [(&str, &str, &Arc<Cache>); 4] = [
+        ("capsule_resource_condition", "Conditions of TenantResources.", &shared.tenant_resources),
+        ("capsule_global_resource_condition", "Conditions of GlobalTenantResources.", &shared.global_tenant_resources),
+        ("capsule_resourcepermittemplate_condition", &PERMIT_TEMPLATES.kind, &shared.permit_templates),
+        (
+            "capsule_globalresourcepermittemplate_condition",
+            &GLOBAL_PERMIT_TEMPLATES.kind,
+            &shared.global_permit_templates,
+        ),
+    ];
+    for (name, help, cache) in kinds {
+        let mut gauge = Gauge::new(out, name, help);
+        for object in cache.list() {
+            let labels = [("name", object.name()), ("target_namespace", object.namespace())];
+            let labels = if object.namespace().is_empty() { &labels[..1] } else { &labels };
+            gauge.conditions(labels, &object);
+        }
+    }
+}
+
+fn permits(out: &mut Families, permits: &Cache) {
+    let mut gauge = Gauge::new(out, "capsule_resourcepermit_phase", "The phases of permits.");
+    for permit in permits.list() {
+        let phase = phase(&permit);
+        let labels = [("name", permit.name()), ("target_namespace", permit.namespace()), ("status", phase.name())];
+        gauge.sample(&labels, 1);
+    }
+}
+
+fn inventory(out: &mut Families, shared: &Shared) {
+    let mut items = Gauge::new(out, "stanchion_manager_inventory_items", "What parents manage, by their kind.");
+    for cache in shared.parents() {
+        let all = cache.list();
+        let Some(kind) = all.first().and_then(|parent| parent.str_at(&["kind"])).map(str::to_owned) else { continue };
+        let size = |parent: &Arc<Value>| parent.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
+        items.sample(&[("kind", &kind)], all.iter().map(size).sum());
+    }
+    let mut objects = Gauge::new(out, "stanchion_manager_objects", "Objects under management.");
+    objects.sample(&[], count(shared.keeper.objects()));
+    let mut watched =
+        Gauge::new(out, "stanchion_manager_watched_kinds", "Kinds that are watched for changes by others.");
+    watched.sample(&[], count(shared.keeper.watched()));
+}

@@ -1,0 +1,19 @@
+//! Permits: what a template lets somebody ask for, for a while.
+//!
+//! * [`phase`]: the phases of a permit and who may move it from one to another: the strict table;
+//! * [`template`]: ResourcePermitTemplate and GlobalResourcePermitTemplate;
+//! * [`render`]: from a template and parameters to the snapshot;
+//! * [`approval`]: who may approve what;
+//! * [`review`]: what people may do to a permit;
+//! * [`record`]: transitions, as the status keeps them.
+
+pub mod approval;
+pub(crate) mod controller;
+pub mod phase;
+pub mod record;
+pub mod render;
+pub mod review;
+pub mod template;
+pub(crate) mod template_controller;
+
+pub use phase::{Actor, Phase};

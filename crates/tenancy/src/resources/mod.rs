@@ -1,0 +1,8 @@
+//! The `resources` blocks of replications and permit templates: parsing, loading references and rendering.
+
+pub mod block;
+pub(crate) mod boundary;
+pub mod condition;
+pub mod identity;
+pub mod load;
+pub mod render;

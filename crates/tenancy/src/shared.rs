@@ -1,0 +1,136 @@
+//! State shared by the controllers and admission.
+
+use crate::replication::pending::PendingScopes;
+use crate::replication::{Account, controller as replication_controller};
+use crate::resources::identity::Defaults;
+use crate::tenant::index::Tenancy;
+use client::events::{EventType, Marks, Recorder};
+use client::{Cache, Client, Clock, Queue};
+use keeper::Keeper;
+use object::Value;
+use parking_lot::Mutex;
+use runtime::admission::Request;
+use runtime::metrics::Metrics;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// The index of parents by the users that work for them.
+pub(crate) const BY_ACCOUNT: &str = "account";
+/// The longest message of an event, in characters: that of the newer kind of events.
+const LONGEST_EVENT: usize = 1024;
+
+/// What the controllers share.
+pub(crate) struct Shared {
+    pub client: Client,
+    pub keeper: Keeper,
+    pub clock: Clock,
+    pub recorder: Recorder,
+    pub metrics: Metrics,
+    pub tenancy: Tenancy,
+    pub configurations: Arc<Cache>,
+    pub tenant_resources: Arc<Cache>,
+    pub global_tenant_resources: Arc<Cache>,
+    pub permits: Arc<Cache>,
+    pub permit_templates: Arc<Cache>,
+    pub global_permit_templates: Arc<Cache>,
+    /// Keys of both kinds: `NAMESPACE/NAME`, or `NAME`.
+    pub replications: Queue,
+    /// For how much of them there is work.
+    pub pending: PendingScopes,
+    /// The user as whom the client works.
+    pub user: String,
+    /// The accounts that work for parents, by the parents' keys.
+    pub accounts: Mutex<HashMap<String, Account>>,
+}
+
+impl Shared {
+    /// The service accounts that stand in where none is named.
+    pub fn defaults(&self) -> Defaults {
+        Defaults::read(self.configurations.get("", "default").as_deref())
+    }
+
+    pub fn now(&self) -> jiff::Timestamp {
+        (self.clock)()
+    }
+
+    /// An account is about to work for a parent; without one the manager works itself.
+    pub fn acts_as(&self, parent: &str, account: Option<&Account>) {
+        let mut accounts = self.accounts.lock();
+        match account {
+            Some(account) => drop(accounts.insert(parent.to_owned(), account.clone())),
+            None => drop(accounts.remove(parent)),
+        }
+    }
+
+    /// Whether this user is the manager.
+    pub fn is_controller(&self, user: &str) -> bool {
+        user == self.user
+    }
+
+    /// Whether this user is an account that works for some parent.
+    pub fn is_account(&self, user: &str) -> bool {
+        let parts = user.strip_prefix("system:serviceaccount:").and_then(|u| u.split_once(':'));
+        let Some((namespace, name)) = parts else { return false };
+        // Where another replica does the work, only statuses say who does it.
+        self.accounts.lock().values().any(|a| a.namespace == namespace && a.name == name)
+            || self.parents().into_iter().any(|cache| !cache.indexed(BY_ACCOUNT, user).is_empty())
+    }
+
+    /// Tells people that something is wrong with an object. Where events about what is in no namespace go is configured.
+    pub fn warn(&self, object: &Value, reason: &str, message: &str) {
+        let configuration = self.configurations.get("", "default");
+        let namespace = configuration.as_deref().and_then(|c| c.str_at(&["spec", "events", "namespace"]));
+        let marks = Marks { namespace: namespace.unwrap_or_default(), ..Marks::default() };
+        let end = message.char_indices().nth(LONGEST_EVENT).map_or(message.len(), |(at, _)| at);
+        let message = message.get(..end).unwrap_or(message);
+        self.recorder.event_with(object, marks, EventType::Warning, reason, message);
+    }
+
+    /// There is work for a TenantResource or GlobalTenantResource.
+    pub fn enqueue(&self, key: &str) {
+        self.pending.whole(key);
+        self.replications.add(key.to_owned());
+    }
+
+    /// There is work for a parent in a new namespace.
+    pub fn enqueue_namespace(&self, key: &str, namespace: &str) {
+        self.pending.part(key, namespace);
+        self.replications.add(key.to_owned());
+    }
+
+    /// What manages objects.
+    pub fn parents(&self) -> [&Arc<Cache>; 3] {
+        [&self.global_tenant_resources, &self.tenant_resources, &self.permits]
+    }
+
+    /// Whether a user is the account that works for a parent, by the parent's key.
+    pub fn works_for(&self, parent: &str, user: &str) -> bool {
+        self.accounts.lock().get(parent).is_some_and(|account| account.user() == user)
+    }
+
+    /// The account that works for a TenantResource or GlobalTenantResource.
+    pub fn account_of(&self, parent: &Value) -> Option<Account> {
+        if let Some(account) =
+            self.accounts.lock().get(&format!("{}{}", replication_controller::PREFIX, client::cache::key(parent)))
+        {
+            return Some(account.clone());
+        }
+        replication_controller::recorded_account(parent)
+    }
+
+    /// Whether whoever writes is an administrator: by the configuration, or of the cluster.
+    pub fn is_administrator(&self, request: &Request<'_>) -> bool {
+        if request.groups.iter().any(|g| g == "system:masters") {
+            return true;
+        }
+        let configuration = self.configurations.get("", "default");
+        let all = configuration.as_deref().and_then(|c| c.at(&["spec", "administrators"])).and_then(Value::as_array);
+        all.unwrap_or_default().iter().any(|a| {
+            let name = a.str_at(&["name"]).unwrap_or_default();
+            match a.str_at(&["kind"]) {
+                Some("Group") => request.groups.iter().any(|g| g == name),
+                _ => request.user == name,
+            }
+        })
+    }
+}
