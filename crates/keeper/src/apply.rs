@@ -1,5 +1,6 @@
 //! Applying one target.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jiff::SignedDuration;
@@ -8,6 +9,7 @@ use object::Value;
 use client::{DeleteParams, Error, Patch, PatchParams};
 
 use crate::cluster::{self, Deleted, FieldConflict};
+use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use crate::identity::Identity;
 use crate::item::Item;
 use crate::keeper::{Desired, Done, Work, digest, manager};
@@ -17,8 +19,6 @@ use crate::plan::{self, Rivals, Target};
 use crate::policy::Creation;
 use crate::tracking::{self, Operations, Others};
 
-/// How often a target is looked at anew when others change it at the same time.
-const ATTEMPTS: usize = 5;
 /// When what waits for others is looked at again.
 pub(crate) const SOON: Duration = Duration::from_secs(2);
 
@@ -67,19 +67,21 @@ impl Work<'_> {
                 return Done { fought_over: true, retry_after: Some(wait), ..Done::kept(item, 0) };
             }
         }
-        let mut writes = 0;
-        let mut last = None;
-        for _ in 0..ATTEMPTS {
-            match self.attempt(&item, &desired, &manager, content, &mut writes).await {
-                Attempt::Done(mut done) => {
-                    done.writes += writes;
-                    return *done;
-                }
-                Attempt::Again(error) => last = Some(error),
+        let total = AtomicUsize::new(0);
+        let outcome = retry_on_conflict(|_| async {
+            let mut writes = 0;
+            let attempt = self.attempt(&item, &desired, &manager, content, &mut writes).await;
+            total.fetch_add(writes, Ordering::Relaxed);
+            match attempt {
+                Attempt::Done(done) => Ok(*done),
+                Attempt::Again(error) => Err(WriteError::Conflict(error)),
             }
+        })
+        .await;
+        match outcome {
+            Ok(done) => Done { writes: done.writes + total.into_inner(), ..done },
+            Err(error) => self.failed(item, &format!("applying object failed: {error}")),
         }
-        let why = last.map_or_else(String::new, |error| error.to_string());
-        self.failed(item, &format!("applying object failed: {why}"))
     }
 
     async fn attempt(
@@ -307,12 +309,7 @@ impl Work<'_> {
 
     /// Deletes the object if it still is the one that was looked at.
     pub(crate) async fn delete(&self, id: &Identity, uid: &str, resource_version: &str) -> Result<Deleted, Error> {
-        let params = DeleteParams {
-            uid: uid.to_owned(),
-            resource_version: resource_version.to_owned(),
-            dry_run: self.dry_run,
-            ..DeleteParams::default()
-        };
+        let params = DeleteParams { dry_run: self.dry_run, ..delete_if_unchanged(uid, resource_version) };
         self.cluster.delete(id, &params).await
     }
 

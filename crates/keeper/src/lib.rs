@@ -28,6 +28,7 @@
 mod apply;
 mod cluster;
 mod fight;
+pub mod guard;
 mod identity;
 mod index;
 mod item;

@@ -2,55 +2,52 @@
 
 use crate::apply::SOON;
 use client::Error;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::cluster::Deleted;
+use crate::guard::{WriteError, retry_on_conflict};
 use crate::item::Item;
 use crate::keeper::{Done, Work, manager};
 use crate::plan::{self, Heirs, Release, Target};
 use crate::policy::Deletion;
 
-/// How often a target is looked at anew when others change it at the same time.
-const ATTEMPTS: usize = 3;
-
 impl Work<'_> {
     /// Lets go of one target: the entry goes when nothing is left to be done.
     pub async fn release(&self, mut item: Item) -> Done {
         let manager = manager(self.parent, &item);
-        let mut writes = 0;
-        let mut last = None;
-        for _ in 0..ATTEMPTS {
-            match self.try_release(&item, &manager, &mut writes).await {
-                Ok(None) => return Done::dropped(writes),
-                Ok(Some(waiting)) => {
-                    // Waiting is no failure.
-                    item.state.ready = None;
-                    item.state.message = waiting.to_owned();
-                    return Done { retry_after: Some(SOON), ..Done::kept(item, writes) };
-                }
-                Err(Failure::Changed(error)) => last = Some(error),
-                Err(Failure::Other(error)) => {
-                    last = Some(error);
-                    break;
-                }
+        let total = AtomicUsize::new(0);
+        let outcome = retry_on_conflict(|_| async {
+            let mut writes = 0;
+            let outcome = self.try_release(&item, &manager, &mut writes).await;
+            total.fetch_add(writes, Ordering::Relaxed);
+            // The server reports a failed `test` operation of a JSON patch as Invalid.
+            outcome.map_err(|e| {
+                if e.is_conflict() || e.is_invalid() { WriteError::Conflict(e) } else { WriteError::Other(e) }
+            })
+        })
+        .await;
+        let writes = total.into_inner();
+        let why = match outcome {
+            Ok(None) => return Done::dropped(writes),
+            Ok(Some(waiting)) => {
+                // Waiting is no failure.
+                item.state.ready = None;
+                item.state.message = waiting.to_owned();
+                return Done { retry_after: Some(SOON), ..Done::kept(item, writes) };
             }
-        }
+            Err(error) => error,
+        };
         let what = match (item.state.policy.unwrap_or_default().deletion, item.state.created) {
             (Deletion::Orphan, _) => "orphaning failed",
             (Deletion::Remove, true) => "pruning failed",
             (Deletion::Remove, false) => "disowning failed",
         };
-        let why = last.map_or_else(String::new, |error| error.to_string());
         let failed = self.failed(item, &format!("{what}: {why}"));
         Done { writes, ..failed }
     }
 
     /// Nothing when the target is released, what is waited for when it cannot be yet.
-    async fn try_release(
-        &self,
-        item: &Item,
-        manager: &str,
-        writes: &mut usize,
-    ) -> Result<Option<&'static str>, Failure> {
+    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<&'static str>, Error> {
         let id = &item.identity;
         if self.cluster.scope(&id.kind).await?.is_none() {
             return Ok(None);
@@ -83,7 +80,7 @@ impl Work<'_> {
                     Ok((deleted == Deleted::Waiting).then_some("waiting for resource deletion"))
                 }
                 Err(error) if error.is_not_found() => Ok(None),
-                Err(error) => Err(error.into()),
+                Err(error) => Err(error),
             },
             (Release::Disown { operations, fields }, Some(live)) => {
                 if !operations.is_empty() {
@@ -103,19 +100,5 @@ impl Work<'_> {
                 Ok(None)
             }
         }
-    }
-}
-
-/// Why a release did not come about.
-enum Failure {
-    /// The object changed meanwhile.
-    Changed(Error),
-    Other(Error),
-}
-
-impl From<Error> for Failure {
-    fn from(error: Error) -> Self {
-        // A JSON patch whose test fails is answered as invalid.
-        if error.is_conflict() || error.is_invalid() { Failure::Changed(error) } else { Failure::Other(error) }
     }
 }

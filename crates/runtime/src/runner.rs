@@ -1,7 +1,7 @@
 //! Workers that take keys from a queue.
 
 use crate::metrics::Metrics;
-use client::{Error, Queue};
+use client::{Cache, Error, Lane, Queue};
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,6 +11,11 @@ use tokio::task::JoinSet;
 pub trait Reconciler: Send + Sync + 'static {
     /// For the log and for measurements.
     const NAME: &'static str;
+
+    /// Returns the caches of the objects that the keys name.
+    fn sources(&self) -> Vec<&Cache> {
+        Vec::new()
+    }
 
     /// Does the work for one key; no two calls for the same key overlap. Gives after which time there will be work again;
     /// after an error there is, ever later.
@@ -69,4 +74,9 @@ pub fn compute<T>(work: impl FnOnce() -> T) -> T {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),
     }
+}
+
+/// Returns the fair-queuing lane of a `NAMESPACE/NAME` key, so that a backlog in one namespace does not delay the others.
+pub fn namespace_lane(key: &str) -> Lane {
+    key.split_once('/').map_or_else(Lane::default, |(namespace, _)| Lane { name: namespace.into(), ..Lane::default() })
 }

@@ -160,7 +160,7 @@ impl Controller {
         self.revisions.synced().await;
         self.fleet.synced().await;
         self.catalogue.synced().await;
-        let queue: Queue = Queue::default();
+        let queue = Queue::fair(|key: &String| runner::namespace_lane(key));
         let own = queue.clone();
         self.applications.subscribe(move |change| {
             if is_to_be_seen(change) {
@@ -379,6 +379,10 @@ impl Controller {
 
 impl Reconciler for Controller {
     const NAME: &'static str = "application";
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.applications]
+    }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let Some(application) = self.application(key).await? else {

@@ -9,6 +9,7 @@ use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
 use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
+use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use keeper::{Cluster, Deleted, Identity, Scope};
 use object::{Value, map};
 use runtime::status::is_deleted;
@@ -40,20 +41,6 @@ pub enum Attempt {
         /// A trial found a moment ago that there is no such object.
         is_new: bool,
     },
-}
-
-/// Why an object was not written.
-enum Failure {
-    /// It became another, or went, since it was looked at.
-    Moved(String),
-    /// Anything else.
-    Lasting(String),
-}
-
-impl From<String> for Failure {
-    fn from(why: String) -> Self {
-        Failure::Lasting(why)
-    }
 }
 
 /// Writes objects for one application.
@@ -145,7 +132,7 @@ impl Writer<'_> {
         Ok(applied)
     }
 
-    /// Writes an object as it is found. What others changed or made meanwhile is looked at once more.
+    /// Reads and writes an object, and retries if another writer came in between.
     async fn write(
         &self,
         cluster: &dyn Cluster,
@@ -155,16 +142,15 @@ impl Writer<'_> {
         attempt: Attempt,
     ) -> Result<(Applied, Option<Value>), String> {
         let dry_run = attempt == Attempt::Trial;
-        let find = async || cluster.get(id).await.map_err(|error| format!("{}: {error}", described(id)));
-        let live = if attempt == (Attempt::Real { is_new: true }) { None } else { find().await? };
-        match self.write_over(cluster, id, live, desired, stage, dry_run).await {
-            Ok(written) => Ok(written),
-            Err(Failure::Lasting(why)) => Err(why),
-            Err(Failure::Moved(_)) => {
-                let again = self.write_over(cluster, id, find().await?, desired, stage, dry_run).await;
-                again.map_err(|(Failure::Moved(why) | Failure::Lasting(why))| why)
-            }
-        }
+        retry_on_conflict(|earlier| async move {
+            let live = if earlier == 0 && attempt == (Attempt::Real { is_new: true }) {
+                None
+            } else {
+                cluster.get(id).await.map_err(|error| format!("{}: {error}", described(id)))?
+            };
+            self.write_over(cluster, id, live, desired, stage, dry_run).await
+        })
+        .await
     }
 
     /// Writes an object over the `live` one that was found.
@@ -176,11 +162,11 @@ impl Writer<'_> {
         desired: &Value,
         stage: Stage,
         dry_run: bool,
-    ) -> Result<(Applied, Option<Value>), Failure> {
+    ) -> Result<(Applied, Option<Value>), WriteError<String>> {
         let failed = |error: Error| {
             let why = format!("{}: {error}", described(id));
             let is_moved = error.is_already_exists() || error.is_conflict() || error.is_not_found();
-            if is_moved { Failure::Moved(why) } else { Failure::Lasting(why) }
+            if is_moved { WriteError::Conflict(why) } else { WriteError::Other(why) }
         };
         if live.as_ref().is_some_and(is_deleted) {
             return Err(format!("{} is being deleted", described(id)).into());
@@ -294,10 +280,8 @@ impl Writer<'_> {
 
 fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {
     DeleteParams {
-        uid: live.meta_str("uid").to_owned(),
-        resource_version: live.meta_str("resourceVersion").to_owned(),
         propagation: (propagation == Some(Propagation::Cascading)).then_some(client::Propagation::Background),
-        ..DeleteParams::default()
+        ..delete_if_unchanged(live.meta_str("uid"), live.meta_str("resourceVersion"))
     }
 }
 

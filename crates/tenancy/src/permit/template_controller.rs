@@ -24,6 +24,10 @@ impl PermitTemplates {
 impl Reconciler for PermitTemplates {
     const NAME: &'static str = "permit-templates";
 
+    fn sources(&self) -> Vec<&client::Cache> {
+        vec![&self.shared.permit_templates, &self.shared.global_permit_templates]
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let resource = if namespace.is_empty() { &GLOBAL_PERMIT_TEMPLATES } else { &PERMIT_TEMPLATES };

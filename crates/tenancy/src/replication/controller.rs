@@ -35,6 +35,10 @@ pub(crate) struct Replications {
 impl Reconciler for Replications {
     const NAME: &'static str = "replications";
 
+    fn sources(&self) -> Vec<&client::Cache> {
+        vec![&self.shared.tenant_resources, &self.shared.global_tenant_resources]
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let run = self.run(key, self.shared.pending.take(key)).await;
         // A namespace that comes before the next attempt must not narrow it.
@@ -126,7 +130,10 @@ impl Replications {
         let api = self.shared.client.api(kind);
         let mut params = ListParams { limit: PAGE, ..ListParams::default() };
         loop {
-            let page = api.list("", &params).await?;
+            let page = match api.list("", &params).await {
+                Err(error) if error.is_unserved() => return Ok(()),
+                page => page?,
+            };
             for object in &page.items {
                 let items = Item::read_all(object.at(&["status", "processedItems"]));
                 self.shared.keeper.load(&parent(object), &items);

@@ -36,6 +36,10 @@ pub(crate) struct Tenants {
 impl Reconciler for Tenants {
     const NAME: &'static str = "tenants";
 
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.shared.tenancy.tenants]
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let api = self.shared.client.api(&TENANTS);
         let Some(tenant) = api.find("", key).await? else { return Ok(None) };

@@ -14,7 +14,7 @@ const BY_TENANT: &str = "tenant";
 /// Tenants and namespaces as the server has them.
 #[derive(Clone, Debug)]
 pub struct Tenancy {
-    tenants: Arc<Cache>,
+    pub(crate) tenants: Arc<Cache>,
     namespaces: Arc<Cache>,
 }
 

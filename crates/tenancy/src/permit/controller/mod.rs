@@ -51,6 +51,10 @@ enum Trouble {
 impl Reconciler for Permits {
     const NAME: &'static str = "permits";
 
+    fn sources(&self) -> Vec<&client::Cache> {
+        vec![&self.shared.permits]
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let api = self.shared.client.api(&PERMITS);
