@@ -121,7 +121,7 @@ impl Api {
             .text("continue", &params.continue_token)
             .text("resourceVersion", &params.resource_version);
         let accept = if params.metadata_only { METADATA_LIST } else { JSON };
-        let mut list = self.client.value(Call { accept, ..Call::get(target.0) }).await?;
+        let mut list = self.client.list(Call { accept, ..Call::get(target.0) }).await?;
         let mut items = match list.get_mut("items").map(std::mem::take) {
             Some(Value::Array(items)) => items,
             _ => Vec::new(),
@@ -226,7 +226,7 @@ impl Api {
             .text("fieldSelector", &selected.field_selector);
         let call =
             Call { method: Method::DELETE, target: target.0, accept: JSON, content_type: JSON, body: Some(&body) };
-        self.client.value(call).await
+        self.client.list(call).await
     }
 
     /// The path of an object. Without a name it would be that of all objects.

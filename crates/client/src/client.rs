@@ -1,5 +1,7 @@
 //! The client: what all requests have in common.
 
+use crate::cache::Monitor;
+use crate::decode;
 use crate::discovery::Discovery;
 use crate::error::{self, Error, Result};
 use crate::{Api, Resource, Response, Transport};
@@ -16,6 +18,9 @@ pub struct Client {
     transport: Arc<dyn Transport>,
     headers: Arc<HeaderMap>,
     discovery: Arc<Discovery>,
+    monitor: Option<Monitor>,
+    /// The identity to impersonate cannot be sent, so no request may be.
+    invalid_identity: bool,
 }
 
 impl std::fmt::Debug for Client {
@@ -45,7 +50,13 @@ impl Call<'static> {
 impl Client {
     /// A client whose requests this transport carries.
     pub fn new(transport: Arc<dyn Transport>) -> Self {
-        let client = Client { transport, headers: Arc::default(), discovery: Arc::default() };
+        let client = Client {
+            transport,
+            headers: Arc::default(),
+            discovery: Arc::default(),
+            monitor: None,
+            invalid_identity: false,
+        };
         client.with_user_agent(concat!("stanchion/", env!("CARGO_PKG_VERSION")))
     }
 
@@ -65,13 +76,36 @@ impl Client {
     pub fn acting_as(&self, user: &str, groups: &[&str]) -> Client {
         let mut headers = (*self.headers).clone();
         headers.remove("impersonate-group");
-        if let Ok(user) = HeaderValue::from_str(user) {
-            headers.insert(HeaderName::from_static("impersonate-user"), user);
+        let mut invalid_identity = false;
+        headers.remove("impersonate-user");
+        for (header, name) in
+            groups.iter().map(|group| ("impersonate-group", *group)).chain([("impersonate-user", user)])
+        {
+            match HeaderValue::from_str(name) {
+                Ok(name) => _ = headers.append(HeaderName::from_static(header), name),
+                Err(_) => invalid_identity = true,
+            }
         }
-        for group in groups.iter().filter_map(|g| HeaderValue::from_str(g).ok()) {
-            headers.append(HeaderName::from_static("impersonate-group"), group);
-        }
-        Client { headers: Arc::new(headers), ..self.clone() }
+        // Servers ignore a blank user, and would grant the request the sender's own permissions.
+        invalid_identity |= user.trim().is_empty();
+        Client { headers: Arc::new(headers), invalid_identity, ..self.clone() }
+    }
+
+    /// Returns a client whose caches a monitor supervises.
+    #[must_use]
+    pub fn with_monitor(&self, monitor: Monitor) -> Client {
+        Client { monitor: Some(monitor), ..self.clone() }
+    }
+
+    /// Returns the monitor of this client's caches.
+    pub fn monitor(&self) -> Option<&Monitor> {
+        self.monitor.as_ref()
+    }
+
+    /// Returns a client whose requests pass through a wrapper, such as a rate limiter.
+    #[must_use]
+    pub fn wrap_transport(&self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Client {
+        Client { transport: wrap(self.transport.clone()), ..self.clone() }
     }
 
     /// The requests about one resource.
@@ -96,12 +130,21 @@ impl Client {
         json::parse(&body).map_err(|e| Error::Content(e.to_string()))
     }
 
+    /// Sends a request whose response is a list.
+    pub(crate) async fn list(&self, call: Call<'_>) -> Result<Value> {
+        decode::envelope(&self.bytes(call).await?, 2).map_err(|e| Error::Content(e.to_string()))
+    }
+
     pub(crate) async fn bytes(&self, call: Call<'_>) -> Result<Bytes> {
         collect(self.send(call).await?).await
     }
 
     /// Sends a request; an answer of 400 or more is an error.
     pub(crate) async fn send(&self, call: Call<'_>) -> Result<Response> {
+        if self.invalid_identity {
+            return Err(Error::Content("the user or group to impersonate is not a valid name".to_owned()));
+        }
+        call.body.map(decode::check_readable).transpose()?;
         let body = call.body.map(|body| Bytes::from(json::to_vec(body))).unwrap_or_default();
         let mut request = http::Request::builder()
             .method(call.method)
@@ -134,4 +177,26 @@ async fn collect(response: Response) -> Result<Bytes> {
         all.extend_from_slice(&piece);
     }
     Ok(all.freeze())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    struct Accepting;
+
+    impl Transport for Accepting {
+        fn send(&self, _: http::Request<Bytes>) -> crate::BoxFuture<'_, Result<Response>> {
+            Box::pin(async { Ok(http::Response::new(crate::whole("{}"))) })
+        }
+    }
+
+    #[tokio::test]
+    async fn an_invalid_identity_never_falls_back_to_the_sender() {
+        let client = Client::new(Arc::new(Accepting));
+        for (user, group, is_sent) in [("zoë", "g", true), ("a\nb", "g", false), (" ", "g", false), ("a", "\n", false)]
+        {
+            assert_eq!(client.acting_as(user, &[group]).get_path("/").await.is_ok(), is_sent, "{user:?} {group:?}");
+        }
+    }
 }

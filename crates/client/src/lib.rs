@@ -35,10 +35,12 @@
 mod api;
 pub mod cache;
 mod client;
+pub mod decode;
 mod discovery;
 pub mod election;
 mod error;
 pub mod events;
+pub mod failures;
 mod params;
 pub mod queue;
 mod queue_metrics;

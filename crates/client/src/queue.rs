@@ -81,6 +81,15 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         Queue::of(FIRST_WAIT, LONGEST_WAIT, Some(Box::new(lane)))
     }
 
+    /// Returns a [fair](Queue::fair) queue with the given bounds on the backoff.
+    pub fn fair_with_waits(
+        first_wait: Duration,
+        longest_wait: Duration,
+        lane: impl Fn(&K) -> Lane + Send + Sync + 'static,
+    ) -> Self {
+        Queue::of(first_wait, longest_wait, Some(Box::new(lane)))
+    }
+
     fn of(first_wait: Duration, longest_wait: Duration, lane: Option<LaneOf<K>>) -> Self {
         let keys = Mutex::new(Keys::default());
         Queue { shared: Arc::new(Shared { keys, changed: Notify::new(), first_wait, longest_wait, lane }) }

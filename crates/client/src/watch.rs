@@ -2,10 +2,10 @@
 
 use crate::api::Identity;
 use crate::error::{Error, Result, status_of_value};
-use crate::{Body, Response};
+use crate::{Body, Response, decode};
 use bytes::{Buf, BytesMut};
 use futures_util::StreamExt;
-use object::{Status, Value, json};
+use object::{Status, Value};
 
 /// What a watch tells.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,7 +61,7 @@ impl Watch {
     }
 
     fn read(&self, line: &[u8]) -> Result<WatchEvent> {
-        let mut event = json::parse(line).map_err(|e| Error::Content(e.to_string()))?;
+        let mut event = decode::envelope(line, 1).map_err(|e| Error::Content(e.to_string()))?;
         let mut object = event.get_mut("object").map(std::mem::take).unwrap_or_default();
         let ty = event.str_at(&["type"]).unwrap_or_default();
         if let Some(identity) = self.identity.as_ref().filter(|_| ty != "ERROR") {

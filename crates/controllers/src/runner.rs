@@ -3,11 +3,8 @@
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::registry::REGISTRY;
-use client::{Queue, Result};
-use std::fmt::Debug;
-use std::hash::Hash;
+use runtime::runner::{namespace_lane, work};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// Controllers that run; dropping it ends them.
@@ -34,7 +31,8 @@ pub(crate) fn run<C: Controller>(context: &Context) -> Running {
     let mut running = Running::default();
     let context = context.clone();
     running.spawn(async move {
-        let mut wiring = Wiring::new(&context, client::Queue::with_waits(C::FIRST_WAIT, C::LONGEST_WAIT));
+        let queue = client::Queue::fair_with_waits(C::FIRST_WAIT, C::LONGEST_WAIT, |key: &String| namespace_lane(key));
+        let mut wiring = Wiring::new(&context, queue);
         context.settings().queues.add(C::NAME, &wiring.queue);
         let controller = Arc::new(C::new(&mut wiring));
         wiring.subscribe();
@@ -52,42 +50,4 @@ pub(crate) fn run<C: Controller>(context: &Context) -> Running {
         while workers.join_next().await.is_some() {}
     });
     running
-}
-
-/// Works on the keys of a queue, one after the other, for as long as the queue is open. A panic costs the work on one
-/// key only; like any failure it is tried again, ever later.
-pub(crate) async fn work<K, F>(name: &'static str, queue: Queue<K>, sync: impl Fn(K) -> F)
-where
-    K: Clone + Eq + Hash + Debug,
-    F: Future<Output = Result<Option<Duration>>> + Send + 'static,
-{
-    while let Some(key) = queue.next().await {
-        let mut task = AbortOnDrop(tokio::spawn(sync(key.clone())));
-        match (&mut task.0).await {
-            Ok(Ok(again)) => {
-                queue.forget(&key);
-                if let Some(wait) = again {
-                    queue.after(key.clone(), wait);
-                }
-            }
-            Ok(Err(error)) => {
-                tracing::debug!(controller = name, ?key, %error, "the work failed");
-                queue.retry(key.clone());
-            }
-            Err(error) => {
-                tracing::error!(controller = name, ?key, %error, "the work broke off");
-                queue.retry(key.clone());
-            }
-        }
-        queue.done(&key);
-    }
-}
-
-/// A task that does not outlive the one that waits for it.
-struct AbortOnDrop<T>(tokio::task::JoinHandle<T>);
-
-impl<T> Drop for AbortOnDrop<T> {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
 }

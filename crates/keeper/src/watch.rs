@@ -55,14 +55,18 @@ impl Keeper {
 async fn follow(shared: Arc<Shared>, cluster: Arc<dyn Cluster>, kind: Kind) {
     let mut wait = WAITS.0;
     loop {
-        match list(&shared, cluster.as_ref(), &kind).await {
-            Ok(version) => {
-                wait = WAITS.0;
-                let error = stay(&shared, cluster.as_ref(), &kind, version).await;
-                tracing::debug!(%kind, %error, "the watch of a managed kind starts anew");
-            }
-            Err(error) => tracing::debug!(%kind, %error, "a managed kind cannot be listed"),
+        let started = tokio::time::Instant::now();
+        let error = match list(&shared, cluster.as_ref(), &kind).await {
+            Ok(version) => stay(&shared, cluster.as_ref(), &kind, version).await,
+            Err(error) => error,
+        };
+        // A watch that ran for a while or outlived its resourceVersion is routine.
+        if error.is_expired() || started.elapsed() > WAITS.1 {
+            wait = WAITS.0;
+        } else if !error.is_unserved() {
+            client::failures::watch_failed(&kind.to_string(), &error);
         }
+        tracing::debug!(%kind, %error, "relisting a managed kind");
         shared.index.lock().watch_is_lost(&kind);
         tokio::time::sleep(wait).await;
         wait = (wait * 2).min(WAITS.1);

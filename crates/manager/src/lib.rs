@@ -1,14 +1,23 @@
 //! Runs the controllers of the `tenancy` and `application` crates against a cluster.
 //!
 //! * [`run`], [`Manager`], [`Options`]: startup;
-//! * [`admission`]: the admission chain, AdmissionReviews and webhook configurations.
+//! * [`admission`]: the admission chain, AdmissionReviews and webhook configurations;
+//! * [`webhook`], [`certificates`], [`probes`], [`election`]: the parts of a standalone manager.
 //!
 //! The other modules are re-exports that keep released paths working.
 
 pub mod admission;
+pub mod certificates;
+pub mod election;
+mod error;
+mod families;
+pub mod probes;
 mod reexports;
+pub mod webhook;
 mod wiring;
 
 pub use admission::Admission;
+pub use error::Error;
+pub use families::Families;
 pub use reexports::*;
-pub use wiring::{Manager, Options, run};
+pub use wiring::{Manager, Options, install_crds, run};

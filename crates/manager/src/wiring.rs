@@ -1,6 +1,7 @@
 //! Starts the tenancy and Application controllers.
 
 use crate::admission::Admission;
+use crate::families::Families;
 use client::{Client, Clock, Error};
 use runtime::metrics::Metrics;
 use std::sync::Arc;
@@ -42,8 +43,8 @@ impl Default for Options {
 /// A manager that serves admission but does not run its controllers yet.
 pub struct Manager {
     client: Client,
-    tenancy: tenancy::Controllers,
-    applications: application::Options,
+    tenancy: Option<tenancy::Controllers>,
+    applications: Option<application::Options>,
 }
 
 impl Manager {
@@ -54,24 +55,29 @@ impl Manager {
     /// The CRDs cannot be installed.
     pub async fn open(client: Client, options: Options) -> Result<Self, Error> {
         let Options { clock, install, user, admission, metrics, applications } = options;
-        let client = client.with_user_agent("capsule");
+        let monitor = admission.monitor.get_or_init(|| client.monitor().cloned().unwrap_or_default());
+        let client = client.with_user_agent("capsule").with_monitor(monitor.clone());
+        let families = admission.families;
         if install {
-            tenancy::api::install(&client).await?;
-            tenancy::tenant::roles::grant(&client).await;
-            application::api::kinds::install(&client).await?;
+            install_crds(&client, families).await?;
         }
         let applications = application::Options { clock: clock.clone(), metrics: metrics.clone(), ..applications };
         let options = tenancy::Options { clock, user: user.clone(), admission: admission.tenancy.clone(), metrics };
-        let tenancy = tenancy::Controllers::open(client.clone(), options).await;
+        let tenancy =
+            if families.tenancy { Some(tenancy::Controllers::open(client.clone(), options).await) } else { None };
         admission.set_ready(user);
-        Ok(Manager { client, tenancy, applications })
+        Ok(Manager { client, tenancy, applications: families.applications.then_some(applications) })
     }
 
     /// Runs the controllers until the future is dropped.
     pub async fn run(self) {
         let mut tasks = JoinSet::new();
-        tasks.spawn(application::Controller::new(&self.client, self.applications).run());
-        tasks.spawn(self.tenancy.run());
+        if let Some(options) = self.applications {
+            tasks.spawn(application::Controller::new(&self.client, options).run());
+        }
+        if let Some(tenancy) = self.tenancy {
+            tasks.spawn(tenancy.run());
+        }
         while tasks.join_next().await.is_some() {}
     }
 }
@@ -83,5 +89,21 @@ impl Manager {
 /// The CRDs cannot be installed.
 pub async fn run(client: Client, options: Options) -> Result<(), Error> {
     Manager::open(client, options).await?.run().await;
+    Ok(())
+}
+
+/// Installs the CRDs of some controller families, and the ClusterRoles for tenant owners.
+///
+/// # Errors
+///
+/// The server rejects a request for a CRD.
+pub async fn install_crds(client: &Client, families: Families) -> Result<(), Error> {
+    if families.tenancy {
+        tenancy::api::install(client).await?;
+        tenancy::tenant::roles::grant(client).await;
+    }
+    if families.applications {
+        application::api::kinds::install(client).await?;
+    }
     Ok(())
 }

@@ -1,39 +1,72 @@
 //! Installation of CustomResourceDefinitions.
 
+use crate::status;
 use client::{Client, Error, Patch, PatchParams, Resource};
 use object::Value;
 use std::time::Duration;
 
-const MANAGER: &str = "projectcapsule.dev/controller";
-/// Definitions.
-const DEFINITIONS: Resource =
+const CRDS: Resource =
     Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
+/// The field manager of the CRDs that Stanchion installs. Upgrades recognize them by it.
+const MANAGER: &str = "projectcapsule.dev/controller";
+/// How long to wait for new CRDs to become established.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What a file of definitions lists.
+/// Returns the objects in the `definitions` field of an embedded YAML file.
+///
+/// # Errors
+///
+/// The file is not YAML or lacks that field.
 pub fn parse(file: &[u8]) -> Result<Vec<Value>, String> {
-    let mut file = object::yaml::parse(file)?;
-    match file.remove_at(&["definitions"]) {
+    match object::yaml::parse(file)?.remove_at(&["definitions"]) {
         Some(Value::Array(all)) => Ok(all),
-        _ => Err("there are no definitions".to_owned()),
+        _ => Err("the file has no list of definitions".to_owned()),
     }
 }
 
-/// Makes the server serve the kinds of these definitions, and waits until it does.
+/// Creates missing CRDs, upgrades those that Stanchion installed, and waits until they are established. A CRD whose
+/// schema came from elsewhere is left as it is.
+///
+/// # Errors
+///
+/// The server rejects a request.
 pub async fn install(client: &Client, all: &[Value]) -> Result<(), Error> {
-    let api = client.api(&DEFINITIONS);
-    for definition in all {
-        let apply = Patch::Apply { object: definition.clone(), manager: MANAGER.to_owned(), force: true };
-        api.patch("", definition.name(), &apply, &PatchParams::default()).await?;
+    let api = client.api(&CRDS);
+    let mut applied = Vec::new();
+    for crd in all {
+        let live = api.find("", crd.name()).await?;
+        if live.as_ref().is_some_and(|live| !is_ours(live)) {
+            tracing::info!(crd = crd.name(), "using the existing CRD");
+            continue;
+        }
+        let apply = Patch::Apply { object: crd.clone(), manager: MANAGER.to_owned(), force: live.is_some() };
+        if !is_established(&api.patch("", crd.name(), &apply, &PatchParams::default()).await?) {
+            applied.push(crd.name());
+        }
     }
-    for definition in all {
-        while !is_established(&api.get("", definition.name()).await?) {
+    let deadline = tokio::time::Instant::now() + TIMEOUT;
+    for crd in applied {
+        while !is_established(&api.get("", crd).await?) {
+            if tokio::time::Instant::now() > deadline {
+                tracing::warn!(crd, "the CRD is not established; see its status conditions");
+                break;
+            }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     }
     Ok(())
 }
 
-fn is_established(definition: &Value) -> bool {
-    let conditions = definition.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
-    conditions.iter().any(|c| c.str_at(&["type"]) == Some("Established") && c.str_at(&["status"]) == Some("True"))
+/// `spec.versions` is atomic, so anyone who changes a schema takes over the whole field.
+fn is_ours(crd: &Value) -> bool {
+    let entries = crd.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
+    entries.iter().any(|entry| {
+        entry.str_at(&["manager"]) == Some(MANAGER)
+            && entry.str_at(&["operation"]) == Some("Apply")
+            && entry.at(&["fieldsV1", "f:spec", "f:versions"]).is_some()
+    })
+}
+
+fn is_established(crd: &Value) -> bool {
+    status::condition(crd, "Established").is_some_and(|condition| condition.str_at(&["status"]) == Some("True"))
 }

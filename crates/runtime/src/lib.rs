@@ -7,3 +7,4 @@ pub mod json_schema;
 pub mod metrics;
 pub mod runner;
 pub mod status;
+mod synced;

@@ -1,27 +1,30 @@
-//! What the manager measures, in the Prometheus text form: Capsule's names for what tenants and permits are, those of
-//! client-go and controller-runtime for queues, work and webhooks.
+//! Controller metrics, under the names that client-go and controller-runtime use.
 
 use client::{Queue, Queues};
 use object::Value;
 use parking_lot::Mutex;
 use prometheus::core::Collector;
-use prometheus::{Encoder, HistogramOpts, HistogramVec, IntCounterVec, Opts, TextEncoder};
-use std::collections::HashMap;
-use std::fmt::Write;
-use std::sync::Arc;
+use prometheus::proto::{self, MetricFamily};
+use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, Opts, TextEncoder};
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 /// Bounds of times, in seconds.
 const TIMES: [f64; 13] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0, 60.0];
 
-/// The manager's measurements. Clones measure together. Before the manager is open there are only counters.
+static ERRORS: LazyLock<Option<IntCounterVec>> = LazyLock::new(|| {
+    counter("controller_runtime_reconcile_errors_total", "Failed reconciles, by controller.", &["controller"])
+});
+
+/// A registry of controller metrics. Clones share their state.
 #[derive(Clone)]
 pub struct Metrics {
     inner: Arc<Inner>,
 }
 
 /// The output of a collector; add to it with [`Gauge`].
-pub type Families = String;
+pub type Families = Vec<MetricFamily>;
 type GaugeCollector = Box<dyn Fn(&mut Families) + Send + Sync>;
 
 struct Inner {
@@ -39,7 +42,6 @@ struct Inner {
 
 impl Default for Metrics {
     fn default() -> Self {
-        let counter = |name: &str, help: &str, labels: &[&str]| IntCounterVec::new(Opts::new(name, help), labels).ok();
         let times = |name: &str, help: &str, labels: &[&str]| {
             HistogramVec::new(HistogramOpts::new(name, help).buckets(TIMES.to_vec()), labels).ok()
         };
@@ -50,25 +52,25 @@ impl Default for Metrics {
             leads: Mutex::default(),
             reconciled: counter(
                 "controller_runtime_reconcile_total",
-                "Work on single keys by controller and result.",
+                "Reconciles, by controller and result.",
                 &["controller", "result"],
             ),
-            work: times(
-                "controller_runtime_reconcile_time_seconds",
-                "Time of the work on a single key.",
-                &["controller"],
-            ),
+            work: times("controller_runtime_reconcile_time_seconds", "Duration of a reconcile.", &["controller"]),
             healing: times(
                 "stanchion_manager_heal_duration_seconds",
-                "Time from when others changed an object until it was put back.",
+                "Time from detecting drift to correcting it.",
                 &["controller"],
             ),
             reviews: counter(
                 "controller_runtime_webhook_requests_total",
-                "Reviews that were answered, by webhook and code.",
+                "Admission requests, by webhook and HTTP status code.",
                 &["webhook", "code"],
             ),
-            review_times: times("controller_runtime_webhook_latency_seconds", "Time to answer a review.", &["webhook"]),
+            review_times: times(
+                "controller_runtime_webhook_latency_seconds",
+                "Duration of an admission request.",
+                &["webhook"],
+            ),
         };
         Metrics { inner: Arc::new(inner) }
     }
@@ -146,47 +148,71 @@ impl Metrics {
         families.extend(inner.healing.iter().flat_map(Collector::collect));
         families.extend(inner.reviews.iter().flat_map(Collector::collect));
         families.extend(inner.review_times.iter().flat_map(Collector::collect));
-        families.retain(|family| !family.get_metric().is_empty());
-        let mut text = Vec::new();
-        // Writing to memory does not fail.
-        let _ = TextEncoder::new().encode(&families, &mut text);
-        out.push_str(&String::from_utf8(text).unwrap_or_default());
+        families.extend(ERRORS.iter().flat_map(Collector::collect));
+        families.extend(watch_errors().iter().flat_map(Collector::collect));
         if let Some((lease, leads)) = inner.leads.lock().as_ref() {
-            let mut gauge = Gauge::new(out, "leader_election_master_status", "Whether this manager leads.");
+            let mut gauge =
+                Gauge::new(&mut families, "leader_election_master_status", "Whether this replica is the leader.");
             gauge.sample(&[("name", lease)], i64::from(*leads));
         }
+        // Controllers register again in each term of leadership; the newest collector of a metric takes precedence.
+        inner.collectors.lock().iter().rev().for_each(|collect| collect(&mut families));
+        let mut names = HashSet::new();
+        families.retain(|family| !family.get_metric().is_empty() && names.insert(family.name().to_owned()));
+        if let Err(error) = TextEncoder::new().encode_utf8(&families, out) {
+            tracing::error!(%error, "failed to encode metrics");
+        }
         inner.queues.write(out);
-        inner.collectors.lock().iter().for_each(|collect| collect(out));
     }
 }
 
-/// One gauge with its samples. Without samples nothing is written.
-pub struct Gauge<'a> {
-    out: &'a mut String,
-    name: &'a str,
-    help: &'a str,
-    is_begun: bool,
+/// Counts a failed reconcile of any controller in this process.
+pub(crate) fn count_error(controller: &str) {
+    if let Some(errors) = &*ERRORS {
+        errors.with_label_values(&[controller]).inc();
+    }
 }
 
+fn watch_errors() -> Option<IntCounterVec> {
+    let errors = counter("stanchion_watch_errors_total", "Failed lists and watches, by resource.", &["resource"])?;
+    for (resource, count) in client::failures::watch_errors() {
+        errors.with_label_values(&[resource]).inc_by(count);
+    }
+    Some(errors)
+}
+
+fn counter(name: &str, help: &str, labels: &[&str]) -> Option<IntCounterVec> {
+    IntCounterVec::new(Opts::new(name, help), labels).ok()
+}
+
+/// A gauge that is computed at each scrape. It is omitted if it has no samples.
+pub struct Gauge<'a>(&'a mut MetricFamily);
+
 impl<'a> Gauge<'a> {
-    /// Starts a gauge.
-    pub fn new(out: &'a mut String, name: &'a str, help: &'a str) -> Self {
-        Gauge { out, name, help, is_begun: false }
+    /// Adds a gauge to the output of a collector.
+    pub fn new(out: &'a mut Families, name: &str, help: &str) -> Self {
+        let mut family = MetricFamily::default();
+        family.set_name(name.to_owned());
+        family.set_help(help.to_owned());
+        family.set_field_type(proto::MetricType::GAUGE);
+        let at = out.len();
+        out.push(family);
+        Gauge(&mut out[at])
     }
 
     /// Adds a sample.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: i64) {
-        let Gauge { name, help, .. } = *self;
-        if !std::mem::replace(&mut self.is_begun, true) {
-            let _ = writeln!(self.out, "# HELP {name} {help}\n# TYPE {name} gauge");
-        }
-        self.out.push_str(name);
-        for (i, (label, text)) in labels.iter().enumerate() {
-            self.out.push(if i == 0 { '{' } else { ',' });
-            let text = text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-            let _ = write!(self.out, "{label}=\"{text}\"");
-        }
-        let _ = writeln!(self.out, "{} {value}", if labels.is_empty() { "" } else { "}" });
+        let pair = |&(name, value): &(&str, &str)| {
+            let mut pair = proto::LabelPair::default();
+            pair.set_name(name.to_owned());
+            pair.set_value(value.to_owned());
+            pair
+        };
+        let mut gauge = proto::Gauge::default();
+        gauge.set_value(value as f64);
+        let mut metric = proto::Metric::from_gauge(gauge);
+        metric.set_label(labels.iter().map(pair).collect());
+        self.0.mut_metric().push(metric);
     }
 
     /// A sample for each condition of an object: 1 where it is true.
@@ -232,10 +258,10 @@ mod tests {
         let object =
             yaml::parse(b"status: {conditions: [{type: Ready, status: 'True'}, {type: Cordoned, status: 'False'}]}")
                 .unwrap();
-        let mut text = String::new();
-        Gauge::new(&mut text, "m", "Help.").conditions(&[("name", "a\"b\\c")], &object);
+        let mut families = Families::new();
+        Gauge::new(&mut families, "m", "Help.").conditions(&[("name", "a\"b\\c")], &object);
         assert_eq!(
-            text,
+            TextEncoder::new().encode_to_string(&families).unwrap(),
             "# HELP m Help.\n# TYPE m gauge\nm{name=\"a\\\"b\\\\c\",condition=\"Ready\"} 1\nm{name=\"a\\\"b\\\\c\",condition=\"Cordoned\"} 0\n"
         );
     }

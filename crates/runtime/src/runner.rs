@@ -1,73 +1,145 @@
-//! Workers that take keys from a queue.
+//! The controller runner: workers, retries with backoff, periodic resyncs and error reporting.
 
-use crate::metrics::Metrics;
+use crate::metrics::{self, Metrics};
+use crate::synced;
+use client::cache::Monitor;
+use client::decode::check_readable;
 use client::{Cache, Error, Lane, Queue};
-use std::future::Future;
+use futures_util::FutureExt;
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
+use tracing::Instrument;
 
-/// What is done for the keys of one queue.
+/// After this many consecutive failures, an error is considered persistent.
+const PERSISTENT_AFTER: u32 = 5;
+
+/// The logic of a controller.
 pub trait Reconciler: Send + Sync + 'static {
-    /// For the log and for measurements.
+    /// The controller's name in logs and metrics.
     const NAME: &'static str;
 
-    /// Returns the caches of the objects that the keys name.
+    /// Returns the caches of the objects that the keys name. The runner resyncs these objects periodically, and reports
+    /// persistent errors in their `Synced` condition.
     fn sources(&self) -> Vec<&Cache> {
         Vec::new()
     }
 
-    /// Does the work for one key; no two calls for the same key overlap. Gives after which time there will be work again;
-    /// after an error there is, ever later.
+    /// Reconciles one key, and returns the delay after which to reconcile it again. Calls for the same key never overlap.
+    /// Errors are retried with exponential backoff.
     fn sync(&self, key: &str) -> impl Future<Output = Result<Option<Duration>, Error>> + Send;
 }
 
-/// Lets `width` workers run.
-pub fn run<R: Reconciler>(tasks: &mut JoinSet<()>, reconciler: Arc<R>, queue: &Queue, width: usize, metrics: &Metrics) {
+/// Starts `workers` workers that pass the keys of a queue to a reconciler.
+pub fn run<R: Reconciler>(
+    tasks: &mut JoinSet<()>,
+    reconciler: Arc<R>,
+    queue: &Queue,
+    workers: usize,
+    metrics: &Metrics,
+) {
     metrics.queue(R::NAME, queue);
-    for _ in 0..width {
-        tasks.spawn(work(reconciler.clone(), queue.clone(), metrics.clone()));
+    for _ in 0..workers {
+        let (reconciler, queue, metrics) = (reconciler.clone(), queue.clone(), metrics.clone());
+        tasks.spawn(work(R::NAME, queue.clone(), move |key: String| {
+            let failures = queue.failures(&key);
+            reconcile(reconciler.clone(), key, failures, metrics.clone())
+        }));
     }
+    tasks.spawn(resync(reconciler, queue.clone()));
 }
 
-async fn work<R: Reconciler>(reconciler: Arc<R>, queue: Queue, metrics: Metrics) {
+/// Runs one worker until the queue is closed. A panic fails only the current key.
+pub async fn work<K, F>(controller: &'static str, queue: Queue<K>, sync: impl Fn(K) -> F)
+where
+    K: Clone + Eq + Hash + Debug,
+    F: Future<Output = Result<Option<Duration>, Error>>,
+{
     while let Some(key) = queue.next().await {
-        let began = Instant::now();
-        let mut task = JoinSet::new();
-        // A panic costs the work on one key only; it is tried again like any failure.
-        task.spawn({
-            let (reconciler, key) = (reconciler.clone(), key.clone());
-            async move { reconciler.sync(&key).await }
-        });
-        let outcome = task.join_next().await;
-        let result = match &outcome {
-            Some(Ok(Ok(None))) => "success",
-            Some(Ok(Ok(Some(_)))) => "requeue_after",
-            _ => "error",
-        };
-        metrics.reconciled(R::NAME, &key, result, began.elapsed());
-        match outcome {
-            Some(Ok(Ok(again))) => {
+        let span = tracing::info_span!("reconcile", controller, object = ?key);
+        match catch_panic(sync(key.clone())).instrument(span).await {
+            Ok(again) => {
                 queue.forget(&key);
                 if let Some(wait) = again {
                     queue.after(key.clone(), wait);
                 }
             }
-            Some(Ok(Err(error))) => {
-                tracing::debug!(controller = R::NAME, key, %error, "the work failed");
+            Err(error) => {
+                report(controller, format!("{key:?}").trim_matches('"'), queue.failures(&key), &error);
                 queue.retry(key.clone());
             }
-            Some(Err(error)) => {
-                tracing::error!(controller = R::NAME, key, %error, "the work broke off");
-                queue.retry(key.clone());
-            }
-            None => {}
         }
         queue.done(&key);
+        tokio::task::yield_now().await;
     }
 }
 
-/// Does what only computes, and perhaps for seconds: where other work waits for the same thread, that goes on elsewhere.
+async fn reconcile<R: Reconciler>(
+    reconciler: Arc<R>,
+    key: String,
+    failures: u32,
+    metrics: Metrics,
+) -> Result<Option<Duration>, Error> {
+    let started = Instant::now();
+    let source = reconciler.sources().into_iter().find_map(|cache| Some((cache.api()?, cache.get_key(&key)?)));
+    let outcome = match source.as_ref().map_or(Ok(()), |(_, object)| check_readable(object)) {
+        Ok(()) => catch_panic(reconciler.sync(&key)).await,
+        Err(error) => Err(error),
+    };
+    let result = match &outcome {
+        Ok(None) => "success",
+        Ok(Some(_)) => "requeue_after",
+        Err(_) => "error",
+    };
+    metrics.reconciled(R::NAME, &key, result, started.elapsed());
+    let Some((api, object)) = source else { return outcome };
+    match &outcome {
+        Err(error) if failures >= PERSISTENT_AFTER => {
+            if let Err(error) = synced::update(api, &object, Some(error)).await {
+                tracing::debug!(%error, "failed to report an error in the status");
+            }
+        }
+        Ok(_) if failures > PERSISTENT_AFTER || synced::has_error(&object) => {
+            synced::update(api, &object, None).await?
+        }
+        _ => {}
+    }
+    outcome
+}
+
+/// Turns a panic into an error. Boxing keeps idle workers small.
+fn catch_panic<T>(future: impl Future<Output = Result<T, Error>>) -> impl Future<Output = Result<T, Error>> {
+    AssertUnwindSafe(Box::pin(future))
+        .catch_unwind()
+        .map(|outcome| outcome.unwrap_or_else(|_| Err(Error::Content("the controller panicked".to_owned()))))
+}
+
+fn report(controller: &'static str, object: &str, failures: u32, error: &Error) {
+    metrics::count_error(controller);
+    // Losing a race with another writer is routine unless it keeps happening.
+    let is_race =
+        error.is_conflict() || error.is_already_exists() || error.is_not_found() || error.is_namespace_terminating();
+    if (!is_race || failures >= PERSISTENT_AFTER) && client::failures::should_warn(controller, object) {
+        tracing::warn!(controller, object, %error, "failed to reconcile; retrying");
+    } else {
+        tracing::debug!(controller, object, %error, "failed to reconcile; retrying");
+    }
+}
+
+async fn resync<R: Reconciler>(reconciler: Arc<R>, queue: Queue) {
+    let sources = reconciler.sources();
+    let monitor = sources.first().and_then(|cache| cache.api()?.client().monitor());
+    let Some(period) = monitor.and_then(Monitor::sync_period) else { return };
+    loop {
+        tokio::time::sleep(period).await;
+        sources.iter().flat_map(|cache| cache.list()).for_each(|object| queue.add(client::cache::key(&object)));
+    }
+}
+
+/// Runs CPU-bound work that may take seconds, without blocking the other tasks of this thread.
 pub fn compute<T>(work: impl FnOnce() -> T) -> T {
     use tokio::runtime::{Handle, RuntimeFlavor};
     match Handle::try_current().map(|handle| handle.runtime_flavor()) {

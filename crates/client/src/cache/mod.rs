@@ -1,8 +1,10 @@
 //! What a server has of one resource, kept up to date by a watch.
 
+mod monitor;
 mod objects;
 mod reflector;
 
+pub use monitor::Monitor;
 pub use objects::key;
 
 use crate::{Api, Error};
@@ -65,6 +67,7 @@ type Subscriber = Box<dyn Fn(&Change) + Send + Sync>;
 /// to half a minute; meanwhile it holds what it held.
 pub struct Cache {
     shared: Arc<Shared>,
+    api: Option<Api>,
     task: Option<AbortHandle>,
 }
 
@@ -73,6 +76,8 @@ struct Shared {
     /// Also held while a change is made and told, so that a subscriber misses none and sees none twice.
     subscribers: Mutex<Vec<Subscriber>>,
     synced: watch::Sender<bool>,
+    /// Why the cache cannot follow the server.
+    problem: Mutex<Option<String>>,
 }
 
 impl std::fmt::Debug for Cache {
@@ -92,7 +97,12 @@ impl Drop for Cache {
 impl Shared {
     fn new() -> Arc<Self> {
         let objects = RwLock::default();
-        Arc::new(Shared { objects, subscribers: Mutex::default(), synced: watch::channel(false).0 })
+        Arc::new(Shared {
+            objects,
+            subscribers: Mutex::default(),
+            synced: watch::channel(false).0,
+            problem: Mutex::default(),
+        })
     }
 
     /// An object came or changed.
@@ -134,15 +144,23 @@ impl Cache {
     /// Opens a cache like [`Cache::open`], which keeps of each object what `reduce` leaves. Indexes see it so, too.
     pub fn open_reduced(api: Api, selection: Selection, reduce: fn(&mut Value)) -> Arc<Cache> {
         let shared = Shared::new();
-        let task = tokio::spawn(reflector::run(api, selection, reduce, shared.clone()));
-        Arc::new(Cache { shared, task: Some(task.abort_handle()) })
+        if let Some(monitor) = api.client().monitor() {
+            monitor.register(&shared);
+        }
+        let task = tokio::spawn(reflector::run(api.clone(), selection, reduce, shared.clone()));
+        Arc::new(Cache { shared, api: Some(api), task: Some(task.abort_handle()) })
     }
 
     /// A cache of these objects, which no server changes: for tests.
     pub fn of(items: Vec<Value>) -> Arc<Cache> {
         let shared = Shared::new();
         shared.replace(items);
-        Arc::new(Cache { shared, task: None })
+        Arc::new(Cache { shared, api: None, task: None })
+    }
+
+    /// Returns the API that fills the cache, or `None` for a cache made by [`Cache::of`].
+    pub fn api(&self) -> Option<&Api> {
+        self.api.as_ref()
     }
 
     /// Whether everything that was there is in the cache.

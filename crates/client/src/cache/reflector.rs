@@ -1,7 +1,7 @@
 //! Keeps a cache as the server has it: a list, then a watch from there, and again a list when the watch cannot go on.
 
-use super::{Selection, Shared, is_outdated, key};
-use crate::{Api, ListParams, Result, WatchEvent, WatchParams};
+use super::{Monitor, Selection, Shared, is_outdated, key};
+use crate::{Api, Error, ListParams, Result, WatchEvent, WatchParams, failures};
 use object::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,41 +12,146 @@ const PAGE: u32 = 200;
 const FIRST_WAIT: Duration = Duration::from_millis(100);
 /// The longest wait.
 const LONGEST_WAIT: Duration = Duration::from_secs(30);
-
-/// What is left of each object.
+/// The longest wait while the server is unreachable or lacks the resource. Such retries cost it next to nothing.
+const LONGEST_CHEAP_WAIT: Duration = Duration::from_secs(5);
+/// The number of consecutive failures after which a cache is unhealthy.
+const UNHEALTHY_AFTER: u32 = 3;
+/// A watch that stays open this long works, even if it has no events.
+const ESTABLISHED: Duration = Duration::from_secs(1);
+/// The server ends a monitored watch after this many seconds.
+const WATCH_SECONDS: u32 = 300;
+/// A monitored watch that is still open after this time has stalled.
+const STALLED: Duration = Duration::from_secs(330);
+/// Removes the parts of an object that need not be cached.
 type Reduce = fn(&mut Value);
 
 pub(super) async fn run(api: Api, selection: Selection, reduce: Reduce, shared: Arc<Shared>) {
-    let mut wait = FIRST_WAIT;
+    let monitor = api.client().monitor().cloned();
+    let resource = api.resource();
+    let name = format!("{}.{}", resource.plural, resource.group).trim_end_matches('.').to_owned();
+    let mut reflector =
+        Reflector { api, name, monitor, selection, reduce, shared, wait: FIRST_WAIT, failures: 0, is_missing: false };
     loop {
-        if let Err(error) = follow(&api, &selection, reduce, &shared, &mut wait).await {
-            tracing::debug!(%error, resource = %api.resource().plural, "a cache cannot follow the server");
+        if let Err(error) = reflector.list_and_watch().await {
+            reflector.failed(&error);
+            reflector.back_off().await;
         }
-        tokio::time::sleep(wait).await;
-        wait = (wait * 2).min(LONGEST_WAIT);
     }
 }
 
-/// Lists, then watches until the watch has to begin anew.
-async fn follow(api: &Api, selection: &Selection, reduce: Reduce, shared: &Shared, wait: &mut Duration) -> Result<()> {
-    let (items, mut version) = list(api, selection, reduce).await?;
-    shared.replace(items);
-    *wait = FIRST_WAIT;
-    loop {
-        let before = version.clone();
-        match watch(api, selection, reduce, shared, &mut version).await {
-            Err(error) if is_outdated(&error) => return Err(error),
-            outcome => {
-                if version != before {
-                    *wait = FIRST_WAIT;
-                }
-                // A watch that ended by itself, as all do at times, goes on at once unless that brought nothing.
-                if outcome.is_err() || version == before {
-                    tokio::time::sleep(*wait).await;
-                    *wait = (*wait * 2).min(LONGEST_WAIT);
+struct Reflector {
+    api: Api,
+    /// `PLURAL.GROUP`, for messages.
+    name: String,
+    monitor: Option<Monitor>,
+    selection: Selection,
+    reduce: Reduce,
+    shared: Arc<Shared>,
+    wait: Duration,
+    /// Failures since a watch last worked.
+    failures: u32,
+    is_missing: bool,
+}
+
+impl Reflector {
+    /// Lists, then watches until the next periodic resync. Any error leads to a new list, because the server may have been
+    /// restored from a backup in the meantime.
+    async fn list_and_watch(&mut self) -> Result<()> {
+        let (items, mut version) = list(&self.api, &self.selection, self.reduce).await?;
+        self.is_missing = false;
+        self.shared.replace(items);
+        let period = self.monitor.as_ref().and_then(Monitor::sync_period);
+        let stalled = self.monitor.as_ref().map(|_| STALLED);
+        let follow = async {
+            loop {
+                let before = version.clone();
+                let outcome = within(stalled, self.watch(&mut version)).await;
+                outcome.ok_or_else(|| Error::Transport("the watch stalled".to_owned()))??;
+                if version == before {
+                    self.back_off().await;
                 }
             }
+        };
+        within(period.map(|period| period.max(2 * ESTABLISHED)), follow).await.unwrap_or(Ok(()))
+    }
+
+    /// Follows one watch to its end, advancing `version`.
+    async fn watch(&mut self, version: &mut String) -> Result<()> {
+        let params = WatchParams {
+            label_selector: self.selection.label_selector.clone(),
+            field_selector: self.selection.field_selector.clone(),
+            resource_version: version.clone(),
+            metadata_only: self.selection.metadata_only,
+            bookmarks: true,
+            timeout_seconds: if self.monitor.is_some() { WATCH_SECONDS } else { 0 },
+        };
+        let mut watch = self.api.watch(&self.selection.namespace, &params).await?;
+        loop {
+            match within((self.wait > FIRST_WAIT).then_some(ESTABLISHED), watch.next()).await {
+                Some(Some(event)) => self.apply(event?, version),
+                Some(None) => return Ok(()),
+                None => {}
+            }
+            self.wait = FIRST_WAIT;
+            self.set_healthy();
         }
+    }
+
+    fn apply(&self, event: WatchEvent, version: &mut String) {
+        match event {
+            WatchEvent::Added(object) | WatchEvent::Modified(object) => {
+                version.replace_range(.., object.meta_str("resourceVersion"));
+                self.shared.put(trimmed(object, self.reduce));
+            }
+            WatchEvent::Deleted(object) => {
+                version.replace_range(.., object.meta_str("resourceVersion"));
+                self.shared.remove(&key(&object));
+            }
+            WatchEvent::Bookmark(reached) => *version = reached,
+        }
+    }
+
+    fn failed(&mut self, error: &Error) {
+        let resource = self.name.as_str();
+        tracing::debug!(resource, %error, "relisting");
+        if error.is_unserved() || matches!(error, Error::Transport(_)) {
+            self.wait = self.wait.min(LONGEST_CHEAP_WAIT);
+        }
+        // A 404 never empties a cache: controllers would prune what the cached objects manage.
+        if error.is_unserved() && self.shared.objects.read().len() == 0 {
+            if self.monitor.is_some() && !std::mem::replace(&mut self.is_missing, true) {
+                tracing::warn!(resource, "the resource is not served; its controller is disabled until the CRD exists");
+                self.shared.replace(Vec::new());
+            }
+            return self.set_healthy();
+        }
+        self.failures = self.failures.saturating_add(1);
+        // Compaction and dropped connections are routine as long as the next attempt succeeds.
+        if self.failures > 1 || !(is_outdated(error) || matches!(error, Error::Transport(_))) {
+            failures::watch_failed(resource, error);
+        }
+        if self.failures >= UNHEALTHY_AFTER {
+            *self.shared.problem.lock() = Some(format!("failed to sync the cache of {resource}: {error}"));
+        }
+    }
+
+    fn set_healthy(&mut self) {
+        if std::mem::take(&mut self.failures) > 0 {
+            *self.shared.problem.lock() = None;
+        }
+    }
+
+    async fn back_off(&mut self) {
+        tokio::time::sleep(self.wait).await;
+        self.wait = (self.wait * 2).min(LONGEST_WAIT);
+    }
+}
+
+/// Returns `None` if there is a limit and the future exceeds it.
+async fn within<T>(limit: Option<Duration>, future: impl Future<Output = T>) -> Option<T> {
+    match limit {
+        Some(limit) => tokio::time::timeout(limit, future).await.ok(),
+        None => Some(future.await),
     }
 }
 
@@ -76,33 +181,6 @@ async fn list(api: &Api, selection: &Selection, reduce: Reduce) -> Result<(Vec<V
         }
         params.continue_token = page.continue_token;
     }
-}
-
-/// Follows a watch to its end; `version` is how far it came.
-async fn watch(api: &Api, selection: &Selection, reduce: Reduce, shared: &Shared, version: &mut String) -> Result<()> {
-    let params = WatchParams {
-        label_selector: selection.label_selector.clone(),
-        field_selector: selection.field_selector.clone(),
-        resource_version: version.clone(),
-        metadata_only: selection.metadata_only,
-        bookmarks: true,
-        timeout_seconds: 0,
-    };
-    let mut watch = api.watch(&selection.namespace, &params).await?;
-    while let Some(event) = watch.next().await {
-        match event? {
-            WatchEvent::Added(object) | WatchEvent::Modified(object) => {
-                version.replace_range(.., object.meta_str("resourceVersion"));
-                shared.put(trimmed(object, reduce));
-            }
-            WatchEvent::Deleted(object) => {
-                version.replace_range(.., object.meta_str("resourceVersion"));
-                shared.remove(&key(&object));
-            }
-            WatchEvent::Bookmark(reached) => *version = reached,
-        }
-    }
-    Ok(())
 }
 
 /// Nobody who reads a cache asks who owns which field, and the answer is long.

@@ -13,7 +13,7 @@ mod identity;
 mod verdict;
 
 use crate::context::Context;
-use crate::runner::{Running, work};
+use crate::runner::Running;
 use client::Queue;
 use client::events::EventType;
 use collector::{Collector, Task};
@@ -21,6 +21,7 @@ use feed::{Feed, Types};
 use graph::Effects;
 use object::{Value, map};
 use parking_lot::Mutex;
+use runtime::runner::work;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -1,7 +1,10 @@
 //! The admission chain: tenancy, then Applications.
 
+use crate::families::Families;
 use application::admission::{identity, is_application};
+use client::cache::Monitor;
 use object::Value;
+use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING};
 use std::sync::{Arc, OnceLock};
 
@@ -12,6 +15,10 @@ pub struct Admission {
     /// The manager's user name, set once the caches have synced.
     user: Arc<OnceLock<String>>,
     authenticates: bool,
+    pub(crate) families: Families,
+    /// Supervises the caches, once the manager is opening.
+    pub(crate) monitor: Arc<OnceLock<Monitor>>,
+    webhook_problem: Arc<Mutex<Option<String>>>,
 }
 
 impl Admission {
@@ -30,6 +37,43 @@ impl Admission {
         self.user.get().is_some()
     }
 
+    /// Restricts this chain, and the manager that is opened with it, to some controller families.
+    pub fn with_families(self, families: Families) -> Self {
+        Admission { families, ..self }
+    }
+
+    /// Checks whether the manager should receive traffic.
+    ///
+    /// # Errors
+    ///
+    /// The reasons why not, one per line.
+    pub fn readiness(&self) -> Result<(), String> {
+        let mut problems = self.monitor.get().map(Monitor::problems).unwrap_or_default();
+        problems.extend(if self.is_ready() {
+            self.webhook_problem.lock().clone()
+        } else {
+            Some("the manager is starting".to_owned())
+        });
+        if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
+    }
+
+    pub(crate) fn set_webhook_problem(&self, problem: Option<String>) {
+        *self.webhook_problem.lock() = problem;
+    }
+
+    /// Returns the mutating and validating webhooks that select the writes for this chain.
+    pub(crate) fn webhooks(&self, user: &str) -> (Vec<Value>, Vec<Value>) {
+        let (mut mutating, mut validating) = (Vec::new(), Vec::new());
+        if self.families.applications {
+            mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
+        }
+        if self.families.tenancy {
+            mutating.extend(tenancy::admission::webhooks::mutating(user));
+            validating.extend(tenancy::admission::webhooks::validating(user));
+        }
+        (mutating, validating)
+    }
+
     pub(crate) fn set_ready(&self, user: String) {
         self.user.get_or_init(|| user);
     }
@@ -40,8 +84,12 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub fn mutate(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        let mut changed = self.tenancy.mutate(request, object)?;
-        if self.authenticates && is_application(request) && self.user.get().ok_or(STARTING)? != request.user {
+        let mut changed = self.families.tenancy && self.tenancy.mutate(request, object)?;
+        if self.families.applications
+            && self.authenticates
+            && is_application(request)
+            && self.user.get().ok_or(STARTING)? != request.user
+        {
             changed |= identity::mutate(request, object)?;
         }
         Ok(changed)

@@ -1,9 +1,9 @@
 //! The registrations by which other API servers send their writes here.
 
+use super::Admission;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use client::Resource;
 use object::{Map, Value, map};
-use tenancy::admission::webhooks;
 use tenancy::api::GROUP;
 
 /// MutatingWebhookConfigurations.
@@ -62,6 +62,16 @@ pub fn registrations(
     user: &str,
     authenticates: bool,
 ) -> [(Resource, Value); 2] {
+    configurations(endpoint, authorities, user, &Admission::default().authenticating(authenticates))
+}
+
+/// Returns the webhook configurations for an admission chain.
+pub(crate) fn configurations(
+    endpoint: &Endpoint,
+    authorities: &str,
+    user: &str,
+    admission: &Admission,
+) -> [(Resource, Value); 2] {
     let complete = |path: &str, mut webhooks: Vec<Value>| {
         for webhook in &mut webhooks {
             let name = format!("{}.{NAME}.{GROUP}", webhook.str_at(&["name"]).unwrap_or_default());
@@ -70,8 +80,8 @@ pub fn registrations(
         }
         webhooks
     };
-    let mutating = [application::admission::mutating_webhooks(user, authenticates), webhooks::mutating(user)].concat();
-    let (mutating, validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, webhooks::validating(user)));
+    let (mutating, validating) = admission.webhooks(user);
+    let (mutating, validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, validating));
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }
 
@@ -97,7 +107,8 @@ pub fn is_as_wanted(live: &Value, wanted: &Value) -> bool {
     fn contains(live: &Map, wanted: &Map) -> bool {
         wanted.iter().all(|(key, wanted)| live.get(key).is_some_and(|live| within(live, wanted)))
     }
-    within(live.get("webhooks").unwrap_or(&Value::Null), wanted.get("webhooks").unwrap_or(&Value::Null))
+    let none = Value::Array(Vec::new());
+    within(live.get("webhooks").unwrap_or(&none), wanted.get("webhooks").unwrap_or(&none))
 }
 
 #[cfg(test)]

@@ -73,6 +73,7 @@ fn judge(admission: &Admission, step: Step, asked: &Value, now: Timestamp) -> Re
         now,
     };
     let object = there("object");
+    object.map(client::decode::check_readable).transpose().map_err(|error| error.to_string())?;
     match (step, object) {
         (Step::Validate, object) => admission.validate(&request, object).map(|()| Vec::new()),
         (Step::Mutate, None) => Ok(Vec::new()),

@@ -1,4 +1,4 @@
-//! How the controller of Applications runs: flags as KubeVela has them.
+//! Flags of the Application controller, named like KubeVela's.
 
 use crate::cluster::Connections;
 use clap::Args as ClapArgs;
@@ -11,27 +11,27 @@ use std::time::Duration;
 #[derive(Debug, ClapArgs)]
 #[group(id = "applications")]
 pub struct Args {
-    /// Namespace of the Secrets of the clusters into which Applications deploy
+    /// Namespace of the Secrets that hold the credentials of managed clusters
     #[arg(long, value_name = "NAME", default_value = NAMESPACE, env = "STANCHION_CLUSTER_NAMESPACE")]
     cluster_namespace: String,
 
-    /// How often Applications are looked at, although nothing was heard
+    /// Interval between periodic resyncs of each Application
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = object::duration::positive, env = "STANCHION_APPLICATION_RE_SYNC_PERIOD")]
     application_re_sync_period: Duration,
 
-    /// How many Applications are worked on at a time
+    /// Number of Applications reconciled concurrently
     #[arg(long, value_name = "NUMBER", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..), env = "STANCHION_CONCURRENT_RECONCILES")]
     concurrent_reconciles: u16,
 
-    /// How many revisions of an Application are kept beside the current one
+    /// Number of old revisions retained per Application
     #[arg(long, value_name = "NUMBER", default_value_t = 10, env = "STANCHION_APPLICATION_REVISION_LIMIT")]
     application_revision_limit: u32,
 
-    /// How many revisions of a definition are kept beside the current one and those that Applications name
+    /// Number of old revisions retained per definition, in addition to those that Applications use
     #[arg(long, value_name = "NUMBER", default_value_t = 20, env = "STANCHION_DEFINITION_REVISION_LIMIT")]
     definition_revision_limit: u32,
 
-    /// Carry Applications out with the rights of whoever declares them, not with the manager's
+    /// Deploy each Application with the permissions of the user who wrote it
     #[arg(long, env = "STANCHION_AUTHENTICATE_APPLICATIONS")]
     pub authenticate_applications: bool,
 }

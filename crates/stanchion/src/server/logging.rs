@@ -18,7 +18,7 @@ pub enum Format {
 
 /// Starts logging; gives what changes how much is logged. The error names what is wrong with the filter.
 pub fn start(level: &str, format: Format) -> Result<Verbosity, String> {
-    let filter = EnvFilter::try_new(level).map_err(|e| format!("--log-level {level}: {e}"))?;
+    let filter = EnvFilter::try_new(expand(level)).map_err(|e| format!("--log-level {level}: {e}"))?;
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     Ok(match format {
         Format::Text => {
@@ -36,10 +36,19 @@ pub fn start(level: &str, format: Format) -> Result<Verbosity, String> {
     })
 }
 
+/// Extends `manager=LEVEL` to the crates that the manager runs. Explicit directives for them take precedence.
+fn expand(filter: &str) -> String {
+    let level = filter.split(',').rev().find_map(|directive| directive.strip_prefix("manager="));
+    level.map_or_else(
+        || filter.to_owned(),
+        |level| format!("runtime={level},tenancy={level},application={level},{filter}"),
+    )
+}
+
 fn verbosity<S: 'static>(handle: Handle<EnvFilter, S>, started: &str) -> Verbosity {
     let started = started.to_owned();
     Arc::new(move |text| {
-        let filter = EnvFilter::try_new(filter(text.trim(), &started)?).map_err(|e| e.to_string())?;
+        let filter = EnvFilter::try_new(expand(&filter(text.trim(), &started)?)).map_err(|e| e.to_string())?;
         handle.reload(filter).map_err(|e| e.to_string())
     })
 }

@@ -22,13 +22,8 @@ pub(super) struct Managed(pub manager::Admission);
 /// Writes the definitions of the kinds, so that they are served when the server says that it is ready.
 pub(super) async fn install(server: &Arc<Server>) {
     let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
-    let outcome = async {
-        manager::kinds::install(&client).await?;
-        manager::roles::grant(&client).await;
-        application::kinds::install(&client).await
-    };
-    if let Err(error) = outcome.await {
-        tracing::error!(%error, "the kinds of tenants and applications cannot be written");
+    if let Err(error) = manager::install_crds(&client, manager::Families::default()).await {
+        tracing::error!(%error, "failed to install the CRDs for tenancy and Applications");
     }
 }
 

@@ -5,13 +5,13 @@ use super::controllers::Controllers;
 use super::manager;
 use ::controllers::{Context, InProcess, Settings, start};
 use ::manager::Manager;
+use ::manager::election::identity;
 use apiserver::Server;
 use client::election::{Election, Timing};
 use client::events::Recorder;
 use client::resources::LEASES;
 use client::{Client, Clock};
 use std::future::pending;
-use std::hash::{BuildHasher, RandomState};
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -92,12 +92,4 @@ impl Work {
         }
         pending().await
     }
-}
-
-/// A name that no other server has: that of the machine and something random.
-fn identity() -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok().or_else(|| std::env::var("HOSTNAME").ok());
-    let host = host.unwrap_or_default();
-    let random = || RandomState::new().hash_one(std::process::id());
-    format!("{}_{:016x}{:016x}", host.trim(), random(), random())
 }

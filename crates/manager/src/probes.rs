@@ -1,40 +1,33 @@
 //! `/metrics` and health of `stanchion manager`, over plain HTTP.
 
-use super::everybody;
-use crate::cluster::Failure;
-use apiserver::auth::UserInfo;
+use crate::{Admission, Error, Metrics};
+use apiserver::auth::{Authenticator, UserInfo};
 use apiserver::http::{Handler, Listener};
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
-use manager::{Admission, Metrics};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How long answers may still take at the end.
+/// How long requests in flight may take at shutdown.
 const DRAIN: Duration = Duration::from_secs(1);
 
-/// Serves the measurements on an address until the sender that this gives is dropped.
-pub async fn serve(
-    address: SocketAddr,
-    metrics: Metrics,
-    admission: Admission,
-) -> Result<watch::Sender<bool>, Failure> {
-    let listener = Listener::bind(address, None, everybody()).await;
-    let listener = listener.map_err(|e| format!("--metrics-listen {address}: {e}"))?;
+/// Serves metrics and health probes until the returned sender is dropped.
+pub async fn serve(address: SocketAddr, metrics: Metrics, admission: Admission) -> Result<watch::Sender<bool>, Error> {
+    let listener = Listener::bind(address, None, anonymous()).await.map_err(|e| Error::Listen(address, e))?;
     let (stop, stopped) = watch::channel(false);
-    tokio::spawn(listener.serve(Arc::new(Page { metrics, admission }), stopped, DRAIN));
+    tokio::spawn(listener.serve(Arc::new(Probes { metrics, admission }), stopped, DRAIN));
     Ok(stop)
 }
 
-struct Page {
+struct Probes {
     metrics: Metrics,
     admission: Admission,
 }
 
-impl Handler for Page {
+impl Handler for Probes {
     type Body = Full<Bytes>;
 
     async fn handle(self: &Arc<Self>, request: Request<Bytes>, _: UserInfo) -> Response<Full<Bytes>> {
@@ -49,24 +42,30 @@ impl Handler for Page {
                 response
             }
             (&Method::GET, path) => health(&self.admission, path),
-            _ => said(StatusCode::NOT_FOUND, "404 page not found"),
+            _ => plain_text(StatusCode::NOT_FOUND, "404 page not found"),
         }
     }
 }
 
-/// The pages that say whether this program lives, and whether it is ready.
-pub fn health(admission: &Admission, path: &str) -> Response<Full<Bytes>> {
+/// Responds to a liveness or readiness probe.
+pub(crate) fn health(admission: &Admission, path: &str) -> Response<Full<Bytes>> {
     match path {
-        "/healthz" | "/livez" => said(StatusCode::OK, "ok"),
-        "/readyz" if admission.is_ready() => said(StatusCode::OK, "ok"),
-        "/readyz" => said(StatusCode::SERVICE_UNAVAILABLE, "the manager is starting"),
-        _ => said(StatusCode::NOT_FOUND, "404 page not found"),
+        "/healthz" | "/livez" => plain_text(StatusCode::OK, "ok"),
+        "/readyz" => match admission.readiness() {
+            Ok(()) => plain_text(StatusCode::OK, "ok"),
+            Err(cause) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &cause),
+        },
+        _ => plain_text(StatusCode::NOT_FOUND, "404 page not found"),
     }
 }
 
-/// A text as an answer.
-pub fn said(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
+pub(crate) fn plain_text(status: StatusCode, text: &str) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::from(text.to_owned()));
     *response.status_mut() = status;
     response
+}
+
+/// Probes and AdmissionReviews need no authentication.
+pub(crate) fn anonymous() -> Authenticator {
+    Authenticator { anonymous: true, ..Authenticator::default() }
 }

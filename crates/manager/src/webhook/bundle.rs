@@ -3,7 +3,7 @@
 //! An authority is replaced in steps, so that no call is refused: first the new one is trusted beside the old one, after a
 //! while it signs, and after a longer one the old one is forgotten.
 
-use crate::server::pki::{authority_params, names_of, server_params};
+use crate::certificates::{authority_params, names_of, server_params};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use object::{Map, Value, map};
 use rcgen::{Issuer, KeyPair};

@@ -1,0 +1,85 @@
+//! The webhook server of a standalone manager, with its certificate and webhook configurations.
+
+mod bundle;
+mod registrar;
+mod server;
+
+use crate::admission::registration::Endpoint;
+use crate::probes::anonymous;
+use crate::{Admission, Error, Metrics};
+use apiserver::http::{Listener, Tls};
+use client::Client;
+use registrar::Registrar;
+use server::{Reviewer, ServingCertificate};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+/// How long requests in flight may take at shutdown.
+const DRAIN: Duration = Duration::from_secs(1);
+
+/// A reference to a namespaced object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamespacedName {
+    /// The namespace.
+    pub namespace: String,
+    /// The name.
+    pub name: String,
+}
+
+/// Settings of the webhook server.
+#[derive(Clone, Debug)]
+pub struct Config {
+    /// The address to listen on.
+    pub listen: SocketAddr,
+    /// Where the API server reaches the webhooks.
+    pub endpoint: Endpoint,
+    /// The DNS names and IP addresses of the serving certificate.
+    pub names: Vec<String>,
+    /// The Secret in which all replicas share the certificate.
+    pub secret: NamespacedName,
+    /// A ClusterRole that owns the webhook configurations, so that they are garbage-collected with it.
+    pub owner: Option<String>,
+}
+
+/// A running webhook server. Dropping it stops the server and leaves the webhook configurations in place.
+pub struct Webhooks {
+    registrar: Arc<Registrar>,
+    tasks: JoinSet<()>,
+    _stop: watch::Sender<bool>,
+}
+
+impl Webhooks {
+    /// Obtains a certificate and starts listening. Reviews get a 503 until `admission` is ready.
+    ///
+    /// # Errors
+    ///
+    /// The certificate cannot be stored or used, or the address cannot be bound.
+    pub async fn start(
+        client: &Client,
+        config: Config,
+        admission: &Admission,
+        metrics: &Metrics,
+    ) -> Result<Self, Error> {
+        let (address, served) = (config.listen, Arc::new(ServingCertificate::default()));
+        admission.set_webhook_problem(Some("the webhooks are not registered yet".to_owned()));
+        let registrar = Arc::new(Registrar::new(client, config, admission.clone(), served.clone()));
+        registrar.certificate().await?;
+        let tls = Arc::new(Tls::new(server::tls(served)?));
+        let listener = Listener::bind(address, Some(tls), anonymous()).await.map_err(|e| Error::Listen(address, e))?;
+        let (stop, stopped) = watch::channel(false);
+        let handler = Arc::new(Reviewer { admission: admission.clone(), metrics: metrics.clone() });
+        let mut tasks = JoinSet::new();
+        tasks.spawn(async move {
+            listener.serve(handler, stopped, DRAIN).await;
+        });
+        Ok(Webhooks { registrar, tasks, _stop: stop })
+    }
+
+    /// Starts maintaining the certificate and the webhook configurations, for a manager that authenticates as `user`.
+    pub fn register(&mut self, user: &str) {
+        self.tasks.spawn(self.registrar.clone().run(user.to_owned()));
+    }
+}

@@ -1,0 +1,115 @@
+//! The HTTPS handler for AdmissionReviews.
+
+use super::bundle::Bundle;
+use crate::admission::registration::{MUTATE_PATH, VALIDATE_PATH};
+use crate::admission::review::{self, Step};
+use crate::probes::{health, plain_text};
+use crate::{Admission, Error, Metrics};
+use apiserver::auth::UserInfo;
+use apiserver::http::Handler;
+use bytes::Bytes;
+use http::{HeaderValue, Method, Request, Response, StatusCode, header};
+use http_body_util::Full;
+use jiff::Timestamp;
+use object::{Value, json};
+use parking_lot::RwLock;
+use rustls::ServerConfig;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The size limit of a review in bytes. A review holds two versions of an object.
+const MAX_REVIEW: usize = 8 * 1024 * 1024;
+/// A ServiceAccount's denied request is rechecked, because the leader may have just recorded that it impersonates it.
+const RECHECKS: usize = 6;
+const RECHECK_INTERVAL: Duration = Duration::from_millis(150);
+
+/// The certificate that is served now. Connections keep what they began with.
+#[derive(Debug, Default)]
+pub struct ServingCertificate(RwLock<Option<Arc<CertifiedKey>>>);
+
+impl ServingCertificate {
+    /// Serves the certificate of a bundle from now on.
+    pub fn set(&self, bundle: &Bundle) -> Result<(), Error> {
+        let chain = CertificateDer::pem_slice_iter(bundle.certificate.as_bytes()).collect::<Result<Vec<_>, _>>()?;
+        let key = PrivateKeyDer::from_pem_slice(bundle.key.as_bytes())?;
+        let certified = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?;
+        *self.0.write() = Some(Arc::new(certified));
+        Ok(())
+    }
+}
+
+impl ResolvesServerCert for ServingCertificate {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.0.read().clone()
+    }
+}
+
+pub fn tls(served: Arc<ServingCertificate>) -> Result<ServerConfig, rustls::Error> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+    let mut config = builder.with_no_client_auth().with_cert_resolver(served);
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(config)
+}
+
+/// Answers reviews.
+pub struct Reviewer {
+    pub admission: Admission,
+    pub metrics: Metrics,
+}
+
+impl Handler for Reviewer {
+    type Body = Full<Bytes>;
+
+    async fn handle(self: &Arc<Self>, request: Request<Bytes>, _: UserInfo) -> Response<Full<Bytes>> {
+        let step = match (request.method(), request.uri().path()) {
+            (&Method::POST, MUTATE_PATH) => Step::Mutate,
+            (&Method::POST, VALIDATE_PATH) => Step::Validate,
+            (&Method::GET, path) => return health(&self.admission, path),
+            _ => return plain_text(StatusCode::NOT_FOUND, "404 page not found"),
+        };
+        let began = Instant::now();
+        let response = self.respond(step, request.body()).await;
+        let name = if step == Step::Mutate { "mutate" } else { "validate" };
+        self.metrics.reviewed(name, response.status().as_u16(), began.elapsed());
+        response
+    }
+
+    fn max_body(&self) -> usize {
+        MAX_REVIEW
+    }
+}
+
+impl Reviewer {
+    async fn respond(&self, step: Step, body: &[u8]) -> Response<Full<Bytes>> {
+        let review = match client::decode::envelope(body, 2) {
+            Ok(review) => review,
+            Err(error) => return plain_text(StatusCode::BAD_REQUEST, &error.to_string()),
+        };
+        match self.answer(step, &review).await {
+            Ok(answer) => {
+                let mut response = Response::new(Full::from(json::to_vec(&answer)));
+                response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+                response
+            }
+            Err(why) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &why),
+        }
+    }
+
+    async fn answer(&self, step: Step, request: &Value) -> Result<Value, String> {
+        let mut answer = review::answer(&self.admission, step, request, Timestamp::now())?;
+        if review::user(request).starts_with("system:serviceaccount:") {
+            for _ in 0..RECHECKS {
+                if !review::is_refusal(&answer) {
+                    break;
+                }
+                tokio::time::sleep(RECHECK_INTERVAL).await;
+                answer = review::answer(&self.admission, step, request, Timestamp::now())?;
+            }
+        }
+        Ok(answer)
+    }
+}
