@@ -4,6 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use bytes::{Buf, Bytes, BytesMut};
+use futures_util::{SinkExt, StreamExt};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Response, StatusCode, header};
 use http_body_util::BodyExt;
@@ -11,7 +12,11 @@ use hyper::body::Body;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::{self, Message};
 
 /// What the protocol has both sides append to the client's key.
 const SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -19,12 +24,6 @@ const SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 const TOKEN: &str = "base64url.bearer.authorization.k8s.io.";
 /// The largest message that a client may send, in bytes: nobody listens to what it says.
 const LARGEST: usize = 64 * 1024;
-
-const TEXT: u8 = 1;
-const BINARY: u8 = 2;
-const CLOSE: u8 = 8;
-const PING: u8 = 9;
-const PONG: u8 = 10;
 
 /// Marks an answer that is a stream of messages, and says how they follow each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,7 +97,7 @@ impl Wish {
         tokio::spawn(async move {
             let sent = match self.connection.await {
                 Ok(connection) => converse(TokioIo::new(connection), response.into_body(), messages).await,
-                Err(error) => Err(std::io::Error::other(error)),
+                Err(error) => Err(std::io::Error::other(error).into()),
             };
             if let Err(error) = sent {
                 tracing::debug!(%error, "a watch over a WebSocket broke");
@@ -141,100 +140,42 @@ fn accept(key: &str) -> String {
     STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, format!("{key}{SALT}").as_bytes()))
 }
 
-/// Sends the messages of a body until it ends or the client says that it has enough.
-async fn converse<S, B>(stream: S, body: B, messages: Messages) -> std::io::Result<()>
+/// Sends the messages of a body until it ends or the client closes the connection.
+async fn converse<S, B>(stream: S, body: B, messages: Messages) -> tungstenite::Result<()>
 where
-    S: tokio::io::AsyncRead + tokio::io::AsyncWrite,
+    S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin,
     B: Body<Data = Bytes>,
 {
-    let (mut reader, mut writer) = tokio::io::split(stream);
+    let limits = WebSocketConfig::default().max_message_size(Some(LARGEST)).max_frame_size(Some(LARGEST));
+    let mut socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(limits.read_buffer_size(1024))).await;
     let mut body = std::pin::pin!(body);
-    let (mut told, mut heard) = (BytesMut::new(), BytesMut::new());
-    let kind = if messages == Messages::Lines { TEXT } else { BINARY };
+    let mut pending = BytesMut::new();
     loop {
         tokio::select! {
             frame = body.frame() => {
-                let Some(Ok(frame)) = frame else { break };
-                told.extend_from_slice(frame.data_ref().map(|data| &data[..]).unwrap_or_default());
-                let mut out = Vec::with_capacity(told.len() + 64);
-                while let Some(message) = messages.next(&mut told) {
-                    write(&mut out, kind, &message);
-                }
-                writer.write_all(&out).await?;
-                // TLS may hold some of it back.
-                writer.flush().await?;
-            }
-            read = reader.read_buf(&mut heard) => {
-                if read? == 0 {
-                    return Ok(());
-                }
-                while let Some((kind, content)) = read_message(&mut heard)? {
-                    match kind {
-                        CLOSE => return end(&mut writer, &content).await,
-                        PING => {
-                            let mut out = Vec::new();
-                            write(&mut out, PONG, &content);
-                            writer.write_all(&out).await?;
-                            writer.flush().await?;
-                        }
-                        _ => {}
-                    }
+                let Some(Ok(frame)) = frame else {
+                    socket.close(Some(CloseFrame { code: CloseCode::Normal, reason: "".into() })).await?;
+                    break;
+                };
+                pending.extend_from_slice(frame.data_ref().map(|data| &data[..]).unwrap_or_default());
+                while let Some(content) = messages.next(&mut pending) {
+                    let message = match messages {
+                        Messages::Lines => Message::Text(content.try_into()?),
+                        Messages::Counted => Message::Binary(content),
+                    };
+                    socket.feed(message).await?;
                 }
             }
+            // Reading queues the replies to pings and close frames.
+            received = socket.next() => match received.transpose()? {
+                Some(Message::Close(_)) => continue,
+                Some(_) => {}
+                None => break,
+            },
         }
+        socket.flush().await?;
     }
-    // 1000: all that was to be said is said.
-    end(&mut writer, &1000u16.to_be_bytes()).await
-}
-
-async fn end(writer: &mut (impl AsyncWriteExt + Unpin), content: &[u8]) -> std::io::Result<()> {
-    let mut out = Vec::new();
-    write(&mut out, CLOSE, content);
-    writer.write_all(&out).await?;
-    writer.shutdown().await
-}
-
-/// Appends a message in a frame of its own, as servers send it.
-fn write(out: &mut Vec<u8>, kind: u8, content: &[u8]) {
-    // 128: it is the last frame of its message.
-    out.push(128 | kind);
-    match content.len() {
-        length @ ..126 => out.push(length as u8),
-        length @ ..0x1_0000 => {
-            out.push(126);
-            out.extend_from_slice(&(length as u16).to_be_bytes());
-        }
-        length => {
-            out.push(127);
-            out.extend_from_slice(&(length as u64).to_be_bytes());
-        }
-    }
-    out.extend_from_slice(content);
-}
-
-/// Takes the first frame out of what a client sent, if it is there in full: its kind and its content.
-fn read_message(buffer: &mut BytesMut) -> std::io::Result<Option<(u8, BytesMut)>> {
-    let Some([first, second]) = buffer.first_chunk::<2>().copied() else { return Ok(None) };
-    let (extended, mask) = (usize::from(second & 127), 4);
-    let (head, length) = match extended {
-        126 => match buffer.get(2..4).and_then(|bytes| bytes.try_into().ok()) {
-            Some(bytes) => (4, usize::from(u16::from_be_bytes(bytes))),
-            None => return Ok(None),
-        },
-        127 => (10, usize::MAX),
-        length => (2, length),
-    };
-    // Clients mask what they send.
-    if second & 128 == 0 || length > LARGEST {
-        return Err(std::io::Error::other("a frame that is not masked, or too large"));
-    }
-    if buffer.len() < head + mask + length {
-        return Ok(None);
-    }
-    let mut frame = buffer.split_to(head + mask + length).split_off(head);
-    let mut content = frame.split_off(mask);
-    content.iter_mut().zip(frame.iter().cycle()).for_each(|(byte, key)| *byte ^= key);
-    Ok(Some((first & 15, content)))
+    Ok(socket.get_mut().shutdown().await?)
 }
 
 #[cfg(test)]
@@ -244,22 +185,15 @@ mod tests {
     use http_body_util::StreamBody;
     use hyper::body::Frame;
     use std::convert::Infallible;
+    use tokio::io::AsyncReadExt;
+
+    const TEXT: u8 = 1;
+    const CLOSE: u8 = 8;
+    const PING: u8 = 9;
 
     #[test]
     fn the_key_is_answered_as_the_standard_has_it() {
         assert_eq!(accept("dGhlIHNhbXBsZSBub25jZQ=="), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
-    }
-
-    #[test]
-    fn lengths_take_the_fewest_bytes() {
-        for (length, head) in [(0, &[0x81, 0][..]), (125, &[0x81, 125]), (126, &[0x81, 126, 0, 126])] {
-            let mut out = Vec::new();
-            write(&mut out, TEXT, &vec![b'x'; length]);
-            assert_eq!((&out[..head.len()], out.len()), (head, head.len() + length));
-        }
-        let mut out = Vec::new();
-        write(&mut out, BINARY, &vec![0; 0x1_0000]);
-        assert_eq!(&out[..10], [0x82, 127, 0, 0, 0, 0, 0, 1, 0, 0]);
     }
 
     #[test]
@@ -300,17 +234,14 @@ mod tests {
         out
     }
 
-    #[test]
-    fn frames_of_clients_are_unmasked_when_they_are_whole() {
-        let whole = masked(PING, b"hello");
-        for end in 0..whole.len() {
-            assert_eq!(read_message(&mut BytesMut::from(&whole[..end])).unwrap(), None, "{end}");
+    #[tokio::test]
+    async fn unmasked_and_oversized_frames_end_the_connection() {
+        for frame in [&[0x81, 1, b'x'][..], &[0x81, 255, 0, 0, 0, 0, 1, 0, 0, 0, 1, 2, 3, 4]] {
+            let (mut client, server) = tokio::io::duplex(1024);
+            client.write_all(frame).await.unwrap();
+            let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>());
+            assert!(converse(server, body, Messages::Lines).await.is_err(), "{frame:?}");
         }
-        let mut buffer = BytesMut::from(&whole[..]);
-        assert_eq!(read_message(&mut buffer).unwrap(), Some((PING, BytesMut::from("hello"))));
-        assert!(buffer.is_empty());
-        assert!(read_message(&mut BytesMut::from(&[0x81, 1, b'x'][..])).is_err(), "not masked");
-        assert!(read_message(&mut BytesMut::from(&[0x81, 255, 0][..])).is_err(), "too large");
     }
 
     #[tokio::test]
