@@ -47,6 +47,5 @@ mod server;
 pub mod strategy;
 pub mod table;
 pub mod webhooks;
-mod yaml;
 
 pub use server::{Clock, MoreMetrics, Options, Server, StartError};

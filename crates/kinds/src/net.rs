@@ -5,22 +5,7 @@ use object::field::{FieldError, Path};
 use object::go;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Reads an address; leading zeros in IPv4 parts, which Go's old parser took, are taken.
-pub(crate) fn parse_ip(text: &str) -> Option<IpAddr> {
-    if text.contains(':') {
-        return text.parse::<Ipv6Addr>().ok().filter(|_| !text.contains('%')).map(IpAddr::V6);
-    }
-    let mut parts = [0u8; 4];
-    let mut count = 0;
-    for part in text.split('.') {
-        if part.is_empty() || part.len() > 3 || !part.bytes().all(|b| b.is_ascii_digit()) {
-            return None;
-        }
-        *parts.get_mut(count)? = part.parse().ok()?;
-        count += 1;
-    }
-    (count == 4).then(|| IpAddr::V4(Ipv4Addr::from(parts)))
-}
+pub(crate) use goformat::ip::{parse_cidr_lenient as parse_cidr, parse_lenient as parse_ip};
 
 /// An address that must be valid.
 pub(crate) fn ip(text: &str, path: &Path<'_>, out: &mut Errors) {
@@ -28,18 +13,6 @@ pub(crate) fn ip(text: &str, path: &Path<'_>, out: &mut Errors) {
         let why = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
         out.push(FieldError::invalid(path, text, why));
     }
-}
-
-/// Reads a network: address and length of the prefix.
-pub(crate) fn parse_cidr(text: &str) -> Option<(IpAddr, u8)> {
-    let (address, length) = text.split_once('/')?;
-    let address = parse_ip(address)?;
-    let most = if address.is_ipv4() { 32 } else { 128 };
-    if length.is_empty() || length.len() > 3 || !length.bytes().all(|b| b.is_ascii_digit()) {
-        return None;
-    }
-    let length: u8 = length.parse().ok()?;
-    (length <= most).then_some((address, length))
 }
 
 /// A network that must be valid.

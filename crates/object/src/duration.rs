@@ -8,7 +8,7 @@ use std::time::Duration;
 ///
 /// It is no duration.
 pub fn go(text: &str) -> Result<Duration, String> {
-    read(text, &UNITS[2..])
+    non_negative(text, goformat::duration::parse(text))
 }
 
 /// Go's notation with days and weeks: `1d`, `2w`.
@@ -17,7 +17,7 @@ pub fn go(text: &str) -> Result<Duration, String> {
 ///
 /// It is no duration.
 pub fn extended(text: &str) -> Result<Duration, String> {
-    read(text, UNITS)
+    non_negative(text, goformat::duration::parse_with_days(text))
 }
 
 /// Go's notation, of more than nothing.
@@ -26,7 +26,9 @@ pub fn extended(text: &str) -> Result<Duration, String> {
 ///
 /// It is no duration, or one of zero.
 pub fn positive(text: &str) -> Result<Duration, String> {
-    go(text).and_then(|time| if time.is_zero() { Err("it has to be more than nothing".to_owned()) } else { Ok(time) })
+    go(text).and_then(
+        |time| if time.is_zero() { Err("the duration must be greater than zero".to_owned()) } else { Ok(time) },
+    )
 }
 
 /// A duration in Go's notation.
@@ -40,36 +42,9 @@ pub fn to_text(duration: Duration) -> String {
     }
 }
 
-/// Units and their length in nanoseconds; longer names first where one begins another.
-const UNITS: &[(&str, u64)] = &[
-    ("w", 604_800_000_000_000),
-    ("d", 86_400_000_000_000),
-    ("ms", 1_000_000),
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("h", 3_600_000_000_000),
-    ("m", 60_000_000_000),
-    ("s", 1_000_000_000),
-];
-
-fn read(text: &str, units: &[(&str, u64)]) -> Result<Duration, String> {
-    let invalid = || format!("invalid duration {}", crate::go::quote(text));
-    if text == "0" {
-        return Ok(Duration::ZERO);
-    }
-    let mut rest = text;
-    let mut total = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(invalid)?;
-        let (number, after) = rest.split_at(digits);
-        let number: f64 = number.parse().map_err(|_| invalid())?;
-        let (unit, nanos) = units.iter().find(|(u, _)| after.starts_with(u)).ok_or_else(invalid)?;
-        let part = Duration::try_from_secs_f64(number * (*nanos as f64) / 1e9).map_err(|_| invalid())?;
-        total = total.checked_add(part).ok_or_else(invalid)?;
-        rest = &after[unit.len()..];
-    }
-    if text.is_empty() { Err(invalid()) } else { Ok(total) }
+fn non_negative(text: &str, nanos: Result<i64, String>) -> Result<Duration, String> {
+    let nanos = nanos.ok().and_then(|nanos| u64::try_from(nanos).ok());
+    nanos.map(Duration::from_nanos).ok_or_else(|| format!("invalid duration {}", crate::go::quote(text)))
 }
 
 #[cfg(test)]

@@ -3,72 +3,7 @@
 use crate::Value;
 use std::fmt::Write;
 
-/// A string as `strconv.Quote` writes it: double quotes, Go's escapes, non-printable characters escaped.
-pub fn quote(s: &str) -> String {
-    let mut out = String::with_capacity(s.len() + 2);
-    out.push('"');
-    for c in s.chars() {
-        push_escaped(&mut out, c, '"');
-    }
-    out.push('"');
-    out
-}
-
-/// A character as `strconv.QuoteRune` writes it: `'x'`.
-pub fn quote_char(c: char) -> String {
-    let mut out = String::from("'");
-    push_escaped(&mut out, c, '\'');
-    out.push('\'');
-    out
-}
-
-fn push_escaped(out: &mut String, c: char, delimiter: char) {
-    match c {
-        '\\' => out.push_str("\\\\"),
-        '\u{7}' => out.push_str("\\a"),
-        '\u{8}' => out.push_str("\\b"),
-        '\u{c}' => out.push_str("\\f"),
-        '\n' => out.push_str("\\n"),
-        '\r' => out.push_str("\\r"),
-        '\t' => out.push_str("\\t"),
-        '\u{b}' => out.push_str("\\v"),
-        c if c == delimiter => {
-            out.push('\\');
-            out.push(c);
-        }
-        c if is_print(c) => out.push(c),
-        c if (c as u32) < 0x80 => {
-            let _ = write!(out, "\\x{:02x}", c as u32);
-        }
-        c if (c as u32) < 0x1_0000 => {
-            let _ = write!(out, "\\u{:04x}", c as u32);
-        }
-        c => {
-            let _ = write!(out, "\\U{:08x}", c as u32);
-        }
-    }
-}
-
-/// Whether Go's `strconv.IsPrint` holds: letters, marks, numbers, punctuation, symbols and the ASCII space.
-///
-/// Unassigned code points are told apart only as far as `char::escape_debug` knows them.
-pub fn is_print(c: char) -> bool {
-    match c {
-        ' '..='~' => true,
-        c if c < '\u{a1}' => false,
-        '\u{ad}' => false,
-        c if c.is_whitespace() => false,
-        c => {
-            // escape_debug leaves printable characters alone, and escapes combining marks only at the start of a string.
-            let mut escaped = c.escape_debug();
-            escaped.len() == 1 && escaped.next() == Some(c) || c.is_alphanumeric() || is_mark(c)
-        }
-    }
-}
-
-fn is_mark(c: char) -> bool {
-    matches!(c as u32, 0x300..=0x36f | 0x483..=0x489 | 0x591..=0x5bd | 0x610..=0x61a | 0x64b..=0x65f | 0x1ab0..=0x1aff | 0x1dc0..=0x1dff | 0x20d0..=0x20f0 | 0xfe00..=0xfe0f | 0xfe20..=0xfe2f)
-}
+pub use goformat::{is_print, quote, quote_char};
 
 /// A float as `strconv.FormatFloat(f, 'g', -1, 64)` writes it, which is what `%v` prints: shortest digits, with an
 /// exponent below 1e-4 and from 1e+06 on.

@@ -179,7 +179,7 @@ fn encodings() {
         ),
         (r#"toPrettyJson (dict "a" (list 1) "b" (dict))"#, "{\n  \"a\": [\n    1\n  ],\n  \"b\": {}\n}"),
         (r#"(fromJson "{\"a\":[1]}").a | print (fromJson "{" | kindOf)"#, "invalid[1]"),
-        (r#"toYaml (dict "a" (list 1 "x") "b" "true")"#, "a:\n- 1\n- x\nb: 'true'"),
+        (r#"toYaml (dict "a" (list 1 "x") "b" "true")"#, "a:\n- 1\n- x\nb: \"true\""),
         (r#"(fromYaml "a: {b: 1}").a.b"#, "1"),
         (r#"fromYamlArray "- a\n- b""#, "[a b]"),
         (r#"(fromToml "[a]\nb = 1").a.b | print (toToml (dict "a" 1))"#, "a = 1\n1"),

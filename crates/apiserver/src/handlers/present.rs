@@ -6,7 +6,6 @@ use crate::catalogue::Resource;
 use crate::registry::{self, Stored, codec};
 use crate::request::{Encoding, Form, PROTOBUF, Shape};
 use crate::table::{self, Include};
-use crate::yaml;
 use object::{Map, Status, Value, json};
 use store::{Entry, Revision};
 
@@ -160,7 +159,7 @@ pub(crate) fn finish(form: Form, code: u16, json_text: Vec<u8>) -> Response {
     match form.encoding {
         Encoding::Yaml => {
             let value = json::parse(&json_text).unwrap_or_default();
-            answer::bytes_of_type(code, "application/yaml", yaml::to_string(&value))
+            answer::bytes_of_type(code, "application/yaml", object::yaml::to_string(&value))
         }
         Encoding::Json if form.pretty => {
             let value = json::parse(&json_text).unwrap_or_default();

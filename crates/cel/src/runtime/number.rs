@@ -121,44 +121,7 @@ pub(crate) fn parse_uint(text: &str) -> Option<u64> {
     text.parse().ok()
 }
 
-/// Go's `strconv.Quote`, the form of `%q`.
-pub(crate) fn quote(text: &str) -> String {
-    let mut quoted = String::with_capacity(text.len() + 2);
-    quoted.push('"');
-    for c in text.chars() {
-        match c {
-            '"' => quoted.push_str("\\\""),
-            '\\' => quoted.push_str("\\\\"),
-            '\u{7}' => quoted.push_str("\\a"),
-            '\u{8}' => quoted.push_str("\\b"),
-            '\u{c}' => quoted.push_str("\\f"),
-            '\n' => quoted.push_str("\\n"),
-            '\r' => quoted.push_str("\\r"),
-            '\t' => quoted.push_str("\\t"),
-            '\u{b}' => quoted.push_str("\\v"),
-            c if is_printable(c) => quoted.push(c),
-            c if u32::from(c) < 0x80 => quoted.push_str(&format!("\\x{:02x}", u32::from(c))),
-            c if u32::from(c) < 0x1_0000 => quoted.push_str(&format!("\\u{:04x}", u32::from(c))),
-            c => quoted.push_str(&format!("\\U{:08x}", u32::from(c))),
-        }
-    }
-    quoted.push('"');
-    quoted
-}
-
-/// Go's `unicode.IsPrint`, by way of Rust's debug escapes: both print graphic characters and the ASCII space only.
-/// Grapheme-extending marks, which Rust escapes when they stand first, are graphic.
-fn is_printable(c: char) -> bool {
-    if c.is_ascii() {
-        return (' '..='~').contains(&c);
-    }
-    let mut buffer = [0u8; 5];
-    buffer[0] = b'a';
-    let end = 1 + c.encode_utf8(&mut buffer[1..]).len();
-    // After a letter, an extending mark is shown as it is.
-    let text = std::str::from_utf8(&buffer[..end]).unwrap_or_default();
-    text.escape_debug().nth(1) == Some(c)
-}
+pub(crate) use goformat::quote;
 
 #[cfg(test)]
 mod tests {

@@ -212,88 +212,7 @@ pub struct Duration(
 impl Duration {
     /// Reads what Go's `time.ParseDuration` reads: `1h30m`, `-1.5s`, `.5ms`, `0`.
     pub fn parse(text: &str) -> Option<Self> {
-        let mut rest = text;
-        let negative = rest.starts_with('-');
-        if let Some(tail) = rest.strip_prefix(['-', '+']) {
-            rest = tail;
-        }
-        if rest == "0" {
-            return Some(Duration(0));
-        }
-        if rest.is_empty() {
-            return None;
-        }
-        let mut total = 0u64;
-        while !rest.is_empty() {
-            let (whole, tail) = leading_digits(rest);
-            let mut value = 0u64;
-            for digit in whole.bytes() {
-                value = value.checked_mul(10)?.checked_add(u64::from(digit - b'0'))?;
-                if value > 1 << 63 {
-                    return None;
-                }
-            }
-            rest = tail;
-            let mut fraction = 0u64;
-            let mut scale = 1f64;
-            let mut fraction_digits = "";
-            if let Some(tail) = rest.strip_prefix('.') {
-                let (part, tail) = leading_digits(tail);
-                fraction_digits = part;
-                rest = tail;
-                let mut overflow = false;
-                for digit in part.bytes() {
-                    if overflow {
-                        continue;
-                    }
-                    if fraction > (i64::MAX as u64) / 10 {
-                        overflow = true;
-                        continue;
-                    }
-                    let next = fraction * 10 + u64::from(digit - b'0');
-                    if next > 1 << 63 {
-                        overflow = true;
-                        continue;
-                    }
-                    fraction = next;
-                    scale *= 10.0;
-                }
-            }
-            if whole.is_empty() && fraction_digits.is_empty() {
-                return None;
-            }
-            let unit_end = rest.find(|c: char| c == '.' || c.is_ascii_digit()).unwrap_or(rest.len());
-            let (unit_name, tail) = rest.split_at(unit_end);
-            rest = tail;
-            let unit = match unit_name {
-                "ns" => 1u64,
-                "us" | "µs" | "μs" => 1_000,
-                "ms" => 1_000_000,
-                "s" => 1_000_000_000,
-                "m" => 60_000_000_000,
-                "h" => 3_600_000_000_000,
-                _ => return None,
-            };
-            if value > (1 << 63) / unit {
-                return None;
-            }
-            value *= unit;
-            if fraction > 0 {
-                value += (fraction as f64 * (unit as f64 / scale)) as u64;
-                if value > 1 << 63 {
-                    return None;
-                }
-            }
-            total = total.checked_add(value)?;
-            if total > 1 << 63 {
-                return None;
-            }
-        }
-        if negative {
-            // -2^63 has no positive counterpart.
-            return Some(Duration(0i64.wrapping_sub_unsigned(total)));
-        }
-        i64::try_from(total).ok().map(Duration)
+        goformat::duration::parse(text).ok().map(Duration)
     }
 
     /// The span in seconds, as Go's `Duration.Seconds`.
@@ -326,10 +245,6 @@ fn literal(rest: &mut &[u8], byte: u8) -> Option<()> {
     let (head, tail) = rest.split_first()?;
     *rest = tail;
     (*head == byte).then_some(())
-}
-
-fn leading_digits(text: &str) -> (&str, &str) {
-    text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
 
 fn days_in(year: i64, month: u32) -> u32 {

@@ -1,5 +1,6 @@
 //! Schedules in the form that the usual Go parser reads (`cron.ParseStandard`), and when they come next.
 
+use goformat::cron::{self, Field};
 use jiff::civil::{DateTime, time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp, ZonedDateTime};
@@ -18,34 +19,11 @@ pub enum Schedule {
 pub struct Fields {
     minute: u64,
     hour: u64,
-    day: Days,
+    day: Field,
     month: u64,
-    weekday: Days,
+    weekday: Field,
     zone: TimeZone,
 }
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-struct Days {
-    bits: u64,
-    /// Written with `*` or `?`: then the other field of days alone decides.
-    any: bool,
-}
-
-struct Bounds {
-    min: u32,
-    max: u32,
-    names: &'static [&'static str],
-}
-
-const MINUTE: Bounds = Bounds { min: 0, max: 59, names: &[] };
-const HOUR: Bounds = Bounds { min: 0, max: 23, names: &[] };
-const DAY: Bounds = Bounds { min: 1, max: 31, names: &[] };
-const MONTH: Bounds = Bounds {
-    min: 1,
-    max: 12,
-    names: &["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"],
-};
-const WEEKDAY: Bounds = Bounds { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] };
 
 /// How many years ahead a match is looked for.
 const YEARS: i16 = 5;
@@ -54,45 +32,20 @@ impl Schedule {
     /// Reads a schedule; its times are those of `zone`, unless it names one itself (`TZ=…`, `CRON_TZ=…`). Texts that the
     /// API server refuses give an error that says where reading ended.
     pub fn parse(text: &str, zone: &TimeZone) -> Result<Schedule, String> {
-        let mut rest = text;
-        let mut zone = zone.clone();
-        for prefix in ["TZ=", "CRON_TZ="] {
-            if let Some(named) = text.strip_prefix(prefix) {
-                let (name, after) = named.split_once(' ').unwrap_or((named, ""));
-                zone =
-                    time_zone(name).ok_or_else(|| format!("provided bad location {name}: unknown time zone {name}"))?;
-                rest = after.trim();
+        let (schedule, named) = cron::parse(text)?;
+        let zone = match named {
+            Some(name) => {
+                time_zone(name).ok_or_else(|| format!("provided bad location {name}: unknown time zone {name}"))?
             }
-        }
-        if rest.is_empty() {
-            return Err("empty spec string".to_owned());
-        }
-        if let Some(every) = rest.strip_prefix("@every ") {
-            let delay = duration(every).ok_or_else(|| format!("failed to parse duration {rest}"))?;
-            let whole = SignedDuration::from_secs(delay.as_secs().max(1));
-            return Ok(Schedule::Every(whole));
-        }
-        let plain = match rest {
-            "@yearly" | "@annually" => "0 0 1 1 *",
-            "@monthly" => "0 0 1 * *",
-            "@weekly" => "0 0 * * 0",
-            "@daily" | "@midnight" => "0 0 * * *",
-            "@hourly" => "0 * * * *",
-            other if other.starts_with('@') => return Err(format!("unrecognized descriptor: {other}")),
-            other => other,
+            None => zone.clone(),
         };
-        let parts: Vec<&str> = plain.split_whitespace().collect();
-        let &[minute, hour, day, month, weekday] = parts.as_slice() else {
-            return Err(format!("expected exactly 5 fields, found {}: [{}]", parts.len(), parts.join(" ")));
-        };
-        Ok(Schedule::Fields(Box::new(Fields {
-            minute: field(minute, &MINUTE)?.bits,
-            hour: field(hour, &HOUR)?.bits,
-            day: field(day, &DAY)?,
-            month: field(month, &MONTH)?.bits,
-            weekday: field(weekday, &WEEKDAY)?,
-            zone,
-        })))
+        Ok(match schedule {
+            cron::Schedule::Every(seconds) => Schedule::Every(SignedDuration::from_secs(seconds)),
+            cron::Schedule::Fields([minute, hour, day, month, weekday]) => {
+                let fields = Fields { minute: minute.bits, hour: hour.bits, day, month: month.bits, weekday, zone };
+                Schedule::Fields(Box::new(fields))
+            }
+        })
     }
 
     /// The first time after `after`; nothing if there is none within five years (the 31st of February).
@@ -155,100 +108,6 @@ impl Fields {
 
 fn has(bits: u64, value: i8) -> bool {
     u32::try_from(value).ok().and_then(|v| 1u64.checked_shl(v)).is_some_and(|bit| bits & bit != 0)
-}
-
-fn field(text: &str, bounds: &Bounds) -> Result<Days, String> {
-    let mut out = Days { bits: 0, any: false };
-    for part in text.split(',').filter(|p| !p.is_empty()) {
-        let range = range(part, bounds)?;
-        out.bits |= range.bits;
-        out.any |= range.any;
-    }
-    Ok(out)
-}
-
-/// `number | number "-" number | "*", each with "/" step`.
-fn range(text: &str, bounds: &Bounds) -> Result<Days, String> {
-    let (ends, step) = match text.split_once('/') {
-        Some((_, step)) if step.contains('/') => return Err(format!("too many slashes: {text}")),
-        Some((ends, step)) => (ends, Some(integer(step)?)),
-        None => (text, None),
-    };
-    let (low, high) = match ends.split_once('-') {
-        Some((_, high)) if high.contains('-') => return Err(format!("too many hyphens: {text}")),
-        Some((low, high)) => (low, Some(high)),
-        None => (ends, None),
-    };
-    let every = matches!(low, "*" | "?");
-    let (start, mut end) = match high {
-        _ if every => (bounds.min, bounds.max),
-        Some(high) => (number(low, bounds)?, number(high, bounds)?),
-        None => {
-            let start = number(low, bounds)?;
-            (start, start)
-        }
-    };
-    // "N/step" means "N-max/step".
-    if step.is_some() && high.is_none() && !every {
-        end = bounds.max;
-    }
-    if start < bounds.min {
-        return Err(format!("beginning of range ({start}) below minimum ({}): {text}", bounds.min));
-    }
-    if end > bounds.max {
-        return Err(format!("end of range ({end}) above maximum ({}): {text}", bounds.max));
-    }
-    if start > end {
-        return Err(format!("beginning of range ({start}) beyond end of range ({end}): {text}"));
-    }
-    let step = step.unwrap_or(1);
-    if step == 0 {
-        return Err(format!("step of range should be a positive number: {text}"));
-    }
-    let bits = (start..=end).step_by(step as usize).fold(0, |bits, value| bits | 1u64 << value);
-    // A step other than one makes "*" a choice of its own.
-    Ok(Days { bits, any: every && step == 1 })
-}
-
-fn number(text: &str, bounds: &Bounds) -> Result<u32, String> {
-    let lower = text.to_lowercase();
-    match bounds.names.iter().position(|n| *n == lower) {
-        Some(i) => Ok(i as u32 + bounds.min),
-        None => integer(text),
-    }
-}
-
-fn integer(text: &str) -> Result<u32, String> {
-    text.parse().map_err(|_| format!("failed to parse int from {text}"))
-}
-
-/// A duration in Go's form (`1h30m`, `1.5h`), in the range that schedules can use.
-fn duration(text: &str) -> Option<SignedDuration> {
-    let (negative, mut rest) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    if rest == "0" {
-        return Some(SignedDuration::ZERO);
-    }
-    let mut seconds = 0f64;
-    while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.bytes().take_while(|b| b.is_ascii_digit() || *b == b'.').count());
-        let (unit, after) = after.split_at(after.bytes().take_while(|b| !b.is_ascii_digit() && *b != b'.').count());
-        let scale = match unit {
-            "ns" => 1e-9,
-            "us" | "µs" | "μs" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => return None,
-        };
-        seconds += number.parse::<f64>().ok()? * scale;
-        rest = after;
-    }
-    (!text.is_empty()).then_some(())?;
-    SignedDuration::try_from_secs_f64(if negative { -seconds } else { seconds }).ok()
 }
 
 #[cfg(test)]

@@ -1,8 +1,11 @@
 //! YAML, read as the API server reads it: YAML 1.1 scalars (`yes` is true, `0777` is octal), merge keys, errors in the
 //! words of Go's yaml package, and then everything as JSON would have it (`1.0` is the integer 1).
 
+mod emit;
 mod fast;
 mod scalar;
+
+pub use emit::{to_string, to_string_unfolded};
 
 use crate::{Map, Value, go, json, scan};
 use compact_str::CompactString;

@@ -84,7 +84,7 @@ const UNITS: [(i64, &[&str]); 8] = [
 
 /// A duration in nanoseconds: as Go writes it, or any text that holds amounts with units (`1 week, 2 days`).
 pub(crate) fn parse_duration(text: &str) -> Option<i64> {
-    if let Some(duration) = parse_go_duration(text) {
+    if let Ok(duration) = goformat::duration::parse(text) {
         return Some(duration);
     }
     let mut total = 0i64;
@@ -113,74 +113,4 @@ pub(crate) fn parse_duration(text: &str) -> Option<i64> {
         rest = &unit_text[size..];
     }
     found.then_some(total)
-}
-
-/// What Go's `time.ParseDuration` reads: `1h30m`, `-1.5s`, `0`.
-fn parse_go_duration(text: &str) -> Option<i64> {
-    let (negative, mut rest) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
-    if rest == "0" {
-        return Some(0);
-    }
-    if rest.is_empty() {
-        return None;
-    }
-    let mut total: u64 = 0;
-    const LIMIT: u64 = 1 << 63;
-    while !rest.is_empty() {
-        let whole_size = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let (whole, after) = rest.split_at(whole_size);
-        let mut fraction = "";
-        let mut after_number = after;
-        if let Some(tail) = after.strip_prefix('.') {
-            let size = tail.bytes().take_while(u8::is_ascii_digit).count();
-            (fraction, after_number) = tail.split_at(size);
-        }
-        if whole.is_empty() && fraction.is_empty() {
-            return None;
-        }
-        let unit_size = after_number
-            .char_indices()
-            .find(|(_, c)| *c == '.' || c.is_ascii_digit())
-            .map_or(after_number.len(), |(i, _)| i);
-        let (unit, tail) = after_number.split_at(unit_size);
-        let nanos: u64 = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            _ => return None,
-        };
-        let mut amount = if whole.is_empty() { 0 } else { whole.parse::<u64>().ok()? }.checked_mul(nanos)?;
-        if !fraction.is_empty() {
-            let mut value = 0u64;
-            let mut scale = 1f64;
-            for b in fraction.bytes() {
-                match value.checked_mul(10).and_then(|v| v.checked_add(u64::from(b - b'0'))) {
-                    Some(v) if v <= LIMIT => {
-                        value = v;
-                        scale *= 10.0;
-                    }
-                    _ => break,
-                }
-            }
-            amount = amount.checked_add((value as f64 * (nanos as f64 / scale)) as u64)?;
-        }
-        total = total.checked_add(amount)?;
-        if amount > LIMIT || total > LIMIT {
-            return None;
-        }
-        rest = tail;
-    }
-    match (negative, total) {
-        (true, LIMIT) => Some(i64::MIN),
-        (true, n) => Some(-(n as i64)),
-        (false, n) if n < LIMIT => Some(n as i64),
-        _ => None,
-    }
 }

@@ -64,41 +64,17 @@ fn clean(path: &str) -> String {
 
 /// The parts of a URL in a dictionary.
 fn url_parse<'a>(w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
-    let whole = text(a, 0);
-    let (rest, fragment) = whole.split_once('#').unwrap_or((&whole, ""));
-    let (scheme, rest) = match rest.split_once(':') {
-        Some((s, r))
-            if s.starts_with(|c: char| c.is_ascii_alphabetic())
-                && s.bytes().all(|b| b.is_ascii_alphanumeric() || b"+-.".contains(&b)) =>
-        {
-            (s.to_lowercase(), r)
-        }
-        Some(("", _)) => return Err(format!("unable to parse url: parse {whole:?}: missing protocol scheme")),
-        _ => (String::new(), rest),
-    };
-    let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (mut authority, mut path, mut opaque) = ("", rest, "");
-    if let Some(after) = rest.strip_prefix("//") {
-        let end = after.find('/').unwrap_or(after.len());
-        (authority, path) = after.split_at(end);
-    } else if !scheme.is_empty() && !rest.starts_with('/') {
-        (path, opaque) = ("", rest);
-    }
-    let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
-    let bare = host
-        .strip_prefix('[')
-        .and_then(|h| h.split_once(']'))
-        .map_or_else(|| host.split_once(':').map_or(host, |(h, _)| h), |(h, _)| h);
-    let path = percent_decode_str(path).decode_utf8_lossy().into_owned();
+    let url = goformat::url::Url::parse(&text(a, 0)).map_err(|cause| format!("unable to parse url: {cause}"))?;
+    let path = percent_decode_str(&url.escaped_path).decode_utf8_lossy();
     let members: [(&str, &str); 8] = [
-        ("scheme", &scheme),
-        ("host", host),
-        ("hostname", bare),
+        ("scheme", &url.scheme),
+        ("host", &url.host),
+        ("hostname", url.split_port().0),
         ("path", &path),
-        ("query", query),
-        ("opaque", opaque),
-        ("fragment", fragment),
-        ("userinfo", user),
+        ("query", url.query.as_deref().unwrap_or_default()),
+        ("opaque", &url.opaque),
+        ("fragment", url.fragment.as_deref().unwrap_or_default()),
+        ("userinfo", url.user.as_deref().unwrap_or_default()),
     ];
     let mut out = BTreeMap::new();
     for (key, value) in members {

@@ -217,55 +217,7 @@ pub(crate) fn duration_string(nanos: i64) -> String {
     }
 }
 
-/// `time.ParseDuration`, in nanoseconds.
-pub(crate) fn parse_duration(text: &str) -> Result<i64> {
-    let invalid = || format!("time: invalid duration {}", object::go::quote(text));
-    let (negative, mut rest) = match text.as_bytes() {
-        [b'-', ..] => (true, &text[1..]),
-        [b'+', ..] => (false, &text[1..]),
-        _ => (false, text),
-    };
-    if rest == "0" {
-        return Ok(0);
-    }
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    let mut total = 0f64;
-    let mut exact = 0i128;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
-        let (number, after) = rest.split_at(digits);
-        if number.is_empty() || number == "." || number.matches('.').count() > 1 {
-            return Err(invalid());
-        }
-        let unit_end = after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len());
-        let (unit, next) = after.split_at(unit_end);
-        let nanos: i128 = match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => 1_000,
-            "ms" => 1_000_000,
-            "s" => 1_000_000_000,
-            "m" => 60_000_000_000,
-            "h" => 3_600_000_000_000,
-            "" => return Err(format!("time: missing unit in duration {}", object::go::quote(text))),
-            unit => {
-                let quote = object::go::quote;
-                return Err(format!("time: unknown unit {} in duration {}", quote(unit), quote(text)));
-            }
-        };
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let whole: i128 = if whole.is_empty() { 0 } else { whole.parse().map_err(|_| invalid())? };
-        exact = exact.saturating_add(whole.saturating_mul(nanos));
-        if !fraction.is_empty() {
-            total += format!("0.{fraction}").parse::<f64>().unwrap_or(0.0) * nanos as f64;
-        }
-        rest = next;
-    }
-    let nanos = exact.saturating_add(total as i128);
-    let nanos = i64::try_from(nanos).map_err(|_| invalid())?;
-    Ok(if negative { -nanos } else { nanos })
-}
+pub(crate) use goformat::duration::parse as parse_duration;
 
 /// A duration in its largest unit: `2h`, `3d`, `1mo`.
 fn round(nanos: i64) -> String {

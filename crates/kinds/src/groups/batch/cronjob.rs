@@ -1,6 +1,5 @@
 //! CronJobs.
 
-use super::cron;
 use super::job::{default_spec, warnings_of_spec};
 use super::job_checks::template_of_job;
 use crate::check::{self, Errors};
@@ -114,7 +113,7 @@ fn validate(object: &Value, old: Option<&Value>) -> Errors {
     if schedule.is_empty() {
         out.push(FieldError::required(&path.child("schedule"), ""));
     } else {
-        if let Err(why) = cron::check(schedule) {
+        if let Err(why) = goformat::cron::parse(schedule) {
             out.push(FieldError::invalid(&path.child("schedule"), schedule, why));
         }
         let allowed = old.is_some_and(|old| old.sub("spec").text("schedule").contains("TZ"));

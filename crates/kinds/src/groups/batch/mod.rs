@@ -1,6 +1,5 @@
 //! The resources of the group `batch`.
 
-mod cron;
 mod cronjob;
 mod job;
 mod job_checks;

@@ -1,18 +1,41 @@
 //! Writing YAML as Go's `sigs.k8s.io/yaml` does: members sorted, lists not indented, long texts folded at 80 columns.
 
-use object::{Value, go};
+use crate::{Value, go};
 
 /// Where long texts are folded.
 const WIDTH: usize = 80;
 
-/// The YAML text of a value.
+/// Returns a value as one YAML document, as the API server and kubectl print it.
 pub fn to_string(value: &Value) -> String {
+    document(value, WIDTH)
+}
+
+/// Like [`to_string`], but never folds a long string.
+pub fn to_string_unfolded(value: &Value) -> String {
+    document(value, usize::MAX)
+}
+
+/// The indentation of continuation lines, and the column after which strings are folded.
+#[derive(Clone, Copy)]
+struct Margins {
+    left: usize,
+    right: usize,
+}
+
+impl Margins {
+    fn nested(self) -> Self {
+        Margins { left: self.left + 2, ..self }
+    }
+}
+
+fn document(value: &Value, width: usize) -> String {
+    let margins = Margins { left: 0, right: width };
     let mut out = String::new();
     match value {
-        Value::Object(members) if !members.is_empty() => write_block(&mut out, value, 0),
-        Value::Array(items) if !items.is_empty() => write_block(&mut out, value, 0),
+        Value::Object(members) if !members.is_empty() => write_block(&mut out, value, margins),
+        Value::Array(items) if !items.is_empty() => write_block(&mut out, value, margins),
         other => {
-            write_scalar(&mut out, other, 0, 0);
+            write_scalar(&mut out, other, margins.nested(), 0);
             out.push('\n');
         }
     }
@@ -20,31 +43,31 @@ pub fn to_string(value: &Value) -> String {
 }
 
 /// A map or list with content, at an indentation; the cursor is at the start of a line, indented already.
-fn write_block(out: &mut String, value: &Value, indent: usize) {
+fn write_block(out: &mut String, value: &Value, margins: Margins) {
     match value {
         Value::Object(members) => {
             for (i, (key, value)) in members.iter().enumerate() {
                 if i > 0 {
-                    push_indent(out, indent);
+                    push_indent(out, margins);
                 }
                 let start = out.len();
-                write_text(out, key, None, indent);
+                write_text(out, key, None, margins);
                 out.push(':');
-                let column = indent + out.len() - start;
-                write_member(out, value, indent, column);
+                let column = margins.left + out.len() - start;
+                write_member(out, value, margins, column);
             }
         }
         Value::Array(items) => {
             for (i, item) in items.iter().enumerate() {
                 if i > 0 {
-                    push_indent(out, indent);
+                    push_indent(out, margins);
                 }
                 out.push_str("- ");
                 match item {
-                    Value::Object(members) if !members.is_empty() => write_block(out, item, indent + 2),
-                    Value::Array(inner) if !inner.is_empty() => write_block(out, item, indent + 2),
+                    Value::Object(members) if !members.is_empty() => write_block(out, item, margins.nested()),
+                    Value::Array(inner) if !inner.is_empty() => write_block(out, item, margins.nested()),
                     scalar => {
-                        write_scalar(out, scalar, indent + 2, indent + 2);
+                        write_scalar(out, scalar, margins.nested(), margins.nested().left);
                         out.push('\n');
                     }
                 }
@@ -55,55 +78,55 @@ fn write_block(out: &mut String, value: &Value, indent: usize) {
 }
 
 /// What follows a key and its colon.
-fn write_member(out: &mut String, value: &Value, indent: usize, column: usize) {
+fn write_member(out: &mut String, value: &Value, margins: Margins, column: usize) {
     match value {
         Value::Object(members) if !members.is_empty() => {
             out.push('\n');
-            push_indent(out, indent + 2);
-            write_block(out, value, indent + 2);
+            push_indent(out, margins.nested());
+            write_block(out, value, margins.nested());
         }
         Value::Array(items) if !items.is_empty() => {
             out.push('\n');
-            push_indent(out, indent);
-            write_block(out, value, indent);
+            push_indent(out, margins);
+            write_block(out, value, margins);
         }
         scalar => {
             out.push(' ');
-            write_scalar(out, scalar, indent + 2, column + 1);
+            write_scalar(out, scalar, margins.nested(), column + 1);
             out.push('\n');
         }
     }
 }
 
-fn push_indent(out: &mut String, indent: usize) {
-    out.extend(std::iter::repeat_n(' ', indent));
+fn push_indent(out: &mut String, margins: Margins) {
+    out.extend(std::iter::repeat_n(' ', margins.left));
 }
 
-fn write_scalar(out: &mut String, value: &Value, indent: usize, column: usize) {
+fn write_scalar(out: &mut String, value: &Value, margins: Margins, column: usize) {
     match value {
         Value::Null => out.push_str("null"),
         Value::Bool(b) => out.push_str(if *b { "true" } else { "false" }),
         Value::Int(i) => out.push_str(&i.to_string()),
         Value::Float(f) => out.push_str(&go::float(*f)),
-        Value::String(text) => write_text(out, text, Some(column), indent),
+        Value::String(text) => write_text(out, text, Some(column), margins),
         Value::Array(_) => out.push_str("[]"),
         Value::Object(_) => out.push_str("{}"),
     }
 }
 
 /// A text; without a column it is a key, which is never folded.
-fn write_text(out: &mut String, text: &str, column: Option<usize>, indent: usize) {
+fn write_text(out: &mut String, text: &str, column: Option<usize>, margins: Margins) {
     if text.is_empty() || resolves(text) || unprintable(text) {
-        return write_quoted(out, text, column, indent);
+        return write_quoted(out, text, column, margins);
     }
     if text.contains('\n') {
         if column.is_none() || text.starts_with([' ', '\n', '\t']) || text.contains(" \n") {
-            return write_quoted(out, text, column, indent);
+            return write_quoted(out, text, column, margins);
         }
-        return write_literal(out, text, indent);
+        return write_literal(out, text, margins);
     }
     if !plain(text) {
-        let mut folder = Folder::new(out, column, indent);
+        let mut folder = Folder::new(out, column, margins);
         folder.push('\'');
         for c in text.chars() {
             if c == '\'' {
@@ -114,7 +137,7 @@ fn write_text(out: &mut String, text: &str, column: Option<usize>, indent: usize
         folder.push('\'');
         return;
     }
-    let mut folder = Folder::new(out, column, indent);
+    let mut folder = Folder::new(out, column, margins);
     let mut chars = text.chars().peekable();
     let mut before = ' ';
     while let Some(c) = chars.next() {
@@ -130,12 +153,12 @@ fn write_text(out: &mut String, text: &str, column: Option<usize>, indent: usize
 struct Folder<'o> {
     out: &'o mut String,
     column: Option<usize>,
-    indent: usize,
+    margins: Margins,
 }
 
 impl<'o> Folder<'o> {
-    fn new(out: &'o mut String, column: Option<usize>, indent: usize) -> Self {
-        Folder { out, column, indent }
+    fn new(out: &'o mut String, column: Option<usize>, margins: Margins) -> Self {
+        Folder { out, column, margins }
     }
 
     fn push(&mut self, c: char) {
@@ -146,19 +169,19 @@ impl<'o> Folder<'o> {
     }
 
     fn is_over(&self) -> bool {
-        self.column.is_some_and(|c| c > WIDTH)
+        self.column.is_some_and(|c| c > self.margins.right)
     }
 
     fn fold(&mut self) {
         self.out.push('\n');
-        push_indent(self.out, self.indent);
+        push_indent(self.out, self.margins);
         if let Some(column) = &mut self.column {
-            *column = self.indent;
+            *column = self.margins.left;
         }
     }
 }
 
-fn write_literal(out: &mut String, text: &str, indent: usize) {
+fn write_literal(out: &mut String, text: &str, margins: Margins) {
     out.push('|');
     let body = match text.strip_suffix('\n') {
         Some(body) if body.ends_with('\n') || body.is_empty() => {
@@ -174,14 +197,14 @@ fn write_literal(out: &mut String, text: &str, indent: usize) {
     for line in body.split('\n') {
         out.push('\n');
         if !line.is_empty() {
-            push_indent(out, indent);
+            push_indent(out, margins);
             out.push_str(line);
         }
     }
 }
 
-fn write_quoted(out: &mut String, text: &str, column: Option<usize>, indent: usize) {
-    let mut folder = Folder::new(out, column, indent);
+fn write_quoted(out: &mut String, text: &str, column: Option<usize>, margins: Margins) {
+    let mut folder = Folder::new(out, column, margins);
     folder.push('"');
     let mut chars = text.chars().peekable();
     let mut first = true;
@@ -338,7 +361,7 @@ fn plain(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use object::json;
+    use crate::json;
 
     #[test]
     fn values_are_written_as_in_go() {
@@ -355,7 +378,63 @@ mod tests {
         ];
         for text in texts.iter().map(|t| t.to_string()).chain([format!("{} b", "word ".repeat(40))]) {
             let value = Value::Array(vec![Value::from(text.as_str())]);
-            assert_eq!(object::yaml::parse(to_string(&value).as_bytes()), Ok(value), "{text:?}");
+            assert_eq!(crate::yaml::parse(to_string(&value).as_bytes()), Ok(value), "{text:?}");
         }
+    }
+
+    #[test]
+    fn nested_keys_and_values_round_trip() {
+        let texts = [
+            "",
+            "a",
+            "1",
+            "true",
+            "null",
+            "~",
+            "a: b",
+            "- a",
+            "a\nb",
+            "a\nb\n",
+            "a\n\n",
+            " a",
+            "a ",
+            "'",
+            "\"",
+            "a#b",
+            "a #b",
+            "0x1",
+            "2020-01-01",
+            "yes",
+            "{}",
+            "[x]",
+            "*a",
+            "&a",
+            "!a",
+            "%a",
+            "@a",
+            "`a",
+            "\u{1}",
+            "a\tb",
+            "\n",
+            "é",
+            "a\n b",
+            "x:",
+            "1e3",
+            "=",
+            "<<",
+            ".",
+            "...",
+            "---",
+            "--- a",
+        ];
+        let list = Value::Array(texts.iter().map(|t| Value::from(*t)).collect());
+        let map: crate::Map = texts.iter().map(|t| (*t, Value::from(*t))).collect();
+        let nested = Value::Object(crate::map! {
+            "list" => list.clone(), "map" => map, "empty" => crate::Map::new(), "none" => Value::Array(vec![]),
+            "deep" => Value::Array(vec![Value::Array(vec![list.clone()]), Value::Object(crate::map! { "a" => list, "b" => 1 })]),
+            "float" => 1.5, "null" => Value::Null,
+        });
+        let text = to_string(&nested);
+        assert_eq!(crate::yaml::parse(text.as_bytes()), Ok(nested), "{text}");
     }
 }

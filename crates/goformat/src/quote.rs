@@ -1,0 +1,63 @@
+//! Go's quoted strings.
+
+use std::fmt::Write;
+
+/// Quotes a string as `strconv.Quote` does: double quotes, Go's escapes, non-printable characters escaped.
+pub fn quote(s: &str) -> String {
+    let mut out = String::with_capacity(s.len() + 2);
+    out.push('"');
+    for c in s.chars() {
+        push_escaped(&mut out, c, '"');
+    }
+    out.push('"');
+    out
+}
+
+/// Quotes a character as `strconv.QuoteRune` does: `'x'`.
+pub fn quote_char(c: char) -> String {
+    let mut out = String::from("'");
+    push_escaped(&mut out, c, '\'');
+    out.push('\'');
+    out
+}
+
+fn push_escaped(out: &mut String, c: char, delimiter: char) {
+    match c {
+        '\\' => out.push_str("\\\\"),
+        '\u{7}' => out.push_str("\\a"),
+        '\u{8}' => out.push_str("\\b"),
+        '\u{c}' => out.push_str("\\f"),
+        '\n' => out.push_str("\\n"),
+        '\r' => out.push_str("\\r"),
+        '\t' => out.push_str("\\t"),
+        '\u{b}' => out.push_str("\\v"),
+        c if c == delimiter => {
+            out.push('\\');
+            out.push(c);
+        }
+        c if is_print(c) => out.push(c),
+        c if (c as u32) < 0x80 => {
+            let _ = write!(out, "\\x{:02x}", c as u32);
+        }
+        c if (c as u32) < 0x1_0000 => {
+            let _ = write!(out, "\\u{:04x}", c as u32);
+        }
+        c => {
+            let _ = write!(out, "\\U{:08x}", c as u32);
+        }
+    }
+}
+
+/// Implements Go's `unicode.IsPrint`, by way of Rust's debug escapes: both print graphic characters and the ASCII space only.
+/// Grapheme-extending marks, which Rust escapes when they stand first, are graphic.
+pub fn is_print(c: char) -> bool {
+    if c.is_ascii() {
+        return (' '..='~').contains(&c);
+    }
+    let mut buffer = [0u8; 5];
+    buffer[0] = b'a';
+    let end = 1 + c.encode_utf8(&mut buffer[1..]).len();
+    // After a letter, an extending mark is shown as it is.
+    let text = std::str::from_utf8(&buffer[..end]).unwrap_or_default();
+    text.escape_debug().nth(1) == Some(c)
+}
