@@ -1,6 +1,6 @@
 //! Where the data is kept: a folder, memory, or etcd.
 
-use crate::cluster::{self, Kubeconfig};
+use crate::cluster::Kubeconfig;
 use clap::Args as ClapArgs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -82,7 +82,7 @@ impl Args {
                 key: read(&self.etcd_keyfile)?,
                 ..Kubeconfig::default()
             };
-            let mut config = cluster::tls(&files).map_err(|e| format!("{}: {e}", authority.display()))?;
+            let mut config = files.tls().map_err(|e| format!("{}: {e}", authority.display()))?;
             config.alpn_protocols = vec![b"h2".to_vec()];
             Some(Arc::new(config))
         } else {

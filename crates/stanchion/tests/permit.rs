@@ -286,9 +286,9 @@ fn kubeconfigs_of_every_form_are_understood() {
         (&format!("{trusted}, tls-server-name: example.com"), "{token: admintoken}", Err("cannot reach")),
         (&format!("server: '{url}', insecure-skip-tls-verify: true"), "{token: admintoken}", Ok(())),
         (
-            &format!("{trusted}, proxy-url: 'http://p'"),
+            &format!("{trusted}, proxy-url: 'ftp://127.0.0.1'"),
             "{token: admintoken}",
-            Err("proxy-url http://p is not supported"),
+            Err("the proxy must be an http, https or socks5 URL"),
         ),
         (&trusted, "{token: wrong}", Err("Unauthorized")),
         (&trusted, &program.replace("admintoken", "wrong"), Err("Unauthorized")),

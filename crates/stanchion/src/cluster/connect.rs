@@ -1,6 +1,6 @@
 //! Connections to the clusters into which Applications deploy.
 
-use super::client::Failure;
+use super::Failure;
 use super::{Connection, Kubeconfig};
 use client::Transport;
 use manager::application::clusters::{Access, Connector, Credential};
@@ -43,6 +43,9 @@ pub fn access(config: &Kubeconfig) -> Result<Access, Failure> {
             "credentials that change (exec, tokenFile) cannot be kept for a cluster: use a token or a certificate"
                 .into(),
         );
+    }
+    if config.impersonation != Default::default() {
+        return Err("impersonation (as) cannot be stored for a cluster: use that user's own credentials".into());
     }
     if !config.insecure && config.authority.is_empty() {
         return Err("the cluster has no certificate-authority".into());

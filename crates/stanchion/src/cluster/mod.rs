@@ -1,42 +1,29 @@
-//! A cluster as the command line reaches it: through a kubeconfig.
+//! The flags that select a cluster and an identity.
 
-mod client;
 mod connect;
-mod credentials;
-mod exec;
-mod kubeconfig;
-mod tls;
-mod transport;
+mod resources;
 
-pub use client::{Cluster, Failure, Found};
+pub use client::Connection;
+pub use client::kubeconfig::{Credentials, Kubeconfig};
 pub use connect::{Connections, access};
-pub use credentials::Credentials;
-pub use kubeconfig::Kubeconfig;
-pub use tls::tls;
-pub use transport::Connection;
+pub use resources::{Cluster, Found};
 
-use ::client::Client;
 use clap::Args;
+use client::Client;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Somebody to act as.
-#[derive(Clone, Debug)]
-pub struct Actor {
-    /// The name.
-    pub user: String,
-    /// The groups; without them the server finds out which there are.
-    pub groups: Vec<String>,
-}
+/// The error that ends a command.
+pub type Failure = Box<dyn std::error::Error + Send + Sync>;
 
-/// The flags that say which cluster, as kubectl has them.
+/// kubectl's connection flags.
 #[derive(Clone, Debug, Default, Args)]
 pub struct ClusterArgs {
-    /// Path of the kubeconfig file [default: the first of $KUBECONFIG, or ~/.kube/config]
+    /// Path of the kubeconfig file [default: the merged files of $KUBECONFIG, or ~/.kube/config]
     #[arg(long, value_name = "FILE", global = true, env = "STANCHION_KUBECONFIG")]
     kubeconfig: Option<PathBuf>,
 
-    /// Context of the kubeconfig file [default: its current one]
+    /// Kubeconfig context to use [default: the current context]
     #[arg(long, value_name = "NAME", global = true, env = "STANCHION_CONTEXT")]
     context: Option<String>,
 
@@ -44,60 +31,47 @@ pub struct ClusterArgs {
     #[arg(short, long, value_name = "NAME", global = true, env = "STANCHION_NAMESPACE")]
     namespace: Option<String>,
 
-    /// User to act as
+    /// User to impersonate
     #[arg(long = "as", value_name = "USER", global = true, env = "STANCHION_AS")]
     user: Option<String>,
 
-    /// Group to act as, with --as; may be given several times
+    /// Group to impersonate, with --as; can be repeated
     #[arg(long = "as-group", value_name = "GROUP", global = true, env = "STANCHION_AS_GROUP")]
     groups: Vec<String>,
 }
 
 impl ClusterArgs {
-    /// The cluster that the flags name.
+    /// Returns the selected cluster.
     pub fn cluster(&self) -> Result<Cluster, Failure> {
-        Cluster::new(self.config()?, self.actor()?)
+        self.session().map(|(client, namespace)| Cluster { client, namespace })
     }
 
-    /// A client of the cluster for a few requests, and the namespace for objects whose namespace nobody gives.
+    /// Returns a client, which connects on first use, and the default namespace.
     pub fn session(&self) -> Result<(Client, String), Failure> {
-        let cluster = self.cluster()?;
-        let namespace = cluster.namespace().to_owned();
-        Ok((Client::new(Arc::new(cluster)), namespace))
+        let config = self.config()?;
+        Ok((Client::new(Arc::new(Connection::new(&config)?)), config.namespace))
     }
 
-    /// A client of the cluster for programs that run for long. It connects when it is first needed.
+    /// Returns a client, which connects on first use.
     pub fn client(&self) -> Result<Client, Failure> {
-        let client = Client::new(Arc::new(Connection::new(&self.config()?)?));
-        Ok(match self.actor()? {
-            Some(Actor { user, groups }) => {
-                client.acting_as(&user, &groups.iter().map(String::as_str).collect::<Vec<_>>())
-            }
-            None => client,
-        })
+        Ok(self.session()?.0)
     }
 
-    fn actor(&self) -> Result<Option<Actor>, Failure> {
-        match &self.user {
-            Some(user) => Ok(Some(Actor { user: user.clone(), groups: self.groups.clone() })),
-            None if self.groups.is_empty() => Ok(None),
-            None => Err("--as-group needs --as".into()),
+    /// Returns the kubeconfig with the flags applied.
+    pub fn config(&self) -> Result<Kubeconfig, Failure> {
+        let mut config = match &self.kubeconfig {
+            Some(path) => Kubeconfig::read(path, self.context.as_deref())?,
+            None => Kubeconfig::discover(self.context.as_deref())?,
+        };
+        if let Some(user) = self.user.as_ref().filter(|user| !user.is_empty()) {
+            config.impersonation.user.clone_from(user);
         }
-    }
-
-    fn config(&self) -> Result<Kubeconfig, Failure> {
-        let path = match &self.kubeconfig {
-            Some(path) => path.clone(),
-            None => kubeconfig::default_path().unwrap_or_default(),
-        };
-        let mut config = match Kubeconfig::in_cluster() {
-            // In a pod there need not be a file.
-            Some(config) if self.kubeconfig.is_none() && !path.exists() => config?,
-            _ if path.as_os_str().is_empty() => {
-                return Err("there is no kubeconfig: set KUBECONFIG or use --kubeconfig".into());
+        if !self.groups.is_empty() {
+            if config.impersonation.user.is_empty() {
+                return Err("--as-group needs --as".into());
             }
-            _ => Kubeconfig::read(&path, self.context.as_deref())?,
-        };
+            config.impersonation.groups.clone_from(&self.groups);
+        }
         if let Some(namespace) = &self.namespace {
             config.namespace.clone_from(namespace);
         }

@@ -1,7 +1,7 @@
 //! `--audit-…`: what is written down of requests, and where it goes.
 
 use super::Error;
-use crate::cluster::{Credentials, Kubeconfig, tls};
+use crate::cluster::{Credentials, Kubeconfig};
 use apiserver::audit::{Log, Policy, Receiver, Rotation, Settings, Unsent, Webhook};
 use apiserver::webhooks::{Endpoint, WebhookClient};
 use bytes::Bytes;
@@ -134,7 +134,7 @@ impl Elsewhere {
         if !config.tls_server_name.is_empty() {
             return Err("tls-server-name is not possible here: the certificate has to be for the URL's host".into());
         }
-        let endpoint = Endpoint::new(client.clone(), &config.server, Arc::new(tls(&config)?))?;
+        let endpoint = Endpoint::new(client.clone(), &config.server, Arc::new(config.tls()?))?;
         Ok(Elsewhere { endpoint, credentials: Credentials::new(&config)? })
     }
 }
@@ -143,13 +143,13 @@ impl Receiver for Elsewhere {
     fn send(&self, list: Bytes) -> Pin<Box<dyn Future<Output = Result<(), Unsent>> + Send + '_>> {
         Box::pin(async move {
             let later = |why: String| Unsent { why, again: true };
-            let proof = self.credentials.proof().await.map_err(|e| later(e.to_string()))?;
+            let proof = self.credentials.current().await.map_err(|e| later(e.to_string()))?;
             match self.endpoint.post(proof.authorization.as_ref(), list, PATIENCE).await.map_err(later)? {
                 200..=299 => Ok(()),
                 code => {
                     let again = matches!(code, 401 | 429 | 500..);
                     if code == 401 {
-                        self.credentials.refused(&proof).await;
+                        self.credentials.invalidate(&proof).await;
                     }
                     Err(Unsent { why: format!("the answer has code {code}"), again })
                 }

@@ -1,16 +1,15 @@
-//! Programs that give credentials, as `client.authentication.k8s.io` says (kubectl's exec plugins).
+//! Credential plugins (`client.authentication.k8s.io`).
 
-use super::client::Failure;
-use super::kubeconfig::text;
+use kube_client::config::{ExecConfig, ExecInteractiveMode};
 use jiff::Timestamp;
 use object::{Value, json, map};
 use std::io::IsTerminal;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 const GROUP: &str = "client.authentication.k8s.io";
 
-/// A program, and how it is run.
+/// A credential plugin and its invocation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exec {
     api_version: String,
@@ -22,7 +21,7 @@ pub struct Exec {
     wants_cluster: bool,
 }
 
-/// Whether a program may ask people.
+/// Whether a plugin may prompt the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Interactive {
     Never,
@@ -30,57 +29,49 @@ enum Interactive {
     Always,
 }
 
-/// What a program said.
+/// The `status` of an ExecCredential.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Said {
+pub(super) struct ExecStatus {
     /// A token; often empty.
     pub token: String,
     /// A certificate in PEM form; often empty.
     pub certificate: String,
     /// Its key.
     pub key: String,
-    /// Until when this is good; until the server refuses it if nothing is said.
-    pub ends: Option<Timestamp>,
+    /// The expiry; without one, the credential is used until the server rejects it.
+    pub expires: Option<Timestamp>,
 }
 
 impl Exec {
-    /// Reads `exec` of a kubeconfig's user, whose file is in `folder`.
-    pub fn read(value: &Value, folder: &Path) -> Result<Self, String> {
-        let api_version = text(value, "apiVersion");
+    /// Validates the `exec` entry of a user.
+    pub(super) fn new(config: ExecConfig) -> Result<Self, String> {
+        let api_version = config.api_version.unwrap_or_default();
         let version = api_version.strip_prefix(GROUP).and_then(|v| v.strip_prefix('/'));
         if !matches!(version, Some("v1" | "v1beta1")) {
             return Err(format!(
-                "exec: apiVersion {api_version:?} is not supported: it has to be {GROUP}/v1 or v1beta1"
+                "exec: apiVersion {api_version:?} is not supported: use {GROUP}/v1 or v1beta1"
             ));
         }
-        let interactive = match text(value, "interactiveMode").as_str() {
-            "Never" => Interactive::Never,
-            "Always" => Interactive::Always,
-            "IfAvailable" => Interactive::IfAvailable,
-            "" if version == Some("v1beta1") => Interactive::IfAvailable,
-            "" => return Err("exec: interactiveMode must be specified".to_owned()),
-            other => return Err(format!("exec: invalid interactiveMode: {other:?}")),
+        let interactive = match config.interactive_mode {
+            Some(ExecInteractiveMode::Never) => Interactive::Never,
+            Some(ExecInteractiveMode::Always) => Interactive::Always,
+            None if version == Some("v1") => return Err("exec: interactiveMode must be specified".to_owned()),
+            Some(ExecInteractiveMode::IfAvailable) | None => Interactive::IfAvailable,
         };
-        let command = text(value, "command");
-        if command.is_empty() {
-            return Err("exec: command must be specified".to_owned());
-        }
-        // A path is meant from where the file is; a name is looked for in PATH.
-        let command = if command.contains('/') { folder.join(command) } else { PathBuf::from(command) };
-        let list = |key: &str| value.get(key).and_then(Value::as_array).unwrap_or_default();
+        let env = config.env.into_iter().flatten();
         Ok(Exec {
-            command,
-            args: list("args").iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-            env: list("env").iter().map(|e| (text(e, "name"), text(e, "value"))).collect(),
-            hint: text(value, "installHint"),
+            command: config.command.ok_or("exec: command must be specified")?.into(),
+            args: config.args.unwrap_or_default(),
+            env: env.filter_map(|mut e| Some((e.remove("name")?, e.remove("value").unwrap_or_default()))).collect(),
+            hint: config.install_hint.unwrap_or_default(),
             interactive,
-            wants_cluster: value.get("provideClusterInfo").and_then(Value::as_bool).unwrap_or(false),
+            wants_cluster: config.provide_cluster_info,
             api_version,
         })
     }
 
     #[cfg(test)]
-    pub fn for_test(command: &str, args: &[&str]) -> Self {
+    pub(super) fn for_test(command: &str, args: &[&str]) -> Self {
         Exec {
             api_version: format!("{GROUP}/v1"),
             command: command.into(),
@@ -92,42 +83,41 @@ impl Exec {
         }
     }
 
-    /// Runs the program to its end. `cluster` is what it may learn of the cluster, as JSON.
-    pub fn run(&self, cluster: &str) -> Result<Said, Failure> {
+    /// Runs the plugin to completion. It receives `cluster` if `provideClusterInfo` is set.
+    pub(super) fn run(&self, cluster: &Value) -> Result<ExecStatus, String> {
         let shown = self.command.display();
         let is_terminal = std::io::stdin().is_terminal();
         if self.interactive == Interactive::Always && !is_terminal {
             return Err(format!(
                 "exec plugin {shown} cannot support interactive mode: standard input is not a terminal"
-            )
-            .into());
+            ));
         }
-        let may_ask = is_terminal && self.interactive != Interactive::Never;
-        let mut spec = map! { "interactive" => may_ask };
+        let may_prompt = is_terminal && self.interactive != Interactive::Never;
+        let mut spec = map! { "interactive" => may_prompt };
         if self.wants_cluster {
-            spec.insert("cluster", json::parse(cluster.as_bytes())?);
+            spec.insert("cluster", cluster.clone());
         }
         let info = map! { "apiVersion" => self.api_version.as_str(), "kind" => "ExecCredential", "spec" => spec };
         let output = Command::new(&self.command)
             .args(&self.args)
             .envs(self.env.iter().map(|(name, value)| (name, value)))
             .env("KUBERNETES_EXEC_INFO", json::to_string(&info.into()))
-            .stdin(if may_ask { Stdio::inherit() } else { Stdio::null() })
+            .stdin(if may_prompt { Stdio::inherit() } else { Stdio::null() })
             .stderr(Stdio::inherit())
             .output();
-        let output = output.map_err(|error| self.helped(format!("exec: {shown}: {error}")))?;
+        let output = output.map_err(|error| self.with_hint(format!("exec: {shown}: {error}")))?;
         if !output.status.success() {
-            return Err(self.helped(format!("exec: executable {shown} failed: {}", output.status)).into());
+            return Err(self.with_hint(format!("exec: executable {shown} failed: {}", output.status)));
         }
-        self.understand(&output.stdout).map_err(|error| format!("exec: {shown}: {error}").into())
+        self.parse_output(&output.stdout).map_err(|error| format!("exec: {shown}: {error}"))
     }
 
-    fn helped(&self, error: String) -> String {
+    fn with_hint(&self, error: String) -> String {
         if self.hint.is_empty() { error } else { format!("{error}\n{}", self.hint) }
     }
 
-    fn understand(&self, output: &[u8]) -> Result<Said, String> {
-        let credential = json::parse(output).map_err(|e| format!("what it wrote is no JSON: {e}"))?;
+    fn parse_output(&self, output: &[u8]) -> Result<ExecStatus, String> {
+        let credential = json::parse(output).map_err(|e| format!("the output is not JSON: {e}"))?;
         let version = text(&credential, "apiVersion");
         if version != self.api_version {
             let wanted = &self.api_version;
@@ -135,21 +125,25 @@ impl Exec {
         }
         let status = credential.get("status").filter(|s| s.as_object().is_some());
         let status = status.ok_or("plugin didn't return a status field")?;
-        let said = Said {
+        let parsed = ExecStatus {
             token: text(status, "token"),
             certificate: text(status, "clientCertificateData"),
             key: text(status, "clientKeyData"),
-            ends: match text(status, "expirationTimestamp").as_str() {
+            expires: match text(status, "expirationTimestamp").as_str() {
                 "" => None,
-                time => Some(time.parse().map_err(|_| format!("expirationTimestamp {time:?} is no time"))?),
+                time => Some(time.parse().map_err(|_| format!("expirationTimestamp {time:?} is not a timestamp"))?),
             },
         };
-        match (said.token.is_empty(), said.certificate.is_empty(), said.key.is_empty()) {
+        match (parsed.token.is_empty(), parsed.certificate.is_empty(), parsed.key.is_empty()) {
             (true, true, true) => Err("plugin didn't return a token or cert/key pair".to_owned()),
             (_, false, true) | (_, true, false) => Err("plugin returned only certificate or key, not both".to_owned()),
-            _ => Ok(said),
+            _ => Ok(parsed),
         }
     }
+}
+
+fn text(value: &Value, key: &str) -> String {
+ value.str_at(&[key]).unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
@@ -158,7 +152,8 @@ mod tests {
     use object::yaml;
 
     fn read(text: &str) -> Result<Exec, String> {
-        Exec::read(&yaml::parse(text.as_bytes()).unwrap(), Path::new("/folder"))
+        let text = json::to_vec(&yaml::parse(text.as_bytes()).unwrap());
+Exec::new(serde_json::from_slice(&text).map_err(|error| error.to_string())?)
     }
 
     #[test]
@@ -170,7 +165,7 @@ mod tests {
             ("{apiVersion: client.authentication.k8s.io/v1beta1}", "command must be specified"),
             (
                 "{command: a, apiVersion: client.authentication.k8s.io/v1, interactiveMode: Perhaps}",
-                "invalid interactiveMode",
+                "unknown variant `Perhaps`",
             ),
         ] {
             assert!(read(entry).unwrap_err().contains(wrong), "{entry}");
@@ -179,43 +174,43 @@ mod tests {
             "{command: bin/a, args: [x], env: [{name: N, value: v}], apiVersion: client.authentication.k8s.io/v1beta1}",
         );
         let exec = exec.unwrap();
-        assert_eq!((exec.command.to_str(), exec.args.len(), exec.env.len()), (Some("/folder/bin/a"), 1, 1));
+        assert_eq!((exec.command.to_str(), exec.args.len(), exec.env.len()), (Some("bin/a"), 1, 1));
     }
 
     #[test]
-    fn a_program_is_told_what_it_may_know_and_answers() {
+    fn a_plugin_receives_its_environment_and_the_cluster() {
         let script = "test \"$N\" = v && echo \"$KUBERNETES_EXEC_INFO\" | grep -q '\"server\":\"https://s\"' && echo '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"status\":{\"clientCertificateData\":\"c\",\"clientKeyData\":\"k\",\"expirationTimestamp\":\"2030-01-01T00:00:00Z\"}}'";
         let exec = Exec {
             wants_cluster: true,
             env: vec![("N".to_owned(), "v".to_owned())],
             ..Exec::for_test("sh", &["-c", script])
         };
-        let said = exec.run("{\"server\":\"https://s\"}").unwrap();
-        assert_eq!((said.certificate.as_str(), said.key.as_str(), said.ends.is_some()), ("c", "k", true));
+        let parsed = exec.run(&map! { "server" => "https://s" }.into()).unwrap();
+        assert_eq!((parsed.certificate.as_str(), parsed.key.as_str(), parsed.expires.is_some()), ("c", "k", true));
     }
 
     #[test]
-    fn what_a_program_does_wrong_is_told() {
+    fn plugin_failures_are_reported() {
         let answer =
             |status: &str| format!("echo '{{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"status\":{status}}}'");
         for (script, wrong) in [
             ("exit 3".to_owned(), "failed: exit status: 3\ninstall it"),
-            ("echo no".to_owned(), "is no JSON"),
+            ("echo no".to_owned(), "is not JSON"),
             ("echo '{\"apiVersion\":\"v1\"}'".to_owned(), "plugin returned version v1"),
             (answer("null"), "didn't return a status field"),
             (answer("{}"), "didn't return a token or cert/key pair"),
             (answer("{\"clientKeyData\":\"k\"}"), "not both"),
-            (answer("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), "is no time"),
+            (answer("{\"token\":\"t\",\"expirationTimestamp\":\"soon\"}"), "is not a timestamp"),
         ] {
             let exec = Exec { hint: "install it".to_owned(), ..Exec::for_test("sh", &["-c", &script]) };
-            let error = exec.run("{}").unwrap_err().to_string();
+            let error = exec.run(&Value::Null).unwrap_err().to_string();
             assert!(error.contains(wrong), "{script}: {error}");
         }
         let exec = Exec { hint: "install it".to_owned(), ..Exec::for_test("no-such-program-here", &[]) };
-        assert!(exec.run("{}").unwrap_err().to_string().ends_with("install it"));
+        assert!(exec.run(&Value::Null).unwrap_err().to_string().ends_with("install it"));
         let exec = Exec { interactive: Interactive::Always, ..Exec::for_test("true", &[]) };
         if !std::io::stdin().is_terminal() {
-            assert!(exec.run("{}").unwrap_err().to_string().contains("is not a terminal"));
+            assert!(exec.run(&Value::Null).unwrap_err().to_string().contains("is not a terminal"));
         }
     }
 }
