@@ -41,7 +41,7 @@ async fn cost(rbac: &Rbac, user: &UserInfo, verb: &str, allowed: bool) -> f64 {
 
 #[tokio::test]
 #[ignore = "prints a figure"]
-async fn a_decision_among_a_thousand_roles_and_bindings() {
+async fn measure_a_decision_among_a_thousand_roles_and_bindings() {
     let store: Arc<dyn Store> = Arc::new(Embedded::in_memory(Options::default()));
     let rules = |verb: &str| {
         format!(

@@ -89,11 +89,9 @@ fn data() -> Option<PathBuf> {
 }
 
 #[test]
-fn conformance_cases_hold() {
-    let Some(folder) = data() else {
-        println!("skipped: the conformance cases are not here");
-        return;
-    };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_conformance_cases_hold() {
+    let folder = data().expect("the corpus in STANCHION_SHARED");
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     let mut failures = Vec::new();

@@ -4,13 +4,11 @@ use cel::parse::{ParserOptions, parse};
 use std::path::PathBuf;
 
 #[test]
-fn expressions_of_the_conformance_suite_parse() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_expressions_of_the_conformance_suite_parse() {
     let shared = std::env::var_os("STANCHION_SHARED")
         .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared")), PathBuf::from);
-    let Ok(files) = std::fs::read_dir(shared.join("conformance/cel-spec")) else {
-        println!("skipped: no conformance suite");
-        return;
-    };
+    let files = std::fs::read_dir(shared.join("conformance/cel-spec")).expect("the corpus in STANCHION_SHARED");
     let (mut parsed, mut failed) = (0, Vec::new());
     for file in files {
         let text = std::fs::read_to_string(file.expect("a folder entry").path()).expect("a readable file");

@@ -10,8 +10,9 @@ use cel::types::{Primitive, Type};
 use serde_json::Value;
 
 #[test]
-fn types_are_deduced_as_the_specification_says() {
-    let Some(cases) = cases("type_deduction") else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_types_are_deduced_as_the_specification_says() {
+    let cases = cases("type_deduction");
     for case in &cases {
         // cel-go, and so Kubernetes, takes the later of an optional and null; it skips this case as well.
         if case["name"] == "null_assignable_to_abstract_parameter_candidate" {
@@ -27,7 +28,8 @@ fn types_are_deduced_as_the_specification_says() {
 }
 
 #[test]
-fn expressions_with_a_value_check() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_expressions_with_a_value_check() {
     let files = [
         "basic",
         "comparisons",
@@ -47,7 +49,7 @@ fn expressions_with_a_value_check() {
     ];
     let (mut good, mut bad) = (0, Vec::new());
     for file in files {
-        let Some(cases) = cases(file) else { return };
+        let cases = cases(file);
         for case in &cases {
             let expr = case["expr"].as_str().unwrap_or_default();
             if case.get("value").is_none() || case["disable_check"] == true || needs_messages(case) {
@@ -70,20 +72,17 @@ fn needs_messages(case: &Value) -> bool {
     text.contains("TestAllTypes") || text.contains("cel.expr.conformance")
 }
 
-fn cases(file: &str) -> Option<Vec<Value>> {
+fn cases(file: &str) -> Vec<Value> {
     let shared = match std::env::var_os("STANCHION_SHARED") {
         Some(path) => PathBuf::from(path),
         None => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared"),
     };
     let path = shared.join("conformance/cel-spec").join(format!("{file}.json"));
-    let Ok(text) = std::fs::read_to_string(&path) else {
-        println!("skipped: no {}", path.display());
-        return None;
-    };
+    let text = std::fs::read_to_string(&path).expect("the corpus in STANCHION_SHARED");
     let mut suite: Value = serde_json::from_str(&text).expect("the suite is JSON");
     match suite["cases"].take() {
-        Value::Array(cases) => Some(cases),
-        _ => None,
+        Value::Array(cases) => cases,
+        _ => panic!("{file} has no cases"),
     }
 }
 

@@ -41,10 +41,7 @@ fn find<'v>(value: &'v Value, key: &str, found: &mut BTreeSet<&'v str>) {
 #[test]
 fn refusals_of_a_real_server() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../compat/golden/cel-compile.json");
-    let Ok(text) = std::fs::read_to_string(path) else {
-        println!("skipped: no recorded cases");
-        return;
-    };
+    let text = std::fs::read_to_string(path).expect("the recorded cases");
     let golden: Value = serde_json::from_str(&text).expect("JSON");
     let (mut passed, mut failed) = (0, Vec::new());
     for case in golden["cases"].as_array().into_iter().flatten() {
@@ -71,5 +68,6 @@ fn refusals_of_a_real_server() {
         }
     }
     println!("{passed} passed, {} failed", failed.len());
+    assert!(passed > 20, "only {passed} cases were compared");
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n"));
 }

@@ -119,10 +119,7 @@ impl MapAdapter for Schema {
 #[test]
 fn expressions_give_the_recorded_values() {
     let file = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat/golden/cel-eval.json");
-    let Ok(content) = std::fs::read(&file) else {
-        println!("skipped: the recorded cases are not here");
-        return;
-    };
+    let content = std::fs::read(&file).expect("the recorded cases");
     let content: Json = serde_json::from_slice(&content).unwrap();
     let env = Registry::kubernetes()
         .env(cel::library::Version(1, 33), ExpressionSet::Stored)

@@ -25,7 +25,7 @@ const RULES: &[(&str, u128)] = &[
 
 #[test]
 #[ignore = "measures time; only a release build means anything"]
-fn rules_take_microseconds() {
+fn measure_rules_take_microseconds() {
     let env = Registry::kubernetes()
         .env(cel::library::Version(1, 33), ExpressionSet::Stored)
         .with_variables([VariableDecl::new("self", Type::map(Type::String, Type::Dyn))]);

@@ -25,13 +25,10 @@ const OUTSIDE: &[(&str, &str)] = &[
 ];
 
 /// The definitions of all groups, by name.
-fn definitions() -> Option<Map> {
+fn definitions() -> Map {
     let shared = std::env::var("STANCHION_SHARED").map(PathBuf::from);
     let shared = shared.unwrap_or_else(|_| Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared"));
-    let Ok(file) = std::fs::File::open(shared.join("openapi/openapi-v3.json.gz")) else {
-        println!("skipped: no recorded OpenAPI document");
-        return None;
-    };
+    let file = std::fs::File::open(shared.join("openapi/openapi-v3.json.gz")).expect("the corpus in STANCHION_SHARED");
     let mut text = Vec::new();
     flate2::read::GzDecoder::new(file).read_to_end(&mut text).unwrap();
     let mut out: BTreeMap<String, Value> = BTreeMap::new();
@@ -42,7 +39,7 @@ fn definitions() -> Option<Map> {
             out.insert(name.to_owned(), schema.clone());
         }
     }
-    Some(out.into_iter().collect())
+    out.into_iter().collect()
 }
 
 /// The kind of a definition that is one.
@@ -88,8 +85,9 @@ fn type_at(schema: &TypeSchema, path: &str) -> TypeId {
 }
 
 #[test]
-fn lists_merge_as_the_document_says() {
-    let Some(definitions) = definitions() else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_lists_merge_as_the_document_says() {
+    let definitions = definitions();
     let endpoint = endpoint(&definitions, "v1", "Pod").unwrap();
     let schema = endpoint.schema().unwrap();
     let keys = |names: &[&str]| ListKind::Map(names.iter().map(|n| (*n).into()).collect());
@@ -110,8 +108,9 @@ fn lists_merge_as_the_document_says() {
 }
 
 #[test]
-fn every_kind_has_a_schema_and_an_empty_object() {
-    let Some(definitions) = definitions() else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_every_kind_has_a_schema_and_an_empty_object() {
+    let definitions = definitions();
     let mut kinds = 0;
     for (name, schema) in definitions.iter() {
         if kind_of(schema).is_some() {
@@ -125,17 +124,15 @@ fn every_kind_has_a_schema_and_an_empty_object() {
 }
 
 #[test]
-fn recorded_cases_of_built_in_kinds() {
-    let Some(definitions) = definitions() else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_recorded_cases_of_built_in_kinds() {
+    let definitions = definitions();
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/golden");
     let only = std::env::var("CASE").ok();
     let (mut compared, mut failures) = (0, Vec::new());
     let mut endpoints: BTreeMap<(String, String), Option<FieldManager>> = BTreeMap::new();
     for theme in ["ssa", "managed-fields"] {
-        let Ok(text) = std::fs::read(folder.join(format!("{theme}.json"))) else {
-            println!("skipped: {theme}.json is not there");
-            continue;
-        };
+        let text = std::fs::read(folder.join(format!("{theme}.json"))).expect("the recorded cases");
         for case in json::parse(&text).unwrap().get("cases").and_then(Value::as_array).unwrap() {
             let id = case.str_at(&["id"]).unwrap();
             if only.as_deref().is_some_and(|o| o != id) {

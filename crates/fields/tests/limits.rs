@@ -66,7 +66,7 @@ fn the_cost_of_a_keyed_list_grows_as_its_length() {
 /// Prints times; run it with `--release -- --ignored --nocapture`.
 #[test]
 #[ignore = "measures"]
-fn times() {
+fn measure_times() {
     let endpoint = endpoint(LIST);
     for n in [10, 100, 1000, 10_000] {
         println!("{n} items: {:.1} µs", apply_time(&endpoint, n) * 1e6);

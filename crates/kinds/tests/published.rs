@@ -5,22 +5,19 @@
 use kinds::definitions::{Dialect, definitions};
 use object::{Map, Value, json, map};
 
-/// A document of a real server, or nothing where it is not at hand.
-fn shared(file: &str) -> Option<Value> {
+/// A document of a real server.
+fn shared(file: &str) -> Value {
     let folder = std::env::var("STANCHION_SHARED")
         .unwrap_or_else(|_| concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared").to_owned());
-    let Ok(packed) = std::fs::read(format!("{folder}/openapi/{file}")) else {
-        println!("skipped: no {folder}/openapi/{file}");
-        return None;
-    };
+    let packed = std::fs::read(format!("{folder}/openapi/{file}")).expect("the corpus in STANCHION_SHARED");
     let mut text = Vec::new();
     std::io::Read::read_to_end(&mut flate2::read::GzDecoder::new(packed.as_slice()), &mut text).unwrap();
     json::parse(&text).ok()
 }
 
 /// The OpenAPI v3 schemas of a real server.
-fn published() -> Option<Map> {
-    let document = shared("openapi-v3.json.gz")?;
+fn published() -> Map {
+    let document = shared("openapi-v3.json.gz");
     let mut schemas = Map::new();
     for group in document.as_object()?.values() {
         for (name, schema) in
@@ -29,7 +26,7 @@ fn published() -> Option<Map> {
             schemas.insert(name, schema.clone());
         }
     }
-    Some(schemas)
+    schemas
 }
 
 /// `allOf` with one reference and the reference alone say the same.
@@ -51,8 +48,9 @@ fn plain(value: &mut Value) {
 }
 
 #[test]
-fn the_definitions_are_those_of_a_real_server() {
-    let Some(real) = published() else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_the_definitions_are_those_of_a_real_server() {
+    let real = published();
     let mut differences = Vec::new();
     for d in definitions().iter().filter(|d| !d.is_optional()) {
         let mut ours = d.to_openapi(Dialect::V3);
@@ -102,8 +100,9 @@ fn discovery(group: &str, version: &str) -> Vec<Value> {
 }
 
 #[test]
-fn discovery_is_that_of_a_real_server() {
-    let Some(real) = shared("discovery.json.gz") else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_discovery_is_that_of_a_real_server() {
+    let real = shared("discovery.json.gz");
     for (path, document) in real.get("legacy").and_then(Value::as_object).unwrap().iter() {
         let Some(theirs) = document.get("resources").and_then(Value::as_array) else { continue };
         let (group, version) =

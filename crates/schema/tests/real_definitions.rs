@@ -19,12 +19,10 @@ fn shared() -> PathBuf {
 }
 
 #[test]
-fn real_definitions_get_the_verdict_of_a_real_server() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_real_definitions_get_the_verdict_of_a_real_server() {
     let path = shared().join("crds/crds.jsonl.gz");
-    let Ok(file) = std::fs::File::open(&path) else {
-        println!("skipped: {} is not there", path.display());
-        return;
-    };
+    let file = std::fs::File::open(&path).expect("the corpus in STANCHION_SHARED");
     let mut text = String::new();
     flate2::read::GzDecoder::new(file).read_to_string(&mut text).unwrap();
     let (mut right, mut wrong) = (0, String::new());

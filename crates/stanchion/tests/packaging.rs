@@ -36,17 +36,14 @@ fn flags_and_variables_that_are_named_exist() {
 }
 
 #[test]
+#[ignore = "needs systemd-analyze"]
 fn the_unit_is_one_that_systemd_takes() {
     let (unit, text) = packaged("stanchion.service");
     assert!(text.contains("\nExecReload=/bin/kill -HUP $MAINPID\n"));
     let folder = tempfile::tempdir().unwrap();
     let copy = folder.path().join("stanchion.service");
     std::fs::write(&copy, text.replace("/usr/local/bin/stanchion", env!("CARGO_BIN_EXE_stanchion"))).unwrap();
-    match Command::new("systemd-analyze").arg("verify").arg(&copy).output() {
-        Ok(output) => {
-            let said = String::from_utf8_lossy(&output.stderr).into_owned();
-            assert!(output.status.success() && !said.contains("stanchion.service"), "{}: {said}", unit.display());
-        }
-        Err(_) => println!("skipped: there is no systemd-analyze"),
-    }
+    let output = Command::new("systemd-analyze").arg("verify").arg(&copy).output().unwrap();
+    let messages = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && !messages.contains("stanchion.service"), "{}: {messages}", unit.display());
 }

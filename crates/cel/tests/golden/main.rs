@@ -37,10 +37,7 @@ fn costs_are_those_of_a_real_server() {
 
 fn replay(file: &str) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../compat/golden").join(file);
-    let Ok(text) = std::fs::read_to_string(&path) else {
-        println!("skipped: no {}", path.display());
-        return;
-    };
+    let text = std::fs::read_to_string(&path).expect("the recorded cases");
     let recorded: Value = serde_json::from_str(&text).expect("golden cases are JSON");
     let (mut same, mut skipped, mut wrong) = (0, 0, Vec::new());
     for case in recorded["cases"].as_array().into_iter().flatten() {
@@ -56,6 +53,7 @@ fn replay(file: &str) {
         }
     }
     println!("{file}: {same} same, {} wrong, {skipped} skipped", wrong.len());
+    assert!(same > 1000, "{file}: only {same} cases were compared");
     let shown = std::env::var("SHOW").ok().and_then(|count| count.parse().ok()).unwrap_or(20);
     assert!(wrong.is_empty(), "{} wrong:\n{}", wrong.len(), wrong[..wrong.len().min(shown)].join("\n\n"));
 }

@@ -15,10 +15,7 @@ fn recorded_cases_of_custom_resources() {
     let only = std::env::var("CASE").ok();
     let (mut cases, mut compared, mut failures, mut skipped) = (0, 0, Vec::new(), Vec::new());
     for theme in ["ssa", "managed-fields"] {
-        let Ok(text) = std::fs::read(folder.join(format!("{theme}.json"))) else {
-            println!("skipped: {theme}.json is not there");
-            continue;
-        };
+        let text = std::fs::read(folder.join(format!("{theme}.json"))).expect("the recorded cases");
         let file = json::parse(&text).expect("the recording is JSON");
         for case in file.get("cases").and_then(Value::as_array).expect("cases") {
             let id = case.str_at(&["id"]).expect("id");
@@ -37,6 +34,7 @@ fn recorded_cases_of_custom_resources() {
     }
     println!("{cases} cases agree in {compared} answers; {} skipped:", skipped.len());
     skipped.iter().for_each(|s| println!("  {s}"));
+    assert!(only.is_some() || cases > 100, "only {cases} cases were compared");
     assert!(failures.is_empty(), "{} cases differ:\n{}", failures.len(), failures.join("\n"));
 }
 

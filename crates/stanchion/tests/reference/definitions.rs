@@ -12,8 +12,9 @@ const CONNECTIONS: usize = 4;
 const PATH: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions?dryRun=All";
 
 #[test]
-fn real_definitions_get_the_verdict_of_a_real_server() {
-    let Some(text) = super::shared("crds/crds.jsonl.gz") else { return };
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_real_definitions_get_the_verdict_of_a_real_server() {
+    let text = super::shared("crds/crds.jsonl.gz");
     let lines: Arc<Vec<Value>> = Arc::new(text.lines().map(|line| json::parse(line.as_bytes()).unwrap()).collect());
     let server = super::server();
     let began = Instant::now();

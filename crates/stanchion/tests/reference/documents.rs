@@ -15,7 +15,7 @@ struct Comparison {
 
 impl Comparison {
     fn run(name: &str, compare: impl AsyncFnOnce(&mut Comparison, Value)) {
-        let Some(text) = super::shared(&format!("openapi/{name}.json.gz")) else { return };
+        let text = super::shared(&format!("openapi/{name}.json.gz"));
         let server = super::server();
         let mut comparison = Comparison { client: Client::new(server.target.clone()), differences: Vec::new() };
         super::runtime().block_on(compare(&mut comparison, json::parse(text.as_bytes()).unwrap()));
@@ -60,7 +60,8 @@ impl Comparison {
 }
 
 #[test]
-fn discovery_is_that_of_a_real_server() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_discovery_is_that_of_a_real_server() {
     Comparison::run("discovery", async |comparison, want| {
         for (form, accept) in [("legacy", "application/json"), ("aggregated", AGGREGATED)] {
             for (path, want) in want.get(form).and_then(Value::as_object).unwrap().iter() {
@@ -77,7 +78,8 @@ fn discovery_is_that_of_a_real_server() {
 }
 
 #[test]
-fn version_2_is_that_of_a_real_server() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_version_2_is_that_of_a_real_server() {
     Comparison::run("openapi-v2", async |comparison, want| {
         let got = comparison.get("/openapi/v2", "application/json").await;
         comparison.compare("v2", &with_parameters(want), &with_parameters(got));
@@ -85,7 +87,8 @@ fn version_2_is_that_of_a_real_server() {
 }
 
 #[test]
-fn version_3_is_that_of_a_real_server() {
+#[ignore = "needs the corpus in STANCHION_SHARED"]
+fn corpus_version_3_is_that_of_a_real_server() {
     Comparison::run("openapi-v3", async |comparison, want| {
         let index = comparison.get("/openapi/v3", "application/json").await;
         let places = |index: &Value| index.as_object().unwrap().keys().map(str::to_owned).collect::<Vec<_>>();
