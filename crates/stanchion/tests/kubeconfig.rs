@@ -39,7 +39,8 @@ impl Fixture {
 
     fn kubeconfig(&self, cluster: &str, user: &str) -> String {
         let contexts = "current-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]";
-        let entries = format!("clusters: [{{name: c, cluster: {{{cluster}}}}}]\nusers: [{{name: u, user: {{{user}}}}}]");
+        let entries =
+            format!("clusters: [{{name: c, cluster: {{{cluster}}}}}]\nusers: [{{name: u, user: {{{user}}}}}]");
         self.write("kubeconfig", &format!("{contexts}\n{entries}"))
     }
 
@@ -96,7 +97,8 @@ impl Fixture {
             for mut client in listener.incoming().flatten() {
                 handshake(&mut client);
                 let server = TcpStream::connect(backend).unwrap();
-                for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)] {
+                for (mut from, mut to) in [(client.try_clone().unwrap(), server.try_clone().unwrap()), (server, client)]
+                {
                     std::thread::spawn(move || std::io::copy(&mut from, &mut to));
                 }
             }
@@ -184,7 +186,8 @@ fn a_silent_server_times_out_and_proxies_route_around_it() {
     for proxy in [format!("http://u:p@{}", f.proxy(http_connect)), format!("socks5://{}", f.proxy(socks5))] {
         run(&f.kubeconfig(&format!("{cluster}, proxy-url: '{proxy}'"), ADMIN), GET).unwrap();
     }
-    let error = run(&f.kubeconfig(&format!("{cluster}, proxy-url: 'ftp://u:s3cret@127.0.0.1'"), ADMIN), GET).unwrap_err();
+    let error =
+        run(&f.kubeconfig(&format!("{cluster}, proxy-url: 'ftp://u:s3cret@127.0.0.1'"), ADMIN), GET).unwrap_err();
     assert!(error.contains("proxy") && !error.contains("s3cret"), "{error}");
 }
 

@@ -1,7 +1,7 @@
 //! Credential plugins (`client.authentication.k8s.io`).
 
-use kube_client::config::{ExecConfig, ExecInteractiveMode};
 use jiff::Timestamp;
+use kube_client::config::{ExecConfig, ExecInteractiveMode};
 use object::{Value, json, map};
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -48,9 +48,7 @@ impl Exec {
         let api_version = config.api_version.unwrap_or_default();
         let version = api_version.strip_prefix(GROUP).and_then(|v| v.strip_prefix('/'));
         if !matches!(version, Some("v1" | "v1beta1")) {
-            return Err(format!(
-                "exec: apiVersion {api_version:?} is not supported: use {GROUP}/v1 or v1beta1"
-            ));
+            return Err(format!("exec: apiVersion {api_version:?} is not supported: use {GROUP}/v1 or v1beta1"));
         }
         let interactive = match config.interactive_mode {
             Some(ExecInteractiveMode::Never) => Interactive::Never,
@@ -143,7 +141,7 @@ impl Exec {
 }
 
 fn text(value: &Value, key: &str) -> String {
- value.str_at(&[key]).unwrap_or_default().to_owned()
+    value.str_at(&[key]).unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
@@ -153,7 +151,7 @@ mod tests {
 
     fn read(text: &str) -> Result<Exec, String> {
         let text = json::to_vec(&yaml::parse(text.as_bytes()).unwrap());
-Exec::new(serde_json::from_slice(&text).map_err(|error| error.to_string())?)
+        Exec::new(serde_json::from_slice(&text).map_err(|error| error.to_string())?)
     }
 
     #[test]

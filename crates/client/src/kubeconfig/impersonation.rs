@@ -31,7 +31,8 @@ impl Impersonation {
             values.iter().map(move |value| (format!("extra-{}", utf8_percent_encode(key, NON_ALPHANUMERIC)), value))
         });
         let header = |(name, value): (String, &String)| {
-            let header = HeaderName::try_from(format!("impersonate-{name}")).ok().zip(HeaderValue::try_from(value).ok());
+            let header =
+                HeaderName::try_from(format!("impersonate-{name}")).ok().zip(HeaderValue::try_from(value).ok());
             let header = header.filter(|_| name != "user" || !value.trim().is_empty());
             header.ok_or_else(|| ConfigError::Invalid(format!("cannot impersonate {name} {value:?}")))
         };

@@ -140,7 +140,9 @@ impl Kubeconfig {
         let (data, file) = (cluster.certificate_authority_data.as_deref(), cluster.certificate_authority.as_deref());
         Ok(Kubeconfig {
             authority: inline_or_file("certificate-authority", data, file)?,
-            exec_config: extension.and_then(|e| json::parse(e.extension.to_string().as_bytes()).ok()).unwrap_or_default(),
+            exec_config: extension
+                .and_then(|e| json::parse(e.extension.to_string().as_bytes()).ok())
+                .unwrap_or_default(),
             server: cluster.server.ok_or_else(|| ConfigError::invalid("the cluster has no server"))?,
             insecure: cluster.insecure_skip_tls_verify.unwrap_or(false),
             tls_server_name: cluster.tls_server_name.unwrap_or_default(),

@@ -29,7 +29,7 @@ pub struct ClusterArgs {
 
     /// Namespace of the object [default: that of the context, or default]
     #[arg(short, long, value_name = "NAME", global = true, env = "STANCHION_NAMESPACE")]
-    namespace: Option<String>,
+    pub namespace: Option<String>,
 
     /// User to impersonate
     #[arg(long = "as", value_name = "USER", global = true, env = "STANCHION_AS")]
