@@ -19,9 +19,11 @@ pub mod dispatch;
 pub mod gc;
 pub mod health;
 pub mod multicluster;
+pub mod ops;
 pub mod policy;
 pub mod render;
 pub mod tracker;
+mod version;
 pub mod workflow;
 
 pub use controller::{Controller, Options};

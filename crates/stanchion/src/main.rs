@@ -47,7 +47,7 @@ enum Command {
     Manager(Box<manager::Args>),
     /// Say what the API server would say of CRDs and objects, offline
     Check(check::Args),
-    /// Deploy Applications, and see what became of them
+    /// Deploy and inspect Applications
     App(app::Args),
     /// Join clusters into which Applications deploy, and look after them
     Cluster(clusters::Args),
@@ -92,7 +92,7 @@ fn main() -> ExitCode {
         Command::Server(args) => server::run(*args).map(|()| ExitCode::SUCCESS),
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
-        Command::App(args) => app::run(args).map(|()| ExitCode::SUCCESS),
+        Command::App(args) => app::run(args),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),

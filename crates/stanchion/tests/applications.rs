@@ -103,13 +103,13 @@ spec:
 #[test]
 fn an_application_is_deployed_shown_rolled_back_and_let_go() {
     let f = Fixture::new(&["--manager"]);
-    assert!(f.cli.ok("app list").contains("There are no Applications in namespace default."));
+    assert!(f.cli.ok("app list").contains("No Applications found in namespace default."));
     let policies = "  policies: [{name: gc, type: garbage-collect, properties: {order: dependency}}]\n";
     f.cli.ok(&format!("{} --wait", f.app("1", policies)));
     f.cli.ok(&format!("{} --wait", f.app("2", "")));
     f.cli.fails("app rollback app --to v9", "its revisions are app-v1, app-v2");
     f.cli.ok("app rollback app --wait");
-    assert!(f.cli.ok("app diff app").contains("everything is as declared"));
+    assert!(f.cli.ok("app diff app").contains("no differences"));
 
     // A file counts although others changed what it says, and what it no longer says goes.
     f.cli.ok(&format!("{} --publish-version third --wait", f.app("3", "")));
@@ -130,7 +130,7 @@ fn an_application_is_deployed_shown_rolled_back_and_let_go() {
     assert!(history.contains("app-v3   third") && history.contains("one:k8s-objects"), "{history}");
 
     f.cli.ok("app delete app --orphan --wait");
-    f.cli.fails("app status app", "there is no Application app in namespace default");
+    f.cli.fails("app status app", "application \"app\" not found in namespace \"default\"");
 }
 
 #[test]
@@ -138,16 +138,13 @@ fn a_workflow_is_held_let_go_on_and_ended() {
     let f = Fixture::new(&["--manager"]);
     let steps = "  workflow: {steps: [{name: first, type: suspend}, {name: then, type: apply-component, properties: {component: one}}, {name: last, type: suspend}]}\n";
     let up = f.app("1", steps);
-    f.cli.fails(
-        &format!("{up} --wait"),
-        "app waits at step first until somebody lets it go on: stanchion app resume app",
-    );
+    f.cli.fails(&format!("{up} --wait"), "is suspended at step \"first\"; run `stanchion app resume app`");
     f.cli.ok("app resume app");
     f.cli.until("app status app", "last (suspend) suspending");
-    f.cli.fails("app suspend app", "the workflow of app is suspended already");
+    f.cli.fails("app suspend app", "is already suspended");
     f.cli.ok("app terminate app");
     f.cli.until("app status app", "Phase: terminated");
-    f.cli.fails("app resume app", "the workflow of app is over: it was terminated");
+    f.cli.fails("app resume app", "has already finished: terminated");
     f.cli.ok("app restart app");
     f.cli.until("app status app", "first (suspend) suspending");
     f.cli.ok("app delete app --wait");
@@ -156,10 +153,10 @@ fn a_workflow_is_held_let_go_on_and_ended() {
 #[test]
 fn what_cannot_be_done_is_told() {
     let f = Fixture::new(&[]);
-    f.cli.fails("app list", "the server serves no Applications");
-    f.cli.fails(&f.app("1", ""), "the server serves no Applications");
+    f.cli.fails("app list", "the server does not serve Applications");
+    f.cli.fails(&f.app("1", ""), "the server does not serve Applications");
     for (text, why) in [
-        ("", "there are no objects"),
+        ("", "contains no objects"),
         ("hello", "object 1: apiVersion is missing"),
         ("{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}\n---\n{apiVersion: v1}", "object 2: kind is missing"),
         ("{apiVersion: v1, kind: ConfigMap}", "object 1: metadata.name is missing"),
@@ -169,6 +166,65 @@ fn what_cannot_be_done_is_told() {
         f.cli.fails(&f.file(text), why);
     }
     f.cli.fails("app up -f nothing.yaml", "nothing.yaml: No such file or directory");
+}
+
+/// Returns an Application with the given spec.
+fn manifest(spec: &str) -> String {
+    format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: app}}, spec: {spec}}}\n")
+}
+
+#[test]
+fn previews_show_changes_and_mask_secrets() {
+    let f = Fixture::new(&["--manager"]);
+    let secret = |value: &str, more: &str| {
+        let secret = format!("{{apiVersion: v1, kind: Secret, metadata: {{name: s}}, stringData: {{k: {value}}}}}");
+        f.file(&manifest(&format!(
+            "{{components: [{{name: one, type: k8s-objects, properties: {{objects: [{secret}{more}]}}}}]}}"
+        )))
+    };
+    let up = secret("first", ", {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80}]}}");
+    let diff = up.replace("app up", "app diff --exit-code");
+    let rendered = f.cli.ok(&up.replace("app up", "app dry-run"));
+    assert!(
+        rendered.contains("kind: Service") && rendered.contains("***") && !rendered.contains("first"),
+        "{rendered}"
+    );
+    f.cli.fails(&diff, "Secret default/s would be created");
+    f.cli.ok(&format!("{up} -v one --wait"));
+    assert!(f.cli.ok(&diff).contains("no differences"));
+    assert!(f.cli.ok("app status app --endpoint").contains("web.default:80"));
+    secret("second", "");
+    let (is_same, shown) = f.cli.run(&diff);
+    assert!(
+        !is_same && shown.contains("*** (after)") && shown.contains("Service default/web would be deleted"),
+        "{shown}"
+    );
+    assert!(["first", "second", "Zmlyc3Q", "c2Vjb25k"].iter().all(|value| !shown.contains(value)), "{shown}");
+    assert!(f.cli.ok(&format!("{up} -v one")).contains("the changes to its spec are not deployed"));
+}
+
+#[test]
+fn objects_are_adopted_and_a_stuck_deletion_is_forced() {
+    let f = Fixture::new(&["--manager"]);
+    f.cli.ok(&f.file(
+        "{apiVersion: v1, kind: Secret, metadata: {name: old, finalizers: [example.com/hold]}, stringData: {k: first}}",
+    ));
+    assert!(!f.cli.ok("app adopt secret/old -m take-over").contains("Zmlyc3Q"));
+    f.cli.ok("app adopt secret/old -m take-over --apply --wait");
+    let secret = get(&f.server, "/api/v1/namespaces/default/secrets/old").remove(0);
+    assert_eq!((secret.label("app.oam.dev/name"), secret.str_at(&["data", "k"])), (Some("old"), Some("Zmlyc3Q=")));
+    f.cli.fails("app adopt secret/old --apply", "already exists");
+    assert!(f.cli.ok("app delete old --force --wait").contains("Secret default/old still exists"));
+    assert_eq!(items(&f.server, &format!("{GROUP}/resourcetrackers")), []);
+}
+
+#[test]
+fn waiting_stops_at_a_final_error() {
+    let f = Fixture::new(&["--manager"]);
+    let up =
+        f.file(&manifest("{components: [{name: a, type: ref-objects, properties: {objects: [{resource: secret}]}}]}"));
+    f.cli.fails(&format!("{up} -v one --wait"), "cannot be deployed: component a");
+    assert!(f.cli.ok("app list").contains("not found"));
 }
 
 /// Flags by which a manager soon takes over from another, but none gives up that is slow for a few seconds.

@@ -1,10 +1,13 @@
 //! Admission for Applications.
 
 pub mod identity;
+mod validation;
+
+pub use validation::validate;
 
 use crate::api::kinds::APPLICATIONS;
 use object::Value;
-use runtime::admission::{Request, not_the_manager, rule, webhook};
+use runtime::admission::{Request, condition, not_the_manager, rule, webhook};
 
 /// Returns whether a request writes an Application, as opposed to a subresource or another kind.
 pub fn is_application(request: &Request<'_>) -> bool {
@@ -18,4 +21,12 @@ pub fn mutating_webhooks(user: &str, authenticates: bool) -> Vec<Value> {
     }
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
     vec![webhook("applications", writes, vec![not_the_manager(user)])]
+}
+
+/// Returns the validating webhooks. `user` is the manager's user name.
+pub fn validating_webhooks(user: &str) -> Vec<Value> {
+    let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
+    // Finalizers can be removed while the manager is down.
+    let is_live = condition("not-terminating", "!has(object.metadata.deletionTimestamp)".to_owned());
+    vec![webhook("applications", writes, vec![not_the_manager(user), is_live])]
 }

@@ -62,6 +62,23 @@ pub const AUTO_REVISION: &str = "policy.oam.dev/auto-revision";
 pub const RESTART_WORKFLOW: &str = "app.oam.dev/restart-workflow";
 /// Annotation of a tracker whose objects are gone, but whose record serves a rollback.
 pub const ARCHIVED: &str = "tracker.stanchion.dev/archived";
+/// Annotation of a tracker: the resource policies under which its entries were dispatched, as JSON.
+pub const POLICIES: &str = "tracker.stanchion.dev/policies";
+/// Annotation of a tracker: its position among the trackers of one generation.
+pub const SEQUENCE: &str = "tracker.stanchion.dev/sequence";
+/// Annotation of a tracker: the outcomes of its run-to-completion workloads, as JSON.
+pub const RUNS: &str = "tracker.stanchion.dev/runs";
+/// Annotation of a tracker: the clusters that the label selectors of its version matched, as JSON.
+pub const SELECTED_CLUSTERS: &str = "tracker.stanchion.dev/selected-clusters";
+/// Annotation of an Application: the revision whose recorded definitions are used while the spec equals the revision's.
+pub const ROLLBACK_TO: &str = "app.stanchion.dev/rollback-to";
+/// Annotation of an object in the `referredObjects` of a revision: the component that refers to it.
+pub const REFERRED_BY: &str = "app.stanchion.dev/referred-by";
+/// Key in the `workflowContext` of a revision: when its workflow last ended, in nanosecond precision.
+pub const COMPLETED_AT: &str = "stanchion.dev/completed-at";
+
+/// Finalizer of a Job with a TTL: its outcome is not recorded yet.
+pub const RUN_FINALIZER: &str = "app.stanchion.dev/record-outcome";
 
 /// Finalizer of an application: its trackers are cleaned up.
 pub const FINALIZER: &str = "app.oam.dev/resource-tracker-finalizer";

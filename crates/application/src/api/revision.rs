@@ -1,8 +1,10 @@
 //! ApplicationRevisions: what an application declared, and by which definitions.
 
+use client::{Client, Error, ListParams};
 use object::{Map, Value, map};
 
-use super::kinds::APPLICATIONS;
+use super::compression::{self, Compression};
+use super::kinds::{APPLICATIONS, REVISIONS};
 use super::{digest, names};
 
 /// A revision, as far as the controller reads it.
@@ -36,9 +38,53 @@ impl Revision {
         })
     }
 
-    /// The specification of the application.
+    /// Reads a complete revision, and decompresses it if KubeVela compressed it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Content`] if it is damaged or holds no Application.
+    pub fn decode(mut object: Value) -> Result<Self, Error> {
+        let name = object.name().to_owned();
+        let damaged = |why: &str| Error::Content(format!("failed to read ApplicationRevision {name}: {why}"));
+        let field = |key| object.str_at(&["spec", "compression", key]).unwrap_or_default();
+        if !field("type").is_empty() || !field("data").is_empty() {
+            // The visible spec is only a placeholder without components.
+            let spec = Compression::read(field("type")).and_then(|kind| compression::unpack(kind, field("data")));
+            object.set_at(&["spec"], spec.map_err(|why| damaged(&why))?);
+        }
+        if object.at(&["spec", "application", "spec", "components"]).and_then(Value::as_array).is_none() {
+            return Err(damaged("spec.application.spec.components is missing"));
+        }
+        Revision::read(object).ok_or_else(|| damaged("its name does not end in a revision number"))
+    }
+
+    /// Gets and decodes a revision. Returns `None` if the name is empty or not found.
+    pub(crate) async fn fetch(client: &Client, namespace: &str, name: &str) -> Result<Option<Self>, Error> {
+        if name.is_empty() {
+            return Ok(None);
+        }
+        client.api(&REVISIONS).find(namespace, name).await?.map(Revision::decode).transpose()
+    }
+
+    /// Lists the revisions of an Application, oldest first, without decoding them.
+    pub(crate) async fn list(client: &Client, application: &Value) -> Result<Vec<Self>, Error> {
+        let label_selector = format!("{}={}", names::APP_NAME, application.name());
+        let params = ListParams { label_selector, ..ListParams::default() };
+        let all = client.api(&REVISIONS).list(application.namespace(), &params).await?.items;
+        let mut all: Vec<Revision> = all.into_iter().filter_map(Revision::read).collect();
+        all.sort_by_key(|revision| revision.number);
+        Ok(all)
+    }
+
+    /// Returns the snapshot of the Application in a decoded revision.
+    pub(crate) fn application(&self) -> &Value {
+        self.object.at(&["spec", "application"]).unwrap_or(&Value::Null)
+    }
+
+    /// Returns the spec of the Application, or null if the revision is damaged.
     pub fn spec(&self) -> Value {
-        self.object.at(&["spec", "application", "spec"]).cloned().unwrap_or_default()
+        let decoded = Revision::decode(self.object.clone()).ok();
+        decoded.and_then(|decoded| decoded.application().get("spec").cloned()).unwrap_or_default()
     }
 }
 
@@ -71,12 +117,7 @@ pub fn find<'a>(revisions: &'a [Revision], hash: &str, publish_version: &str) ->
 /// A new revision of an application. `definitions` are the definitions by which it is rendered: `componentDefinitions`
 /// and the like, by name.
 pub fn new(application: &Value, number: i64, hash: &str, definitions: Map) -> Value {
-    let mut snapshot = application.clone();
-    snapshot.remove_at(&["status"]);
-    for field in ["managedFields", "resourceVersion", "finalizers"] {
-        snapshot.remove_at(&["metadata", field]);
-    }
-    let mut spec = map! { "application" => snapshot };
+    let mut spec = map! { "application" => snapshot(application) };
     for (key, value) in definitions {
         spec.insert(key, value);
     }
@@ -107,6 +148,15 @@ pub fn new(application: &Value, number: i64, hash: &str, definitions: Map) -> Va
         "spec" => spec,
     }
     .into()
+}
+
+/// Returns an object with only the fields that KubeVela's CRD allows inside a revision.
+pub(crate) fn snapshot(object: &Value) -> Value {
+    let mut object = object.clone();
+    object.remove_at(&["status"]);
+    object.remove_at(&["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]);
+    object.metadata_mut().retain(|key, _| ["name", "namespace", "labels", "annotations"].contains(&key));
+    object
 }
 
 #[cfg(test)]

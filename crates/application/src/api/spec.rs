@@ -167,6 +167,47 @@ pub(crate) fn texts(value: &Value, key: &str) -> Vec<String> {
     items.iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
+/// Returns the list at a path, or an empty one.
+pub(crate) fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
+    value.at(path).and_then(Value::as_array).unwrap_or_default()
+}
+
+/// Gives the unnamed policies of a spec the names that KubeVela generates.
+pub(crate) fn name_policies(spec: &mut Value) {
+    let policies = spec.get_mut("policies").and_then(Value::as_array_mut).into_iter().flatten();
+    for (index, policy) in policies.enumerate().filter(|(_, policy)| text(policy, "name").is_empty()) {
+        let name = format!("{}-auto-gen-{index}", text(policy, "type"));
+        policy.set_at(&["name"], name.into());
+    }
+}
+
+/// Returns whether two specs are equal apart from generated names and the empty fields that Go clients add or omit.
+pub(crate) fn equivalent(one: &Value, other: &Value) -> bool {
+    let [one, other] = [one, other].map(|spec| {
+        let mut spec = spec.clone();
+        name_policies(&mut spec);
+        prune_empty(&mut spec);
+        spec
+    });
+    one == other
+}
+
+/// Removes zero values outside of `properties`. Returns whether anything is left.
+fn prune_empty(value: &mut Value) -> bool {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|key, value| if key == "properties" { !value.is_null() } else { prune_empty(value) });
+            !fields.is_empty()
+        }
+        Value::Array(items) => {
+            items.iter_mut().for_each(|item| _ = prune_empty(item));
+            !items.is_empty()
+        }
+        Value::String(text) => !text.is_empty(),
+        other => !matches!(other, Value::Null | Value::Bool(false)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

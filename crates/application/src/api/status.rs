@@ -3,6 +3,8 @@
 use jiff::Timestamp;
 use object::{Map, Value, map};
 
+use super::spec::{list, text};
+
 /// The phase of an application: `status.status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppPhase {
@@ -96,6 +98,12 @@ impl Status {
         self.drop_conditions(&["Workflow", "Ready"]);
     }
 
+    /// Returns whether a condition of a type is present.
+    pub(crate) fn has_condition(&self, kind: &str) -> bool {
+        let conditions = self.fields.get("conditions").and_then(Value::as_array).unwrap_or_default();
+        conditions.iter().any(|condition| condition.str_at(&["type"]) == Some(kind))
+    }
+
     /// Takes conditions away.
     pub fn drop_conditions(&mut self, kinds: &[&str]) {
         if let Some(conditions) = self.fields.get_mut("conditions").and_then(Value::as_array_mut) {
@@ -128,6 +136,28 @@ impl Status {
         let before = application.get("status").and_then(Value::as_object).unwrap_or(&empty);
         let patch = patch::merge::diff(before, &self.fields);
         (!patch.is_empty()).then(|| map! { "status" => patch }.into())
+    }
+}
+
+/// The type of the condition that describes the latest drift correction, and the reason of the Events for all of them.
+pub const DRIFT_CORRECTED: &str = "DriftCorrected";
+
+/// The start of the `Ready` message of a terminating Application whose `garbage-collect` policy is invalid.
+pub const DELETION_ON_HOLD: &str = "deletion is on hold until the policy is corrected or removed";
+
+/// Returns a condition of an Application.
+pub fn condition<'a>(application: &'a Value, kind: &str) -> Option<&'a Value> {
+    list(application, &["status", "conditions"]).iter().find(|condition| condition.str_at(&["type"]) == Some(kind))
+}
+
+/// Returns the error of an Application whose spec is rejected, or whose workflow failed or was terminated.
+pub fn failure(application: &Value) -> Option<String> {
+    let ready = condition(application, "Ready").filter(|ready| text(ready, "reason") == "ReconcileError");
+    let message = ready.map(|ready| text(ready, "message")).filter(|message| !message.is_empty());
+    match application.str_at(&["status", "status"])? {
+        phase @ ("workflowFailed" | "workflowTerminated") => Some(message.unwrap_or_else(|| phase.to_owned())),
+        "starting" | "rendering" => message,
+        _ => None,
     }
 }
 

@@ -6,8 +6,10 @@ use compact_str::CompactString;
 use object::Value;
 
 use super::Controller;
+use crate::api::names;
 use crate::api::spec::text;
 use crate::api::status::Status;
+use crate::dispatch::Dispatcher;
 use crate::policy::placement;
 use crate::tracker::Trackers;
 
@@ -29,15 +31,35 @@ impl Controller {
         }
     }
 
-    /// Whether selectors find other clusters than when the workflow ran last; what they find is noted.
-    pub(super) fn is_placed_anew(&self, carried: &Value, status: &mut Status) -> bool {
-        let Some(now) = placement::selection(carried, self.fleet.as_ref()) else {
-            status.fields.remove(SELECTED);
-            return false;
-        };
-        let now: Value = now.into();
-        let is_new = status.fields.get(SELECTED).is_some_and(|before| *before != now);
-        status.fields.insert(SELECTED, now);
-        is_new
+    /// Returns the clusters that the label selectors of an Application match, if it has any.
+    pub(super) fn selection(&self, application: &Value) -> Option<Value> {
+        placement::selection(application, self.fleet.as_ref()).map(Value::from)
     }
+}
+
+/// Returns the selection for which the workflow last started. KubeVela's CRD prunes it from the status.
+pub(super) fn last_selection(status: &Status, trackers: &Trackers) -> Option<Value> {
+    status
+        .fields
+        .get(SELECTED)
+        .cloned()
+        .or_else(|| trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS))
+}
+
+/// Records a selection in the status and in the current tracker.
+pub(super) async fn record_selection(
+    selection: Option<Value>,
+    status: &mut Status,
+    dispatcher: &mut Dispatcher<'_>,
+) -> Result<(), String> {
+    let Some(selection) = selection else {
+        status.fields.remove(SELECTED);
+        return Ok(());
+    };
+    status.fields.insert(SELECTED, selection.clone());
+    let current = dispatcher.trackers.current.as_mut();
+    if current.is_some_and(|current| current.set_json_annotation(names::SELECTED_CLUSTERS, &selection)) {
+        dispatcher.save(true).await?;
+    }
+    Ok(())
 }

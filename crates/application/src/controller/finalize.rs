@@ -11,7 +11,7 @@ use crate::api::kinds::{REVISIONS, TRACKERS};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::depends;
-use crate::api::status::{AppPhase, Status};
+use crate::api::status::{AppPhase, DELETION_ON_HOLD, Status};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::actor::Actor;
 use crate::dispatch::write::Writer;
@@ -63,12 +63,19 @@ impl Controller {
         let key = client::cache::key(application);
         let mut status = Status::of(application, self.now());
         status.phase(AppPhase::Deleting);
-        // A policy that cannot be read says nothing about what is to go.
-        let policies = Policies::read(application).unwrap_or_default();
         let actor = Actor::of(application);
-        let outcome = match self.trackers(application, "", "").await? {
+        let loaded = self.trackers(application, "", "").await?.and_then(|trackers| {
+            let deletes_nothing = orphans || trackers.iter().all(|tracker| tracker.entries.is_empty());
+            match Policies::for_deletion(application) {
+                Ok(policies) => Ok((trackers, policies)),
+                Err(_) if deletes_nothing => Ok((trackers, Policies::default())),
+                // It may be meant to protect objects.
+                Err(why) => Err(format!("{DELETION_ON_HOLD}: {why}")),
+            }
+        });
+        let outcome = match loaded {
             Err(why) => Err(why),
-            Ok(trackers) => {
+            Ok((trackers, policies)) => {
                 self.place(&key, &trackers, &mut status);
                 let writer =
                     Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };

@@ -3,12 +3,13 @@
 mod clusters;
 mod definition_history;
 mod finalize;
+mod health;
 mod pipeline;
 mod reconcile;
 mod resolve;
 mod restart;
 mod storage;
-mod transform;
+mod workflow;
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -34,7 +35,7 @@ use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
 use crate::tracker::Trackers;
 use crate::tracker::compression::Compression;
-use crate::workflow;
+use crate::workflow::{backoff, duration};
 use definition_history::Revisions;
 use restart::Restart;
 use runtime::metrics::Metrics;
@@ -45,6 +46,9 @@ use runtime::status::is_deleted;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The shortest interval that an application may ask for.
 const SHORTEST: Duration = Duration::from_secs(10);
+
+/// The time for which changes of managed objects are collected before health is assessed.
+const HEALTH_DELAY: Duration = Duration::from_millis(250);
 
 /// How the controller runs.
 #[derive(Clone)]
@@ -109,6 +113,10 @@ struct Memory {
     waits: HashMap<String, (i64, u32)>,
     /// What was seen of each application and its objects when nothing was left to do.
     steady: HashMap<String, u64>,
+    /// The failure counts of the steps of each running workflow.
+    failures: HashMap<String, Vec<(String, u32)>>,
+    /// The Applications whose running workflow depends on another Application.
+    dependents: BTreeSet<String>,
     rounds: u64,
 }
 
@@ -161,8 +169,16 @@ impl Controller {
         self.fleet.synced().await;
         self.catalogue.synced().await;
         let queue = Queue::fair(|key: &String| runner::namespace_lane(key));
-        let own = queue.clone();
+        let changed = queue.clone();
+        _ = self.fleet.listener.set(Arc::new(move |key: &str| changed.after(key.to_owned(), HEALTH_DELAY)));
+        let (own, controller) = (queue.clone(), Arc::downgrade(&self));
         self.applications.subscribe(move |change| {
+            let [old, new] =
+                [&change.old, &change.new].map(|it| it.as_deref().and_then(|it| it.at(&["status", "status"])));
+            if let Some(controller) = controller.upgrade().filter(|_| old != new) {
+                let dependents = controller.memory.lock().dependents.clone();
+                dependents.into_iter().for_each(|key| own.after(key, HEALTH_DELAY));
+            }
             if is_to_be_seen(change) {
                 own.add(change.key());
             }
@@ -330,6 +346,7 @@ impl Controller {
         let before = self.memory.lock().steady.get(key).copied();
         let now = self.now();
         !Restart::of(application, now).is_open(now)
+            && application.annotation(names::ROLLBACK_TO).is_none()
             && before.is_some_and(|before| {
                 let objects = self.fleet.versions(key);
                 self.seen(key, objects, version(application), self.catalogue.changes()) == Some(before)
@@ -357,7 +374,7 @@ impl Controller {
 
     /// The interval that an application asks for, or `resync` if that is no duration of ten seconds or more.
     pub fn period(asked: Option<&str>, resync: Duration) -> Duration {
-        let asked = asked.and_then(workflow::duration).and_then(|asked| Duration::try_from(asked).ok());
+        let asked = asked.and_then(duration).and_then(|asked| Duration::try_from(asked).ok());
         asked.filter(|asked| *asked >= SHORTEST).unwrap_or(resync)
     }
 
@@ -368,7 +385,7 @@ impl Controller {
         let waits = memory.waits.entry(client::cache::key(application)).or_default();
         let times = if waits.0 == generation { waits.1.saturating_add(1) } else { 1 };
         *waits = (generation, times);
-        workflow::backoff(times, longest)
+        backoff(times, longest)
     }
 
     /// There is nothing to wait for any more.
@@ -390,6 +407,8 @@ impl Reconciler for Controller {
             let mut memory = self.memory.lock();
             memory.written.remove(key);
             memory.made.remove(key);
+            memory.failures.remove(key);
+            memory.dependents.remove(key);
             memory.waits.remove(key);
             memory.steady.remove(key);
             return Ok(None);

@@ -1,4 +1,4 @@
-//! Carrying an application out: its workflow as far as it goes, what there is is kept, what is garbage goes.
+//! The stages of a reconciliation with a valid spec: workflow, healing, health and garbage collection.
 
 use std::time::Duration;
 
@@ -8,233 +8,174 @@ use jiff::Timestamp;
 use object::{Value, map};
 
 use super::Controller;
+use super::clusters::{last_selection, record_selection};
 use super::resolve::{Declared, run_key};
 use crate::api::kinds::REVISIONS;
+use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::{Component, components, depends, text};
+use crate::api::spec::depends;
 use crate::api::status::{AppPhase, Status};
 use crate::dispatch::Dispatcher;
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
-use crate::health::observe::Service;
-use crate::policy::placement::{self, Placement};
+use crate::policy::placement;
 use crate::tracker::{Owner, Tracker, Trackers};
-use crate::workflow::execute::Executor;
+use crate::version::Stopped;
+use crate::version::preview::AnyCluster;
 use crate::workflow::{self, Plan, Run, RunPhase};
 
+/// The reason why the pipeline ended early. The dispatched objects are healed in either case.
+pub(super) enum Interrupted {
+    /// A request failed, and the reconciliation is retried.
+    Request(Error),
+    /// A stage failed, and the status reports it.
+    Stopped(Stopped),
+}
+
+impl From<Error> for Interrupted {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Content(why) => why.into(),
+            error => Interrupted::Request(error),
+        }
+    }
+}
+
+impl From<String> for Interrupted {
+    fn from(why: String) -> Self {
+        Interrupted::Stopped(Stopped { stage: "Workflow", why })
+    }
+}
+
 impl Controller {
-    /// Runs the workflow as far as it goes, keeps what there is, and collects garbage. `objects` becomes a digest of what
-    /// the objects were when their health was looked at.
+    /// Runs the stages and returns the time until the next reconciliation. `objects` receives the digest that the
+    /// managed objects had when their health was assessed.
     pub(super) async fn run_pipeline(
         &self,
         application: &Value,
-        declared: &Declared,
+        mut declared: Declared,
         dispatcher: &mut Dispatcher<'_>,
         status: &mut Status,
         objects: &mut Option<u64>,
-    ) -> Result<Option<Duration>, Error> {
-        let now = self.now();
-        let Some(restart) = self.restart(application, status, now).await? else { return Ok(Some(Duration::ZERO)) };
-        let Declared { application: carried, revision, definitions, plan, .. } = declared;
-        announce(declared, status);
-        let generation = application.at(&["metadata", "generation"]).and_then(Value::as_int).unwrap_or_default();
-        let had_tracker = dispatcher.trackers.current.is_some();
-        self.open_trackers(application, revision, generation, &mut dispatcher.trackers);
-        let mut run = match stage(application, revision, had_tracker, now) {
-            Stage::Going(run) => run,
-            Stage::New(run) => {
-                status.begin();
-                run
-            }
-            Stage::Back(run) => {
-                if let Err(why) = dispatcher.reactivate(generation).await {
-                    status.failed("Workflow", &why);
-                    return Ok(Some(SOON));
-                }
-                status.begin();
-                run
-            }
+    ) -> Result<Duration, Interrupted> {
+        let (now, key) = (self.now(), client::cache::key(application));
+        let Some(restart) = self.restart(application, status, now).await? else { return Ok(Duration::ZERO) };
+        announce(&declared, status);
+        let mut selection = self.selection(&declared.version.application);
+        let last = last_selection(status, &dispatcher.trackers);
+        let is_moved = selection.is_some() && last.is_some() && last != selection;
+        let (start, mut run) = match start(application, &declared.revision, &dispatcher.trackers, now) {
+            (_, run) if restart.is_due(now) || is_moved && run.is_over() => (Start::New, Run::new(&run.key, now)),
+            found => found,
         };
-        let is_lost = !had_tracker && run.is_over();
-        // What selectors find is noted when a run begins, too.
-        let is_moved = self.is_placed_anew(carried, status) && run.is_over();
-        if restart.is_due(now) || is_lost || is_moved {
-            // Without its tracker the version has nothing that is kept.
-            run = Run::new(run_key(revision), now);
-            status.begin();
+        if start == Start::Continue && is_moved {
+            // Finished steps have missed the change, so the workflow runs again when it is over.
+            selection = last;
         }
-        let mut wait = None;
         let was_over = run.is_over();
-        if !was_over && dispatcher.is_hindered() {
+        if !was_over && !declared.is_runnable {
+            let loaded = self.make_runnable(application, &mut declared.version, false).await;
+            loaded.map_err(|why| Interrupted::Stopped(Stopped { stage: "Parsed", why }))?;
+        }
+        let Declared { version, revision, .. } = &declared;
+        self.open_trackers(application, revision, dispatcher).await?;
+        dispatcher.is_complete = start == Start::Continue && run.phase == RunPhase::Succeeded;
+        if dispatcher.is_hindered() {
             status.phase(AppPhase::RunningWorkflow);
-            return match dispatcher.collect(Occasion::Running, &depends(carried)).await {
-                Ok(_) => Ok(Some(SOON)),
-                Err(why) => {
-                    status.failed("Workflow", &why);
-                    Ok(Some(self.backoff(application, 60)))
-                }
-            };
+            dispatcher.collect(Occasion::Running, &depends(&version.application)).await?;
+            return Ok(SOON);
         }
-        if !was_over {
-            let context = declared.context();
-            let mut executor =
-                Executor { application: carried, definitions, fleet: &self.fleet, context, services: Vec::new() };
-            wait = self.execute(application, plan, &mut run, &mut executor, dispatcher).await;
-            merge_services(status, &executor.services, application.namespace());
-            // A version without objects has a tracker, too.
-            if let Err(why) = dispatcher.ensure_current().await {
-                status.failed("Workflow", &why);
-                status.phase(AppPhase::RunningWorkflow);
-                return Ok(Some(SOON));
+        if start != Start::Continue {
+            status.begin();
+            self.rest(&key);
+        }
+        if restart.is_due(now) {
+            dispatcher.reset_runs().await?;
+        }
+        let mut fresh = Vec::new();
+        if start == Start::Restore {
+            dispatcher.sync_runs().await?;
+            dispatcher.restore().await?;
+            status.fields.insert("workflow", run.to_value(&version.plan));
+        } else if !was_over {
+            dispatcher.sync_runs().await?;
+            let outputs = version.policy_outputs(&declared.context())?;
+            if !outputs.is_empty() {
+                dispatcher.dispatch(outputs).await?;
             }
+            fresh = self.advance(application, &declared, &mut run, dispatcher, status).await?;
         }
-        status.fields.insert("workflow", run.to_value(plan));
         restart.note(status, run.ended, now);
-        if run.is_over() && !was_over {
-            self.close_revision(application, revision, &run, plan).await?;
+        let has_ended = run.is_over() && (!was_over || start == Start::Restore);
+        if has_ended {
+            self.close_revision(application, revision, &run, status).await?;
         }
+        // A version without objects has a tracker, too.
+        dispatcher.ensure_current().await?;
+        record_selection(selection, status, dispatcher).await?;
         dispatcher.is_complete = run.phase == RunPhase::Succeeded;
-        if run.phase == RunPhase::Succeeded && placement::selects(carried) {
-            // Clusters that are selected no longer.
-            if let Err(why) = dispatcher.retire(&placement::reach(carried, self.fleet.as_ref())).await {
-                status.failed("Workflow", &why);
-            }
+        if dispatcher.is_complete && placement::selects(&version.application) {
+            dispatcher.retire(&placement::reach(&version.application, self.fleet.as_ref())).await?;
         }
         self.keep(application, dispatcher, status).await;
-        let mut healthy = true;
-        *objects = self.fleet.versions(&client::cache::key(application));
-        if run.phase == RunPhase::Succeeded {
-            if let Some(services) = self.look(status, declared, dispatcher).await {
-                healthy = services.iter().all(|service| service.health.healthy);
-                // What was looked at is all there is.
-                status.fields.remove("services");
-                merge_services(status, &services, application.namespace());
-            }
-            if healthy {
-                self.rest(&client::cache::key(application));
-            }
+        *objects = self.fleet.versions(&key);
+        if dispatcher.is_complete {
+            // They were assessed before the digest was taken.
+            fresh.clear();
+        }
+        let is_healthy = self.assess(status, &declared, dispatcher, &fresh).await;
+        if has_ended || dispatcher.is_complete && is_healthy && !status.has_condition("StateKeep") {
+            self.rest(&key);
         }
         status.fields.insert("appliedResources", dispatcher.applied());
-        let occasion = occasion(run.phase);
-        match occasion {
-            Occasion::Succeeded => status.condition("Workflow", true, "Available", ""),
-            Occasion::Failed => {
-                let message = failures(plan, &run);
-                status.failed("Workflow", &message);
-                if !was_over {
-                    self.record_event(application, EventType::Warning, "FailedWorkflow", &message);
-                }
-            }
-            Occasion::Running | Occasion::Deleting => {}
-        }
-        status.phase(app_phase(run.phase, healthy));
-        let garbage = dispatcher.collect(occasion, &depends(carried)).await;
-        let again = match garbage {
-            Ok(None) => {
-                if occasion == Occasion::Succeeded {
-                    status.condition("Ready", true, "ReconcileSuccess", "");
-                }
-                // No watch tells of health; what is unhealthy is looked at more often.
-                if healthy { wait } else { Some(self.backoff(application, 60)) }
-            }
-            Ok(Some(waiting)) => {
-                status.condition("Ready", false, "Deleting", &waiting.message);
-                Some(if waiting.is_away { self.interval(application) } else { SOON })
-            }
-            Err(why) => {
-                self.record_event(application, EventType::Warning, "FailedGC", &why);
-                status.condition("Ready", false, "ReconcileError", &why);
-                Some(self.backoff(application, 60))
-            }
-        };
-        if run.phase == RunPhase::Succeeded && !was_over {
-            self.record_event(application, EventType::Normal, "Deployed", "Deployed successfully");
+        status.phase(app_phase(run.phase, is_healthy));
+        self.report_run(application, &version.plan, &run, has_ended, status);
+        let garbage = self.collect_garbage(application, &declared, &run, dispatcher, status).await;
+        if dispatcher.is_complete && has_ended {
             self.collect_revisions(application, revision, dispatcher).await?;
         }
-        // At each look: their tracker may have become known after the run.
-        if run.phase == RunPhase::Succeeded
-            && let Err(why) = dispatcher.prune_component_revisions().await
-        {
-            self.record_event(application, EventType::Warning, "FailedGC", &why);
+        let waits = [
+            garbage,
+            self.workflow_wait(application, &version.plan, &run),
+            restart.wait(now).filter(|wait| !wait.is_zero()),
+            // Read-only objects are not watched.
+            (dispatcher.is_complete && !is_healthy).then(|| self.backoff(application, 60)),
+            (has_ended && (is_moved || application.annotation(names::ROLLBACK_TO).is_some())).then_some(Duration::ZERO),
+        ];
+        if has_ended && is_moved {
+            *objects = None;
         }
-        let again = again.unwrap_or_else(|| self.interval(application));
-        Ok(Some(restart.wait(now).filter(|wait| !wait.is_zero()).map_or(again, |wait| again.min(wait))))
+        Ok(waits.into_iter().flatten().fold(self.interval(application), Duration::min))
     }
 
-    /// Sees to it that there is a tracker of the application, and one of this version of it.
-    fn open_trackers(&self, application: &Value, revision: &Revision, generation: i64, trackers: &mut Trackers) {
-        let owner =
-            Owner { namespace: application.namespace(), name: application.name(), uid: application.meta_str("uid") };
-        let compression = self.options.compression;
-        trackers.root.get_or_insert_with(|| Tracker::root(owner, compression));
-        let Trackers { current, history, .. } = trackers;
-        current.get_or_insert_with(|| {
-            let tracker = Tracker::versioned(owner, generation, &revision.name, &revision.publish_version, compression);
-            let is_taken = history.iter().any(|old| old.name() == tracker.name() && !old.is_deleting());
-            if is_taken { tracker.renamed(owner, revision.number) } else { tracker }
-        });
-    }
-
-    /// Carries out steps until nothing more can be done now; after which time there may be more.
-    async fn execute(
+    /// Prepares the root tracker and the tracker of this version. New ones are stored with their first entry.
+    async fn open_trackers(
         &self,
         application: &Value,
-        plan: &Plan,
-        run: &mut Run,
-        executor: &mut Executor<'_>,
+        revision: &Revision,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Option<Duration> {
-        let key = client::cache::key(application);
-        let mut tried: Vec<String> = Vec::new();
-        let mut resumes: Option<Duration> = None;
-        if run.suspended {
-            let until = plan.all().find_map(|step| {
-                let state = run.state(&step.name);
-                let wait = workflow::duration(step.properties.str_at(&["duration"])?)?;
-                let since = state.begun.filter(|_| state.phase == workflow::Phase::Suspending)?;
-                since.checked_add(wait).ok()
-            });
-            match until {
-                Some(until) if until <= self.now() => run.resume(plan),
-                until => {
-                    run.settle(plan, self.now());
-                    return until.and_then(|until| Duration::try_from(until.duration_since(self.now())).ok());
-                }
-            }
-        } else if !run.terminated {
-            // Somebody took the suspension back.
-            run.resume(plan);
+    ) -> Result<(), String> {
+        let owner =
+            Owner { namespace: application.namespace(), name: application.name(), uid: application.meta_str("uid") };
+        let (compression, generation) = (self.options.compression, runtime::status::generation(application));
+        let trackers = &mut dispatcher.trackers;
+        trackers.root.get_or_insert_with(|| Tracker::root(owner, compression));
+        if trackers.current.is_some() {
+            return dispatcher.reactivate(generation).await;
         }
-        let seen = executor.context.to_value(&Component::default());
-        loop {
-            let now = self.now();
-            let ready = run.next(plan, now, &|when, run| crate::workflow::condition::holds(when, plan, run, &seen));
-            let ready: Vec<&workflow::Step> = ready.into_iter().filter(|step| !tried.contains(&step.name)).collect();
-            let Some(step) = ready.first().copied() else { break };
-            if tried.is_empty() {
-                executor.bring_at_once(&ready, run, dispatcher).await;
-            }
-            tried.push(step.name.clone());
-            let outcome = executor.execute(step, run, dispatcher).await;
-            if let workflow::StepOutcome::Suspended(wait) = &outcome {
-                resumes = *wait;
-            }
-            run.note(step, outcome, self.now());
-        }
-        run.settle(plan, self.now());
-        match run.phase {
-            RunPhase::Executing => Some(self.backoff(application, 60)),
-            RunPhase::Suspending => resumes,
-            _ => {
-                self.rest(&key);
-                None
-            }
-        }
+        let mut tracker = Tracker::versioned(owner, generation, &revision.name, &revision.publish_version, compression);
+        tracker.set_json_annotation(names::POLICIES, &dispatcher.writer.policies.to_list());
+        let is_taken = trackers.history.iter().any(|old| old.name() == tracker.name() && !old.is_deleting());
+        trackers.current = Some(if is_taken { tracker.renamed(owner, revision.number) } else { tracker });
+        trackers.activate(generation);
+        Ok(())
     }
 
-    /// Keeps what there is; failures are told and end nothing.
+    /// Heals the dispatched objects. A failure is reported and does not stop the reconciliation.
     pub(super) async fn keep(&self, application: &Value, dispatcher: &mut Dispatcher<'_>, status: &mut Status) {
-        match dispatcher.keep().await {
+        dispatcher.claim();
+        let recorded = dispatcher.sync_runs().await;
+        match dispatcher.keep().await.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
             Err(why) => {
                 self.record_event(application, EventType::Warning, "FailedStateKeep", &why);
@@ -243,45 +184,81 @@ impl Controller {
         }
     }
 
-    /// The health of what was brought before, by the places that the status names.
-    async fn look(&self, status: &Status, declared: &Declared, dispatcher: &Dispatcher<'_>) -> Option<Vec<Service>> {
-        let Declared { application: carried, definitions, .. } = declared;
-        let all = components(carried).ok()?;
-        let before = status.fields.get("services").and_then(Value::as_array).unwrap_or_default();
-        let place = |service: &Value| {
-            let namespace = text(service, "namespace");
-            // The application's own namespace is no other place.
-            let namespace = if namespace == carried.namespace() { String::new() } else { namespace };
-            Placement { cluster: self.fleet.name_now(&text(service, "cluster")).into(), namespace }
+    fn report_run(&self, application: &Value, plan: &Plan, run: &Run, has_ended: bool, status: &mut Status) {
+        let (kind, reason, message) = match occasion(run.phase) {
+            Occasion::Succeeded => {
+                status.done("Workflow");
+                (EventType::Normal, "Deployed", "Deployed successfully".to_owned())
+            }
+            Occasion::Failed => {
+                let message = failures(plan, run);
+                status.failed("Workflow", &message);
+                (EventType::Warning, "FailedWorkflow", message)
+            }
+            Occasion::Running | Occasion::Deleting => return status.drop_conditions(&["Workflow"]),
         };
-        let is_nowhere = || placement::selection(carried, self.fleet.as_ref()).is_some_and(|found| found.is_empty());
-        let placed: Vec<(Component, Placement)> = if before.is_empty() && is_nowhere() {
-            Vec::new()
-        } else if before.is_empty() {
-            all.into_iter().map(|component| (component, Placement::default())).collect()
-        } else {
-            let of = |service: &Value| {
-                let component = all.iter().find(|component| component.name == text(service, "name"))?;
-                Some((component.clone(), place(service)))
-            };
-            before.iter().filter_map(of).collect()
-        };
-        let context = declared.context();
-        let mut executor =
-            Executor { application: carried, definitions, fleet: &self.fleet, context, services: Vec::new() };
-        executor.look(&placed, dispatcher).await;
-        Some(executor.services)
+        if has_ended {
+            self.record_event(application, kind, reason, &message);
+        }
     }
 
-    /// Notes in the revision what its workflow has come to.
+    /// Collects garbage and sets the `Ready` condition. Returns when to continue if it has not finished.
+    async fn collect_garbage(
+        &self,
+        application: &Value,
+        declared: &Declared,
+        run: &Run,
+        dispatcher: &mut Dispatcher<'_>,
+        status: &mut Status,
+    ) -> Option<Duration> {
+        let occasion = match occasion(run.phase) {
+            // `continueOnFailure` does not extend to a version that cannot be rendered.
+            Occasion::Failed
+                if dispatcher.writer.policies.collect.continue_on_failure
+                    && !is_renderable(declared, &dispatcher.trackers) =>
+            {
+                Occasion::Running
+            }
+            occasion => occasion,
+        };
+        let mut collected = dispatcher.collect(occasion, &depends(&declared.version.application)).await;
+        if occasion == Occasion::Succeeded {
+            collected = dispatcher.prune_component_revisions().await.and(collected);
+        }
+        match collected {
+            Ok(None) => {
+                if occasion == Occasion::Succeeded {
+                    status.condition("Ready", true, "ReconcileSuccess", "");
+                } else if !run.is_over() {
+                    status.drop_conditions(&["Ready"]);
+                }
+                None
+            }
+            Ok(Some(waiting)) => {
+                status.condition("Ready", false, "Deleting", &waiting.message);
+                (!waiting.is_away).then_some(SOON)
+            }
+            Err(why) => {
+                self.record_event(application, EventType::Warning, "FailedGC", &why);
+                status.condition("Ready", false, "ReconcileError", &why);
+                Some(self.backoff(application, 60).max(SOON))
+            }
+        }
+    }
+
+    /// Records the result of a workflow in its revision.
     async fn close_revision(
         &self,
         application: &Value,
         revision: &Revision,
         run: &Run,
-        plan: &Plan,
+        status: &Status,
     ) -> Result<(), Error> {
-        let status = map! { "succeeded" => run.phase == RunPhase::Succeeded, "workflow" => run.to_value(plan) };
+        let status = map! {
+            "succeeded" => run.phase == RunPhase::Succeeded,
+            "workflow" => status.fields.get("workflow").cloned().unwrap_or_default(),
+            "workflowContext" => map! { names::COMPLETED_AT => self.now().to_string() },
+        };
         let patch = Patch::Merge(map! { "status" => status }.into());
         let api = self.client.api(&REVISIONS);
         match api.patch(application.namespace(), &revision.name, &patch, &PatchParams::status()).await {
@@ -300,7 +277,7 @@ fn announce(declared: &Declared, status: &mut Status) {
         "latestRevision",
         map! { "name" => revision.name.as_str(), "revision" => revision.number, "revisionHash" => revision.hash.as_str() },
     );
-    match declared.applied.as_slice() {
+    match declared.version.applied.as_slice() {
         [] => drop(status.fields.remove("appliedApplicationPolicies")),
         applied => drop(status.fields.insert("appliedApplicationPolicies", applied.to_vec())),
     }
@@ -308,29 +285,37 @@ fn announce(declared: &Declared, status: &mut Status) {
     status.done("Render");
 }
 
-/// How far a version is.
-enum Stage {
-    /// This run of it goes on, or is over.
-    Going(Run),
-    /// It begins.
-    New(Run),
-    /// It was carried out in full before, and is the application's version again.
-    Back(Run),
+/// How a reconciliation begins to work on a version.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Start {
+    /// The run in the status continues, or is over.
+    Continue,
+    /// The workflow runs from its first step.
+    New,
+    /// The manifests of an earlier rollout are applied from its tracker.
+    Restore,
 }
 
-/// How far the application's version is, by what its status and its revision say.
-fn stage(application: &Value, revision: &Revision, had_tracker: bool, now: Timestamp) -> Stage {
+fn start(application: &Value, revision: &Revision, trackers: &Trackers, now: Timestamp) -> (Start, Run) {
     let read = |object: &Value| object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
-    let key = run_key(revision);
-    let run = read(application);
-    if run.key == key {
-        return Stage::Going(run);
+    let (key, run) = (run_key(revision), read(application));
+    // KubeVela creates no tracker for a version that has applied nothing.
+    let has_applied = !crate::api::spec::list(application, &["status", "appliedResources"]).is_empty();
+    let is_lost =
+        trackers.current.is_none() && (has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
+    if run.key == key && !is_lost && !trackers.is_superseded() {
+        return (Start::Continue, run);
     }
-    if had_tracker && revision.succeeded && !revision.publish_version.is_empty() {
-        // Its tracker has all of it.
-        return Stage::Back(Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..read(&revision.object) });
+    // The root tracker holds only the latest manifests, and `apply-once` records none.
+    let is_whole = |tracker: &Tracker| {
+        tracker.entries.iter().all(|entry| entry.raw.is_some() || entry.deleted)
+            && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
+            && trackers.root.as_ref().is_none_or(|root| root.entries.is_empty())
+    };
+    if revision.succeeded && !revision.publish_version.is_empty() && trackers.current.as_ref().is_some_and(is_whole) {
+        return (Start::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..read(&revision.object) });
     }
-    Stage::New(Run::new(key, now))
+    (Start::New, Run::new(key, now))
 }
 
 /// What garbage is collected for, where a run has come to this.
@@ -354,18 +339,6 @@ fn app_phase(phase: RunPhase, healthy: bool) -> AppPhase {
     }
 }
 
-/// Puts what is known of services into a status, in place of what was said of them before.
-fn merge_services(status: &mut Status, services: &[Service], namespace: &str) {
-    let identity = |service: &Value| (text(service, "name"), text(service, "cluster"), text(service, "namespace"));
-    let mut all: Vec<Value> = services.iter().map(|service| service.to_value(namespace)).collect();
-    let known = status.fields.get("services").and_then(Value::as_array).unwrap_or_default();
-    let others: Vec<Value> =
-        known.iter().filter(|known| all.iter().all(|new| identity(new) != identity(known))).cloned().collect();
-    all.extend(others);
-    all.sort_by_key(identity);
-    status.fields.insert("services", all);
-}
-
 /// What went wrong in a run, for people.
 fn failures(plan: &Plan, run: &Run) -> String {
     let failed = plan.all().filter_map(|step| {
@@ -373,4 +346,13 @@ fn failures(plan: &Plan, run: &Run) -> String {
         (state.phase == workflow::Phase::Failed).then(|| format!("step {}: {}", step.name, state.message))
     });
     failed.collect::<Vec<String>>().join("; ")
+}
+
+/// Returns whether every component of a version renders now, or has been rendered by its step.
+fn is_renderable(declared: &Declared, trackers: &Trackers) -> bool {
+    let dispatched = trackers.kept(true);
+    declared.version.preview(&declared.context(), &AnyCluster).is_ok_and(|preview| {
+        let mut omitted = preview.omissions.iter().filter_map(|omission| omission.component.as_ref());
+        omitted.all(|name| dispatched.values().any(|(_, entry)| entry.component == *name))
+    })
 }

@@ -1,215 +1,190 @@
-//! From what an application declares to what is carried out: its policies, its revision, its definitions, its steps.
+//! Finding or creating the revision of an Application's spec.
 
-use object::{Map, Value, map};
+use client::Error;
+use client::events::EventType;
+use object::{Value, map};
 
 use super::Controller;
-use super::restart::Restart;
-use super::transform::Shaped;
-use crate::api::kinds::{REVISIONS, WORKFLOWS};
+use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
-use crate::api::spec::components;
+use crate::api::spec::list;
 use crate::api::{digest, names};
-use crate::definition::catalog::Known;
 use crate::dispatch::actor::Actor;
-use crate::policy::placement;
 use crate::render::Context;
-use crate::workflow::{self, Plan};
+use crate::version::{self, Stopped, Version, auto_updates, publish_version};
 
-/// What stopped a reconciliation: the stage and why.
-pub(super) struct Stopped {
-    /// The stage, as conditions call it.
-    pub stage: &'static str,
-    /// Why, for people.
-    pub why: String,
-}
-
-impl Stopped {
-    fn at(stage: &'static str) -> impl Fn(String) -> Stopped {
-        move |why| Stopped { stage, why }
-    }
-}
-
-/// The application as it is carried out.
+/// The version that an Application declares, with its revision.
 pub(super) struct Declared {
-    /// With the specification of its revision, as its policies make it.
-    pub application: Value,
-    /// What those policies tell templates.
-    custom: Map,
-    /// The policies.
-    pub applied: Vec<Map>,
-    /// Its revision.
+    pub version: Version,
     pub revision: Revision,
-    /// By which it is rendered.
-    pub definitions: Known,
-    /// The steps of its workflow.
-    pub plan: Plan,
+    /// Whether everything that the workflow needs is loaded, and not only what health checks need.
+    pub is_runnable: bool,
 }
 
 impl Declared {
-    /// What templates see.
+    /// Returns the context of templates.
     pub fn context(&self) -> Context {
-        let Declared { application, revision, custom, .. } = self;
-        let of = |key: &str| application.at(&["metadata", key]).and_then(Value::as_object).cloned().unwrap_or_default();
-        Context {
-            app: application.name().to_owned(),
-            namespace: application.namespace().to_owned(),
-            app_namespace: application.namespace().to_owned(),
-            revision: revision.name.clone(),
-            publish_version: revision.publish_version.clone(),
-            cluster: String::new(),
-            labels: of("labels"),
-            annotations: of("annotations"),
-            custom: custom.clone(),
-        }
+        self.version.context(&self.revision.name)
     }
 }
 
 impl Controller {
-    /// Reads what an application declares, and finds or makes its revision.
+    /// Resolves the spec of an Application. A spec gets a revision only after it has been validated.
     pub(super) async fn declared(&self, application: &Value) -> Result<Declared, Stopped> {
-        let namespace = application.namespace();
-        let publish_version = application.annotation(names::PUBLISH_VERSION).unwrap_or_default();
-        let workflow = match application.str_at(&["spec", "workflow", "ref"]).filter(|name| !name.is_empty()) {
-            None => None,
-            Some(name) => self.catalogue.outside(&WORKFLOWS, namespace, name).await.map_err(Stopped::at("Parsed"))?,
-        };
-        let workflow = workflow.as_deref();
-        let follows = application.annotation(names::AUTO_UPDATE) == Some("true");
-        if follows && !publish_version.is_empty() {
-            let why =
-                format!("the annotations {} and {} exclude each other", names::AUTO_UPDATE, names::PUBLISH_VERSION);
-            return Err(Stopped { stage: "Parsed", why });
+        let (parsed, unrevised) = (Stopped::at::<String>("Parsed"), Stopped::at::<Error>("Revision"));
+        let revisions = self.known_revisions(application).await.map_err(&unrevised)?;
+        let pinned = version::pinned_revision(&self.client, application, &revisions).await.map_err(&unrevised)?;
+        self.expire_rollback(application, pinned.as_ref(), &revisions).await.map_err(&unrevised)?;
+        if let Some(revision) = pinned {
+            let version = Version::resolve(&self.catalogue, application, Some(&revision)).await?;
+            return Ok(Declared { version, revision, is_runnable: false });
         }
-        let pinned = self.pinned_policies(application).await.map_err(Stopped::at("Parsed"))?;
-        let shaped = self.shaped(application.clone(), &pinned).map_err(Stopped::at("Policy"))?;
-        // What policies change is no version of the application, unless it says so.
-        let is_own = application.annotation(names::AUTO_REVISION) == Some("true");
-        let outside = self.catalogue.policies_of(&shaped.application, workflow).await.map_err(Stopped::at("Parsed"))?;
-        let declaring = if is_own { &shaped.application } else { application };
-        let mut hash = revision::hash(declaring, workflow, &outside);
-        if follows {
-            let mut parts = components(&shaped.application).map_err(Stopped::at("Parsed"))?;
-            parts.extend(placement::overriding(&shaped.application));
-            let found = Known::find(&self.catalogue, namespace, &parts).await.map_err(Stopped::at("Parsed"))?;
-            hash = digest::hex(&map! { "declared" => hash, "definitions" => found.digest() }.into());
+        let (mut version, known) = self.unpinned(application, &revisions).await?;
+        for warning in &version.warnings {
+            self.record_event(application, EventType::Warning, "GlobalPolicyFailed", warning);
         }
-        let revision = self.revision(application, &hash, publish_version).await;
-        let revision = revision.map_err(Stopped::at("Revision"))?;
-        let (mut shaped, mut definitions) = (shaped, None);
-        if let (Some(revision), false) = (&revision, publish_version.is_empty()) {
-            // A published version is what it was.
-            let mut published = application.clone();
-            published.set_at(&["spec"], revision.spec());
-            shaped = self.shaped(published, &pinned).map_err(Stopped::at("Policy"))?;
-            definitions = Some(Known::read(&revision.object));
+        if let Some(revision) = known.clone().filter(|revision| is_run(application, revision)) {
+            version.load_components(&self.catalogue, false).await.map_err(&parsed)?;
+            return Ok(Declared { version, revision, is_runnable: false });
         }
-        let Shaped { application: mut carried, custom, applied } = shaped;
-        let (policies, workflow) = match &definitions {
-            // What was outside then counts, whatever became of it.
-            Some(published) => (published.policies(), published.workflow().or(workflow)),
-            None => (&outside, workflow),
-        };
-        placement::inline(&mut carried, policies);
-        let plan = workflow::plan(&carried, workflow).map_err(Stopped::at("Render"))?;
-        let parts = components(&carried).map_err(Stopped::at("Parsed"))?;
-        let overriding = placement::overriding(&carried);
-        let over = application.at(&["status", "workflow", "finished"]).and_then(Value::as_bool) == Some(true);
-        let over = over && !Restart::of(application, self.now()).is_due(self.now());
-        let is_known = revision.as_ref().is_some_and(|revision| over && is_run(application, revision));
-        let definitions = match definitions {
-            Some(definitions) => definitions,
-            // What was carried out already is not rendered again, only looked at.
-            None if is_known => {
-                let all = [parts, overriding].concat();
-                Known::find(&self.catalogue, namespace, &all).await.map_err(Stopped::at("Parsed"))?
-            }
-            None => {
-                // Nobody gets to see by an application what they may not read.
-                let reader = match Actor::of(application) {
-                    Some(actor) => self.client.acting_as(actor.user(), &actor.groups()),
-                    None => self.client.clone(),
-                };
-                let found = Known::fetch(&self.catalogue, &reader, namespace, (&parts, &overriding), &plan).await;
-                found.map_err(Stopped::at("Parsed"))?.with(outside, workflow)
-            }
-        };
-        let revision = match revision {
+        self.make_runnable(application, &mut version, true).await.map_err(&parsed)?;
+        version.validate().map_err(&parsed)?;
+        if list(application, &["spec", "policies"]).iter().any(|policy| policy.str_at(&["type"]) == Some("debug")) {
+            let message = "the debug policy has no effect; use `stanchion app dry-run` to inspect rendered objects";
+            self.record_event(application, EventType::Warning, "PolicySkipped", message);
+        }
+        let revision = match known {
             Some(revision) => revision,
-            None => self.new_revision(application, &hash, &definitions).await.map_err(Stopped::at("Revision"))?,
+            None => self.create_revision(application, &version, &revisions).await.map_err(&unrevised)?,
         };
-        Ok(Declared { application: carried, custom, applied, revision, definitions, plan })
+        Ok(Declared { version, revision, is_runnable: true })
     }
 
-    /// The revision that an application is, if there is one. What the status says is enough when nothing changed.
-    async fn revision(
+    /// Loads the definitions of the steps, and the objects that components refer to.
+    pub(super) async fn make_runnable(
         &self,
         application: &Value,
-        hash: &str,
-        publish_version: &str,
-    ) -> Result<Option<Revision>, String> {
-        let latest = application.at(&["status", "latestRevision"]);
-        let said = |key: &str| latest.and_then(|latest| latest.str_at(&[key])).unwrap_or_default();
-        if publish_version.is_empty() && said("revisionHash") == hash {
-            let number = latest.and_then(|latest| latest.get("revision")).and_then(Value::as_int).unwrap_or_default();
-            let run = application.str_at(&["status", "workflow", "appRevision"]).unwrap_or_default();
-            if run == said("name") {
-                return Ok(Some(Revision {
-                    name: said("name").to_owned(),
-                    number,
-                    hash: hash.to_owned(),
-                    publish_version: String::new(),
-                    succeeded: false,
-                    object: Value::Null,
-                }));
+        version: &mut Version,
+        is_new: bool,
+    ) -> Result<(), String> {
+        version.load_definitions(&self.catalogue, is_new).await?;
+        // An Application must not reveal objects that its author may not read.
+        let actor = Actor::of(application);
+        version
+            .definitions
+            .load_referred(&self.fleet, actor.as_ref(), application.namespace(), &version.components)
+            .await
+    }
+
+    /// Resolves the spec against the current definitions, and finds the revision that holds the result.
+    async fn unpinned(
+        &self,
+        application: &Value,
+        revisions: &[Revision],
+    ) -> Result<(Version, Option<Revision>), Stopped> {
+        let mut version = Version::resolve(&self.catalogue, application, None).await?;
+        if auto_updates(application) {
+            version.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
+            let both = map! { "declared" => version.hash.as_str(), "definitions" => version.definitions.digest() };
+            version.hash = digest::hex(&both.into());
+        }
+        if !publish_version(application).is_empty() {
+            return Ok((version, None));
+        }
+        let latest = |key| application.str_at(&["status", "latestRevision", key]).unwrap_or_default();
+        // The status is enough, even if the revision was deleted.
+        let metadata =
+            map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
+        let reported = Revision::read(map! { "metadata" => metadata }.into());
+        if let Some(revision) = reported.filter(|it| it.hash == version.hash && is_run(application, it)) {
+            return Ok((version, Some(revision)));
+        }
+        // KubeVela does not label its revisions with the namespace.
+        let is_foreign =
+            |it: &&Revision| it.publish_version.is_empty() && it.object.label(names::APP_NAMESPACE).is_none();
+        if revisions.iter().filter(is_foreign).any(|revision| revision.name == latest("name")) {
+            let inherited = match Revision::fetch(&self.client, application.namespace(), latest("name")).await {
+                // A damaged revision must not block new versions.
+                Err(Error::Content(_)) => None,
+                fetched => fetched.map_err(Stopped::at("Revision"))?,
+            };
+            if let Some(revision) = inherited.filter(|revision| version.is_held_by(application, revision)) {
+                return Ok((version, Some(revision)));
             }
         }
-        let revisions = self.known_revisions(application).await?;
-        let Ok(found) = revision::find(&revisions, hash, publish_version) else { return Ok(None) };
-        if publish_version.is_empty() {
-            return Ok(Some(found.clone()));
-        }
-        // What it holds is what is carried out.
-        let whole = self.client.api(&REVISIONS).find(application.namespace(), &found.name).await;
-        Ok(whole.map_err(|error| error.to_string())?.and_then(Revision::read))
+        let found = revision::find(revisions, &version.hash, "").ok().cloned();
+        Ok((version, found))
     }
 
-    /// All revisions of an application; the one that was made last too, although the cache may not have it yet.
-    async fn known_revisions(&self, application: &Value) -> Result<Vec<Revision>, String> {
-        let mut revisions = self.revisions(application);
-        let latest = application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default();
-        if !latest.is_empty() && revisions.iter().all(|revision| revision.name != latest) {
-            let made = self.client.api(&REVISIONS).find(application.namespace(), latest).await;
-            revisions.extend(made.map_err(|error| error.to_string())?.and_then(Revision::read));
+    /// Removes the rollback annotation when the spec has been edited, or when the rollback is complete and the spec
+    /// selects the same revision without it.
+    async fn expire_rollback(
+        &self,
+        application: &Value,
+        pinned: Option<&Revision>,
+        revisions: &[Revision],
+    ) -> Result<(), Error> {
+        let Some(target) = application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
+        if let Some(pinned) = pinned.filter(|pinned| pinned.name == target) {
+            let is_finished = application.at(&["status", "workflow", "finished"]) == Some(&Value::Bool(true));
+            if !is_finished || !is_run(application, pinned) {
+                return Ok(());
+            }
+            let selected = self.unpinned(application, revisions).await.ok().and_then(|(_, revision)| revision);
+            if selected.is_none_or(|selected| selected.name != target) {
+                return Ok(());
+            }
         }
-        Ok(revisions)
-    }
-
-    async fn new_revision(&self, application: &Value, hash: &str, definitions: &Known) -> Result<Revision, String> {
-        let revisions = self.known_revisions(application).await?;
-        let publish_version = application.annotation(names::PUBLISH_VERSION).unwrap_or_default();
-        let number = match revision::find(&revisions, hash, publish_version) {
-            Ok(known) => return Ok(known.clone()),
-            Err(number) => number,
+        let metadata = map! {
+            "resourceVersion" => application.meta_str("resourceVersion"),
+            "annotations" => map! { names::ROLLBACK_TO => Value::Null },
         };
-        let object = revision::new(application, number, hash, definitions.to_map());
+        match self.patch(application, map! { "metadata" => metadata }.into()).await {
+            Err(error) if error.is_conflict() => Ok(()),
+            outcome => outcome,
+        }
+    }
+
+    /// Returns the revisions of an Application, including those it names that the cache does not have yet.
+    async fn known_revisions(&self, application: &Value) -> Result<Vec<Revision>, Error> {
+        let cached = self.revisions(application);
+        let named =
+            [application.str_at(&["status", "latestRevision", "name"]), application.annotation(names::ROLLBACK_TO)];
+        if named.into_iter().flatten().all(|name| cached.iter().any(|revision| revision.name == name)) {
+            return Ok(cached);
+        }
+        Revision::list(&self.client, application).await
+    }
+
+    async fn create_revision(
+        &self,
+        application: &Value,
+        version: &Version,
+        known: &[Revision],
+    ) -> Result<Revision, Error> {
+        let reported = application.at(&["status", "latestRevision", "revision"]).and_then(Value::as_int);
+        let number = known.iter().map(|revision| revision.number).chain(reported).max().unwrap_or_default();
+        let mut source = application.clone();
+        source.get_mut("spec").into_iter().for_each(crate::api::spec::name_policies);
+        let object = revision::new(&source, number.saturating_add(1), &version.hash, version.definitions.to_map());
         let api = self.client.api(&REVISIONS);
-        let made = match api.create(application.namespace(), &object).await {
-            // It was made by a look that was cut short.
+        let created = match api.create(application.namespace(), &object).await {
+            // An interrupted reconciliation may have created it.
             Err(error) if error.is_already_exists() => api.get(application.namespace(), object.name()).await,
-            made => made,
+            created => created,
         };
-        let made = Revision::read(made.map_err(|error| error.to_string())?).ok_or("the revision has no number")?;
-        let is_same = made.hash == hash && made.publish_version == publish_version;
-        if is_same { Ok(made) } else { Err(format!("{} exists and is of something else", made.name)) }
+        let is_same = |it: &Revision| it.hash == version.hash && it.publish_version == publish_version(application);
+        let taken = || Error::Content(format!("ApplicationRevision {} already holds another version", object.name()));
+        Revision::read(created?).filter(is_same).ok_or_else(taken)
     }
 }
 
-/// What a revision is run as.
+/// Returns the value of `status.workflow.appRevision` for a revision.
 pub(super) fn run_key(revision: &Revision) -> &str {
     if revision.publish_version.is_empty() { &revision.name } else { &revision.publish_version }
 }
 
-/// Whether the workflow that the status tells of is that of a revision.
+/// Returns whether the workflow in the status is that of a revision.
 fn is_run(application: &Value, revision: &Revision) -> bool {
     application.str_at(&["status", "workflow", "appRevision"]) == Some(run_key(revision))
 }

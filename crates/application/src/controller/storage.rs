@@ -6,7 +6,7 @@ use object::Value;
 use super::Controller;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::status::Status;
-use crate::tracker::{Tracker, Trackers};
+use crate::tracker::{Trackers, load};
 
 impl Controller {
     /// Changes the application's metadata.
@@ -45,20 +45,23 @@ impl Controller {
         revision: &str,
         publish_version: &str,
     ) -> Result<Result<Trackers, String>, Error> {
-        let mut all = Vec::new();
-        for name in self.tracker_names(&client::cache::key(application)) {
-            if let Some(object) = self.client.api(&TRACKERS).find("", &name).await? {
-                match Tracker::read(&object) {
-                    Ok(mut tracker) => {
-                        // Clusters may have been renamed since.
-                        for entry in &mut tracker.entries {
-                            entry.cluster = self.fleet.name_now(&entry.cluster);
-                        }
-                        all.push(tracker);
-                    }
-                    Err(why) => return Ok(Err(format!("resourcetracker {name}: {why}"))),
-                }
+        let key = client::cache::key(application);
+        let mut objects = Vec::new();
+        if runtime::status::is_deleted(application) {
+            // A tracker that the cache does not have yet would leak its objects.
+            objects = load::list(&self.client, application).await?;
+        } else {
+            for name in self.tracker_names(&key) {
+                objects.extend(self.client.api(&TRACKERS).find("", &name).await?);
             }
+        }
+        let mut all = match load::decode(&self.client, application.namespace(), &objects).await {
+            Err(Error::Content(why)) => return Ok(Err(why)),
+            decoded => decoded?,
+        };
+        // Clusters may have been renamed since.
+        for entry in all.iter_mut().flat_map(|tracker| &mut tracker.entries) {
+            entry.cluster = self.fleet.name_now(&entry.cluster);
         }
         Ok(Trackers::classify(all, application.meta_str("uid"), revision, publish_version))
     }

@@ -12,12 +12,16 @@ use parking_lot::Mutex;
 
 use super::kind::DefinitionKind;
 use super::{library, revisions};
-use crate::api::digest;
 use crate::api::kinds::{
     COMPONENT_DEFINITIONS, DEFINITION_REVISIONS, POLICIES, POLICY_DEFINITIONS, TRAIT_DEFINITIONS,
     WORKFLOW_STEP_DEFINITIONS, WORKFLOWS,
 };
+use crate::api::revision::snapshot;
 use crate::api::spec::{self, Component, bare, texts, versioned};
+use crate::api::{digest, names};
+use crate::dispatch::actor::Actor;
+use crate::multicluster::Fleet;
+use crate::policy;
 use crate::render::{Definitions, ref_objects};
 use crate::workflow::{Plan, builtin};
 
@@ -34,7 +38,8 @@ const OUTSIDE: [&Resource; 2] = [&WORKFLOWS, &POLICIES];
 
 /// The definitions of a cluster.
 pub(crate) struct Catalogue {
-    client: Client,
+    /// `None` without a cluster.
+    client: Option<Client>,
     components: Arc<Cache>,
     traits: Arc<Cache>,
     policies: Arc<Cache>,
@@ -65,7 +70,46 @@ impl Catalogue {
         let (policies, steps) = (open(&POLICY_DEFINITIONS), open(&WORKFLOW_STEP_DEFINITIONS));
         let outside = OUTSIDE.map(|resource| (resource, open(resource)));
         let versions = Mutex::default();
-        Catalogue { client: client.clone(), components, traits, policies, steps, outside, changes, versions }
+        Catalogue { client: Some(client.clone()), components, traits, policies, steps, outside, changes, versions }
+    }
+
+    /// Returns a catalogue of the built-in definitions and of the definitions, Policies and Workflows among `objects`.
+    pub fn offline(objects: &[Value]) -> Self {
+        let of = |resource: &Resource| {
+            let is_meant = |object: &&Value| {
+                object.str_at(&["kind"]) == Some(&*resource.kind)
+                    && object.str_at(&["apiVersion"]).is_some_and(|it| it.starts_with("core.oam.dev/"))
+            };
+            Cache::of(objects.iter().filter(is_meant).cloned().collect())
+        };
+        Catalogue {
+            client: None,
+            components: of(&COMPONENT_DEFINITIONS),
+            traits: of(&TRAIT_DEFINITIONS),
+            policies: of(&POLICY_DEFINITIONS),
+            steps: of(&WORKFLOW_STEP_DEFINITIONS),
+            outside: OUTSIDE.map(|resource| (resource, of(resource))),
+            changes: Arc::default(),
+            versions: Mutex::default(),
+        }
+    }
+
+    /// Returns a catalogue for one namespace that requests what it does not find among `objects`.
+    pub async fn uncached(client: &Client, namespace: &str, objects: &[Value]) -> Result<Self, Error> {
+        let mut all = objects.to_vec();
+        // Global policies apply without being named, so they have to be listed.
+        for namespace in BTreeSet::from([namespace, SYSTEM_NAMESPACE]) {
+            let listed = client.api(&POLICY_DEFINITIONS).list(namespace, &ListParams::default()).await?.items;
+            let is_given =
+                |it: &Value| objects.iter().any(|given| key(given) == key(it) && given.get("kind") == it.get("kind"));
+            all.extend(listed.into_iter().filter(|definition| !is_given(definition)));
+        }
+        Ok(Catalogue { client: Some(client.clone()), ..Catalogue::offline(&all) })
+    }
+
+    /// Returns the cached definition of a name, from a namespace or else from the system namespace.
+    fn cached(&self, of: DefinitionKind, namespace: &str, name: &str) -> Option<Arc<Value>> {
+        self.cache(of).get(namespace, name).or_else(|| self.cache(of).get(SYSTEM_NAMESPACE, name))
     }
 
     /// Waits until the definitions are known.
@@ -101,7 +145,8 @@ impl Catalogue {
         if let Some(known) = cache.and_then(|cache| cache.get(namespace, name)) {
             return Ok(Some(known));
         }
-        let found = self.client.api(resource).find(namespace, name).await;
+        let Some(client) = &self.client else { return Ok(None) };
+        let found = client.api(resource).find(namespace, name).await;
         Ok(found.map_err(|error| error.to_string())?.map(Arc::new))
     }
 
@@ -155,14 +200,13 @@ impl Catalogue {
         if let Some(version) = version {
             return self.version(of, namespace, name, version).await;
         }
-        let cache = self.cache(of);
-        if let Some(found) = cache.get(namespace, name).or_else(|| cache.get(SYSTEM_NAMESPACE, name)) {
+        if let Some(found) = self.cached(of, namespace, name) {
             return Ok(Some(found));
         }
         let own = library::find(of, name).cloned();
-        if own.is_none() || is_new {
+        if let Some(client) = self.client.as_ref().filter(|_| own.is_none() || is_new) {
             for place in [namespace, SYSTEM_NAMESPACE] {
-                if let Some(found) = self.client.api(&of.resource()).find(place, name).await? {
+                if let Some(found) = client.api(&of.resource()).find(place, name).await? {
                     return Ok(Some(Arc::new(found)));
                 }
             }
@@ -205,7 +249,19 @@ impl Catalogue {
         name: &str,
         version: &str,
     ) -> Result<Option<Value>, Error> {
-        let api = self.client.api(&DEFINITION_REVISIONS);
+        // The revision of a definition that was created a moment ago, or is only in a file, does not exist yet.
+        let has_version = |definition: &Value| {
+            let own = definition.str_at(&["spec", "version"]).or(definition.annotation(names::DEFINITION_REVISION));
+            let is_first = definition.at(&["metadata", "generation"]).and_then(Value::as_int).is_none_or(|it| it == 1);
+            let Some(own) = own.or(is_first.then_some("v1")).map(|own| revisions::revision_name(name, own)) else {
+                return false;
+            };
+            own == revisions::revision_name(name, version)
+                || revisions::newest_in_range(name, version, &[&own]).is_some()
+        };
+        let cached = self.cached(of, namespace, name).as_deref().cloned().filter(has_version);
+        let Some(client) = &self.client else { return Ok(cached) };
+        let api = client.api(&DEFINITION_REVISIONS);
         for place in [namespace, SYSTEM_NAMESPACE] {
             let exact = api.find(place, &revisions::revision_name(name, version)).await?;
             if let Some(held) = exact.and_then(|revision| of.held(&revision)) {
@@ -219,8 +275,11 @@ impl Catalogue {
             if let Some(held) = newest.and_then(|revision| of.held(revision)) {
                 return Ok(Some(held));
             }
+            if let Some(current) = client.api(&of.resource()).find(place, name).await?.filter(has_version) {
+                return Ok(Some(current));
+            }
         }
-        Ok(None)
+        Ok(cached)
     }
 }
 
@@ -235,7 +294,12 @@ pub struct Known {
     components: BTreeMap<String, Arc<Value>>,
     traits: BTreeMap<String, Arc<Value>>,
     steps: BTreeMap<String, Arc<Value>>,
+    policy_definitions: BTreeMap<String, Arc<Value>>,
     referred: BTreeMap<String, Vec<Value>>,
+    /// The referred objects as a revision records them.
+    sources: Vec<Value>,
+    /// Definitions of natively implemented types. KubeVela needs them in a revision when it takes over again.
+    unused: Vec<(DefinitionKind, Arc<Value>)>,
     /// Policies outside of the application, by name.
     policies: Map,
     /// The Workflow outside of the application.
@@ -277,59 +341,128 @@ impl Known {
         self.workflow.as_ref()
     }
 
-    /// Finds what components need, in the application's namespace or the system's. What is missing is missing.
-    ///
-    /// # Errors
-    ///
-    /// If the server cannot tell.
-    pub(crate) async fn find(catalogue: &Catalogue, namespace: &str, components: &[Component]) -> Result<Self, String> {
-        Known::find_for(&Finding { catalogue, namespace, is_new: false }, components).await
-    }
-
-    async fn find_for(finding: &Finding<'_>, components: &[Component]) -> Result<Self, String> {
-        let mut known = Known::default();
+    /// Loads the component and trait definitions that exist.
+    pub(crate) async fn load_components(
+        &mut self,
+        catalogue: &Catalogue,
+        namespace: &str,
+        components: &[Component],
+        is_new: bool,
+    ) -> Result<(), String> {
+        let finding = Finding { catalogue, namespace, is_new };
         for component in components {
-            // An override need not say of which type.
+            // An override need not have a type.
             if !component.kind.is_empty() && !BUILT_IN.contains(&bare(&component.kind)) {
-                finding.add(DefinitionKind::Component, &component.kind, &mut known.components).await?;
+                finding.add(DefinitionKind::Component, &component.kind, &mut self.components).await?;
+            } else {
+                self.retain_unused(&finding, DefinitionKind::Component, &component.kind);
             }
             for attached in &component.traits {
-                finding.add(DefinitionKind::Trait, &attached.kind, &mut known.traits).await?;
+                finding.add(DefinitionKind::Trait, &attached.kind, &mut self.traits).await?;
             }
         }
-        Ok(known)
+        Ok(())
     }
 
-    /// Finds also what is only needed to carry a plan out: the definitions of its steps, and the objects to which
-    /// components refer, as far as `reader` may read them. What `overriding` components need may be missing.
-    ///
-    /// # Errors
-    ///
-    /// If the server cannot tell, or a definition or a referred object does not exist.
-    pub(crate) async fn fetch(
+    /// Loads the step definitions that exist.
+    pub(crate) async fn load_steps(
+        &mut self,
         catalogue: &Catalogue,
-        reader: &Client,
         namespace: &str,
-        (components, overriding): (&[Component], &[Component]),
         plan: &Plan,
-    ) -> Result<Self, String> {
-        let finding = Finding { catalogue, namespace, is_new: true };
-        let mut known = Known::find_for(&finding, &[components, overriding].concat()).await?;
-        for component in components.iter().filter(|component| bare(&component.kind) == "ref-objects") {
-            let objects = ref_objects::referred(reader, namespace, component).await?;
-            known.referred.insert(component.name.clone(), objects);
-        }
+        is_new: bool,
+    ) -> Result<(), String> {
+        let finding = Finding { catalogue, namespace, is_new };
         for step in plan.all() {
             if !BUILT_IN_STEPS.contains(&bare(&step.kind)) {
-                finding.add(DefinitionKind::WorkflowStep, &step.kind, &mut known.steps).await?;
+                finding.add(DefinitionKind::WorkflowStep, &step.kind, &mut self.steps).await?;
+            } else {
+                self.retain_unused(&finding, DefinitionKind::WorkflowStep, &step.kind);
             }
         }
-        known.complete(components, plan)?;
-        Ok(known)
+        Ok(())
+    }
+
+    /// Loads the definitions of an Application's policies, and fails if one is not found.
+    pub(crate) async fn load_policies(&mut self, catalogue: &Catalogue, application: &Value) -> Result<(), String> {
+        let finding = Finding { catalogue, namespace: application.namespace(), is_new: true };
+        for declared in spec::list(application, &["spec", "policies"]) {
+            let kind = declared.str_at(&["type"]).unwrap_or_default();
+            if policy::BUILT_IN.contains(&kind) {
+                self.retain_unused(&finding, DefinitionKind::Policy, kind);
+                continue;
+            }
+            finding.add(DefinitionKind::Policy, kind, &mut self.policy_definitions).await?;
+            if !self.policy_definitions.contains_key(kind) && !policy::BUILT_IN.contains(&bare(kind)) {
+                let name = declared.str_at(&["name"]).unwrap_or(kind);
+                return Err(format!(
+                    "policy {name}: policy definition {kind} not found, and no built-in policy has that name"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn retain_unused(&mut self, finding: &Finding<'_>, of: DefinitionKind, kind: &str) {
+        self.unused.extend(finding.catalogue.cached(of, finding.namespace, kind).map(|found| (of, found)));
+    }
+
+    /// Reads the objects of the `ref-objects` components that have none yet, with the permissions of `actor`.
+    pub(crate) async fn load_referred(
+        &mut self,
+        fleet: &Fleet,
+        actor: Option<&Actor>,
+        namespace: &str,
+        components: &[Component],
+    ) -> Result<(), String> {
+        for component in components {
+            if self.lacks_referred(component) {
+                let sources = ref_objects::referred(fleet, actor, namespace, component).await?;
+                self.referred.insert(component.name.clone(), sources.iter().map(ref_objects::portable).collect());
+                self.sources.extend(sources);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a component refers to objects that are not loaded.
+    pub(crate) fn lacks_referred(&self, component: &Component) -> bool {
+        bare(&component.kind) == "ref-objects" && !self.referred.contains_key(&component.name)
+    }
+
+    /// Returns the definitions of the policies that transform the Application.
+    pub(crate) fn transforms(&self) -> BTreeMap<String, Arc<Value>> {
+        self.policy_definitions.clone().into_iter().filter(|(_, definition)| is_shaping(definition)).collect()
+    }
+
+    /// Returns the definition of a policy type that outputs objects.
+    pub(crate) fn output_policy(&self, kind: &str) -> Option<&Value> {
+        let definition = self.policy_definitions.get(kind).map(Arc::as_ref);
+        definition.filter(|definition| !is_shaping(definition) && !policy::BUILT_IN.contains(&bare(kind)))
+    }
+
+    /// Returns whether the external policies and the external workflow equal those of `other`.
+    pub(crate) fn has_same_references(&self, other: &Known) -> bool {
+        let content = |known: &Known| -> Value {
+            let part = |object: &Value, key| object.get(key).cloned().unwrap_or_default();
+            let policy = |it: &Value| map! { "name" => it.name(), "type" => part(it, "type"), "properties" => part(it, "properties") };
+            let steps = known.workflow.as_ref().map(|workflow| part(workflow, "steps")).unwrap_or_default();
+            map! { "policies" => known.policies.values().map(policy).collect::<Vec<Map>>(), "steps" => steps }.into()
+        };
+        spec::equivalent(&content(self), &content(other))
+    }
+
+    /// Returns whether `other` has the same component and trait definitions.
+    pub(crate) fn has_same_templates(&self, other: &Known) -> bool {
+        let content = |definition: &Value| recorded(definition).get("spec").cloned().unwrap_or_default();
+        [(&self.components, &other.components), (&self.traits, &other.traits)].iter().all(|(ours, theirs)| {
+            ours.iter()
+                .all(|(kind, it)| theirs.get(kind).is_some_and(|other| spec::equivalent(&content(it), &content(other))))
+        })
     }
 
     /// Whether there is a definition for everything.
-    fn complete(&self, components: &[Component], plan: &Plan) -> Result<(), String> {
+    pub(crate) fn complete(&self, components: &[Component], plan: &Plan) -> Result<(), String> {
         for component in components {
             let of =
                 |kind: &str, what: &str| format!("component {}: {what} definition {kind} not found", component.name);
@@ -369,14 +502,23 @@ impl Known {
             components: shared("componentDefinitions"),
             traits: shared("traitDefinitions"),
             steps: shared("workflowStepDefinitions"),
+            policy_definitions: shared("policyDefinitions"),
+            // Release 0.1.0 recorded a map by component.
             referred: referred.collect(),
+            sources: spec::list(revision, &["spec", "referredObjects"]).to_vec(),
+            unused: Vec::new(),
             // They are noted as `NAMESPACE/NAME`.
             policies: map("policies").into_iter().map(|(key, policy)| (bare_name(&key).to_owned(), policy)).collect(),
             workflow: revision.at(&["spec", "workflow"]).filter(|workflow| !workflow.is_null()).cloned(),
         };
+        known.components.retain(|kind, _| !BUILT_IN.contains(&kind.as_str()));
         // KubeVela notes definitions without the version by which they were called.
         let declared = revision.at(&["spec", "application"]).and_then(|app| spec::components(app).ok());
         for component in declared.unwrap_or_default() {
+            if known.lacks_referred(&component) {
+                let objects = ref_objects::recorded(&known.sources, revision.namespace(), &component);
+                known.referred.extend(objects.map(|objects| (component.name.clone(), objects)));
+            }
             alias(&mut known.components, &component.kind);
             component.traits.iter().for_each(|attached| alias(&mut known.traits, &attached.kind));
         }
@@ -385,28 +527,45 @@ impl Known {
 
     /// As a revision holds them.
     pub fn to_map(&self) -> Map {
-        let of = |definitions: &BTreeMap<String, Arc<Value>>| -> Map {
-            definitions.iter().map(|(name, definition)| (name.as_str(), trimmed(definition))).collect()
-        };
-        let referred: Map =
-            self.referred.iter().map(|(name, objects)| (name.as_str(), Value::Array(objects.clone()))).collect();
-        let parts = [
-            ("componentDefinitions", of(&self.components)),
-            ("traitDefinitions", of(&self.traits)),
-            ("workflowStepDefinitions", of(&self.steps)),
-            ("referredObjects", referred),
-            ("policies", self.policies.iter().map(|(_, policy)| (key(policy), trimmed(policy))).collect()),
-        ];
-        let parts = parts.into_iter().filter(|(_, part)| !part.is_empty()).map(|(key, part)| (key, Value::from(part)));
-        parts.chain(self.workflow.iter().map(|workflow| ("workflow", trimmed(workflow)))).collect()
+        let mut spec = Map::new();
+        for (of, field, used) in [
+            (DefinitionKind::Component, "componentDefinitions", &self.components),
+            (DefinitionKind::Trait, "traitDefinitions", &self.traits),
+            (DefinitionKind::Policy, "policyDefinitions", &self.policy_definitions),
+            (DefinitionKind::WorkflowStep, "workflowStepDefinitions", &self.steps),
+        ] {
+            // KubeVela looks a definition up by its name without the version.
+            let aliases = used.iter().filter(|(kind, _)| kind.contains('@')).map(|(kind, it)| (bare(kind), it));
+            let unused = self.unused.iter().filter(|(kind, _)| *kind == of).map(|(_, it)| (it.name(), it));
+            for (name, definition) in unused.chain(aliases).chain(used.iter().map(|(kind, it)| (kind.as_str(), it))) {
+                spec.object_entry(field).insert(name, recorded(definition));
+            }
+        }
+        for policy in self.policies.values() {
+            spec.object_entry("policies").insert(key(policy), snapshot(policy));
+        }
+        if !self.sources.is_empty() {
+            spec.insert("referredObjects", self.sources.clone());
+        }
+        if let Some(workflow) = &self.workflow {
+            spec.insert("workflow", snapshot(workflow));
+        }
+        spec
     }
 }
 
-/// An object without what nobody needs to know of it later.
-fn trimmed(object: &Value) -> Value {
-    let mut object = object.clone();
-    object.remove_at(&["metadata", "managedFields"]);
-    object
+/// Returns a definition in a form that KubeVela's CRD for revisions accepts and does not prune.
+fn recorded(definition: &Value) -> Value {
+    let mut definition = snapshot(definition);
+    if ["template", "cel"].iter().any(|form| definition.at(&["spec", "schematic", form]).is_some())
+        && let Some(schematic) = definition.remove_at(&["spec", "schematic"])
+    {
+        definition.set_at(&["spec", "extension", "schematic"], schematic);
+    }
+    if definition.str_at(&["kind"]) == Some("ComponentDefinition") && definition.at(&["spec", "workload"]).is_none() {
+        definition.set_at(&["spec", "workload", "type"], "autodetects.core.oam.dev".into());
+    }
+    definition
 }
 
 fn bare_name(key: &str) -> &str {

@@ -1,7 +1,12 @@
 //! Bringing rendered objects into their clusters, keeping them there, and collecting what is garbage.
 
 pub mod actor;
+mod drift;
+mod foreign;
+pub(crate) mod journal;
 mod list_order;
+pub(crate) mod normalize;
+pub(crate) mod run_once;
 pub mod three_way;
 pub mod write;
 
@@ -16,7 +21,7 @@ use tokio::sync::Mutex;
 
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
-use crate::policy::{Collect, Stage};
+use crate::policy::{Collect, Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 use write::{Applied, Attempt, Writer, described};
 
@@ -53,6 +58,13 @@ pub async fn dispatch(
     let new: Vec<&Entry> = {
         let dispatcher = dispatcher.lock().await;
         let recorded = dispatcher.recorded();
+        for entry in &mut entries {
+            if let (Some(Some(known)), Some(raw)) = (recorded.get(&entry.key()), &mut entry.raw)
+                && is_inherited(known, raw)
+            {
+                raw.clone_from(known);
+            }
+        }
         let is_new = |entry: &&Entry| recorded.get(&entry.key()) != Some(&entry.raw.as_ref());
         entries.iter().filter(is_new).collect()
     };
@@ -68,6 +80,19 @@ pub async fn dispatch(
     let attempt = |entry: &Entry| Attempt::Real { is_new: missing.contains(&entry.key()) };
     apply_all(writer, entries.iter().collect(), &attempt).await?;
     Ok(())
+}
+
+/// Returns whether KubeVela dispatched `recorded` for the same revision and content as `rendered`. It sets other
+/// labels, which are no reason to rewrite the object when its workflow continues here.
+fn is_inherited(recorded: &Value, rendered: &Value) -> bool {
+    let content = |object: &Value| {
+        let mut object = normalize::stored(object.clone());
+        object.remove_at(&["metadata"]);
+        object
+    };
+    recorded.label(names::RENDER_HASH).is_none()
+        && recorded.label(names::APP_REVISION) == rendered.label(names::APP_REVISION)
+        && content(recorded) == content(rendered)
 }
 
 /// Applies entries side by side; what each came to.
@@ -119,17 +144,18 @@ impl Dispatcher<'_> {
     }
 
     /// Keeps the object of one entry; whether the entry has served its time.
-    async fn keep_one(&self, entry: &Entry) -> Result<bool, String> {
+    async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, String>) -> Result<bool, String> {
+        let policies = policies.as_ref().map_err(String::clone)?.as_ref().unwrap_or(self.writer.policies);
+        let writer = Writer { policies, ..self.writer };
         match (&entry.raw, entry.deleted) {
-            (_, true) => match self.writer.owned(entry).await? {
+            (_, true) => match writer.owned(entry).await? {
                 None => Ok(true),
-                Some(live) => self.writer.remove(entry, &live).await,
+                Some(live) => writer.remove(entry, &live).await,
             },
-            (None, false) => Ok(false),
-            (Some(raw), false) => {
-                let applied = self.writer.apply(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await?;
-                Ok(applied == Applied::Stale)
+            (Some(raw), false) if !policies.apply_once => {
+                Ok(writer.apply(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await? == Applied::Stale)
             }
+            (_, false) => Ok(false),
         }
     }
 
@@ -170,6 +196,10 @@ impl Dispatcher<'_> {
             keeps.entries.retain(|known| !elsewhere.contains(&known.key()));
             changed[index] = keeps.entries.len() != before;
             changed[index] |= keeps.record(list.iter().cloned());
+            if !list.is_empty() {
+                changed[index] |= keeps.set_json_annotation(names::POLICIES, &policies.to_list());
+                changed[index] |= keeps.expect_runs(entries);
+            }
         }
         for (is_changed, current) in [(changed[0], true), (changed[1], false)] {
             if is_changed {
@@ -180,7 +210,7 @@ impl Dispatcher<'_> {
     }
 
     /// Stores the current or the root tracker.
-    async fn save(&mut self, current: bool) -> Result<(), String> {
+    pub(crate) async fn save(&mut self, current: bool) -> Result<(), String> {
         let api = self.api();
         let tracker = if current { &mut self.trackers.current } else { &mut self.trackers.root };
         let Some(tracker) = tracker else { return Ok(()) };
@@ -207,20 +237,28 @@ impl Dispatcher<'_> {
 
     /// Makes the watches follow everything that is to be kept.
     pub fn claim(&self) {
-        let kept = self.kept();
-        let objects = kept.values().filter(|entry| !entry.deleted);
-        let objects = objects.map(|entry| (entry.cluster.as_str(), &entry.identity));
+        let kept = self.trackers.kept(self.is_complete);
+        let objects = kept.values().filter(|(tracker, entry)| !entry.deleted && !tracker.has_finished(entry));
+        let objects = objects.map(|(_, entry)| (entry.cluster.as_str(), &entry.identity));
         self.writer.fleet.claim(self.writer.owner, objects);
     }
 
     /// What is to be kept: the entries of the current tracker and the root, which counts more; and those of earlier
     /// versions for as long as they are what lives.
     pub fn kept(&self) -> BTreeMap<ResourceKey, &Entry> {
-        let stays = |tracker: &&Tracker| !tracker.is_deleting() && !tracker.is_archived();
-        let history = self.trackers.history.iter().filter(|_| !self.is_complete);
-        let history = history.filter(stays).flat_map(|tracker| &tracker.entries).filter(|entry| !entry.deleted);
-        let now = [&self.trackers.current, &self.trackers.root].into_iter().flatten().filter(stays);
-        history.chain(now.flat_map(|tracker| &tracker.entries)).map(|entry| (entry.key(), entry)).collect()
+        self.trackers.kept(self.is_complete).into_iter().map(|(key, (_, entry))| (key, entry)).collect()
+    }
+
+    /// Applies the recorded manifests of the current version as an update. Unreachable clusters catch up later.
+    ///
+    /// # Errors
+    ///
+    /// Every failure in a reachable cluster.
+    pub(crate) async fn restore(&mut self) -> Result<(), String> {
+        self.claim();
+        let entries = self.trackers.current.iter().flat_map(|tracker| &tracker.entries);
+        let entries = entries.filter(|entry| self.writer.fleet.trouble(&entry.cluster).is_none()).collect();
+        apply_all(self.writer, entries, &|_| Attempt::Real { is_new: false }).await.map(drop)
     }
 
     /// Puts back what others changed or deleted, from the record alone, and completes deletions.
@@ -230,14 +268,16 @@ impl Dispatcher<'_> {
     /// Everything that failed, in one text; the rest is done.
     pub async fn keep(&mut self) -> Result<(), String> {
         self.claim();
-        if self.writer.policies.apply_once {
-            return Ok(());
+        // Each object is healed under the policies of the version that dispatched it.
+        let policies: HashMap<&str, _> =
+            self.trackers.iter().map(|tracker| (tracker.name(), tracker.policies())).collect();
+        let mut work = Vec::new();
+        for (key, (tracker, entry)) in self.trackers.kept(self.is_complete) {
+            if let Some(policies) = policies.get(tracker.name()).filter(|_| !tracker.has_finished(entry)) {
+                work.push((entry.cluster.clone(), self.keep_one(entry, policies).map(|done| (key, done)).boxed()));
+            }
         }
-        let entries: Vec<Entry> = self.kept().into_values().cloned().collect();
-        let work = entries
-            .iter()
-            .map(|entry| (entry.cluster.clone(), self.keep_one(entry).map(|done| (entry.key(), done)).boxed()));
-        let done: Vec<(ResourceKey, Result<bool, String>)> = side_by_side(work.collect()).await;
+        let done: Vec<(ResourceKey, Result<bool, String>)> = side_by_side(work).await;
         let mut stale = Vec::new();
         let mut errors = Vec::new();
         for (key, outcome) in done {
@@ -291,12 +331,12 @@ impl Dispatcher<'_> {
     ///
     /// The server's.
     pub async fn reactivate(&mut self, generation: i64) -> Result<(), String> {
-        let Some(current) = &mut self.trackers.current else { return Ok(()) };
-        if !current.is_archived() && current.generation == generation {
+        let Some(current) = self.trackers.current.as_ref().filter(|current| current.is_stored()) else { return Ok(()) };
+        // KubeVela finds the current tracker by its generation, and would collect one that is behind.
+        if current.generation == generation && !self.trackers.is_superseded() {
             return Ok(());
         }
-        current.generation = generation;
-        current.metadata.remove_at(&["annotations", names::ARCHIVED]);
+        self.trackers.activate(generation);
         self.save(true).await
     }
 

@@ -5,8 +5,10 @@ use kinds::{Definition, PatchSchema};
 use object::{Map, Value, json, map};
 use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
 
+use super::foreign::{self, Owners};
 use super::list_order;
-use crate::api::names;
+use super::normalize::{self, BOOKKEEPING, is_core};
+use crate::api::{field, names};
 
 const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -44,54 +46,68 @@ pub struct Strategy {
 ///
 /// If the object does not fit its kind, or a field of `recreate_fields` is on neither side.
 pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy: &Strategy) -> Result<Change, String> {
-    let mut modified = desired.clone();
-    let recorded = recorded(declared);
-    if let Some(recorded) = &recorded {
-        modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], json::to_string(recorded).into());
+    let mut modified = normalize::manifest(desired.clone());
+    modified.remove_at(&["metadata", "annotations", names::LAST_APPLIED_TIME]);
+    if let Some(recorded) = recorded(declared) {
+        modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], json::to_string(&recorded).into());
     }
     let Some(live) = live else { return Ok(Change::Create(modified)) };
-    for field in &strategy.recreate_fields {
-        let path: Vec<&str> = field.split('.').collect();
-        match (live.at(&path), desired.at(&path)) {
+    let (mut patch, merged) = merge(live, &modified)?;
+    let [before, after] = [live.clone(), merged].map(|object| {
+        let mut object = normalize::stored(object);
+        object.object_entry("metadata").object_entry("annotations").remove(names::LAST_APPLIED);
+        object
+    });
+    for name in &strategy.recreate_fields {
+        let stored = if is_core(live, "Secret") { name.replacen("stringData", "data", 1) } else { name.clone() };
+        let path = field::steps(&stored);
+        match (field::at(&before, &path), field::at(&after, &path)) {
             (Some(old), Some(new)) if old == new => {}
             (Some(_), Some(_)) => return Ok(Change::Recreate(modified)),
-            _ => return Err(format!("cannot compare field {field}: no such field")),
+            _ => return Err(format!("cannot compare field {name}: no such field")),
         }
     }
-    let is_service = live.str_at(&["kind"]) == Some("Service") && live.str_at(&["apiVersion"]) == Some("v1");
-    if strategy.replace && !is_service {
+    if strategy.replace && !is_core(live, "Service") {
+        for path in BOOKKEEPING.iter().filter(|_| before == after) {
+            match live.at(path) {
+                Some(value) => modified.set_at(path, value.clone()),
+                None => drop(modified.remove_at(path)),
+            }
+        }
         modified.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
         return Ok(Change::Replace(modified));
     }
-    let original = original(live);
-    let empty = Map::new();
-    let original = original.as_ref().and_then(Value::as_object).unwrap_or(&empty);
-    let (Some(modified), Some(current)) = (modified.as_object(), live.as_object()) else {
-        return Err("the object is no object".to_owned());
-    };
-    let (patch, is_strategic) = match definition(desired) {
-        Some(definition) => {
-            let schema = Type::of(definition);
-            let patch = patch::strategic::three_way(original, modified, current, &schema, true);
-            let patch = patch.map_err(|error| error.message)?;
-            // A list to which others added comes with its order alone, which changes nothing.
-            let is_idle = !patch.is_empty()
-                && patch::strategic::apply(current.clone(), patch.clone(), &schema).is_ok_and(|same| same == *current);
-            (if is_idle { Map::new() } else { patch }, true)
-        }
-        None => (patch::merge::three_way(original, modified, current), false),
-    };
-    if patch.is_empty() {
+    if before == after {
         return Ok(Change::None);
     }
-    for fixed in [&["apiVersion"][..], &["kind"], &["metadata", "name"]] {
-        let value = Value::Object(patch.clone());
-        if !is_strategic && value.at(fixed).is_some() {
-            return Err(format!("precondition failed: {} may not be changed", fixed.join(".")));
-        }
+    if patch.annotation(names::SHARED_BY).is_some() || owner_of(live) != owner_of(desired) {
+        // Another Application may be joining or adopting the object at the same time.
+        patch.set_at(&["metadata", "resourceVersion"], live.meta_str("resourceVersion").into());
     }
-    let patch = Value::Object(patch);
-    Ok(Change::Patch(if is_strategic { Patch::Strategic(patch) } else { Patch::Merge(patch) }))
+    if definition(desired).is_some() {
+        return Ok(Change::Patch(Patch::Strategic(patch)));
+    }
+    match [&["apiVersion"][..], &["kind"], &["metadata", "name"]].iter().find(|fixed| patch.at(fixed).is_some()) {
+        Some(fixed) => Err(format!("precondition failed: {} may not be changed", fixed.join("."))),
+        None => Ok(Change::Patch(Patch::Merge(patch))),
+    }
+}
+
+/// Returns the three-way patch from `live` to `modified`, and the result of applying it.
+pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), String> {
+    let definition = definition(modified);
+    let (Some(mut modified), Some(current)) = (modified.as_object().cloned(), live.as_object()) else {
+        return Err("the manifest must be an object".to_owned());
+    };
+    let original = original(live).unwrap_or_default();
+    foreign::preserve(&original, &mut modified, current, definition.map(PatchSchema::of), &Owners::of(live));
+    let Some(schema) = definition.map(Type::of) else {
+        let patch = Value::Object(patch::merge::three_way(&original, &modified, current));
+        return Ok((patch.clone(), patch::merge::apply(live.clone(), patch)));
+    };
+    let patch = patch::strategic::three_way(&original, &modified, current, &schema, true).map_err(|e| e.message)?;
+    let merged = patch::strategic::apply(current.clone(), patch.clone(), &schema).map_err(|e| e.message)?;
+    Ok((patch.into(), merged.into()))
 }
 
 /// What is recorded of what is applied; `None` if the object asks for nothing to be recorded. Of ConfigMaps and Secrets
@@ -114,24 +130,20 @@ fn recorded(desired: &Value) -> Option<Value> {
     Some(recorded)
 }
 
-/// What was applied last, as the live object says; what `kubectl apply` recorded counts where nothing else does.
-fn original(live: &Value) -> Option<Value> {
-    let text = live.annotation(names::LAST_APPLIED).or_else(|| live.annotation(KUBECTL_LAST_APPLIED))?;
-    let mut original = json::parse(text.as_bytes()).ok()?;
-    // stringData becomes data.
-    if let Some(Value::Object(keys)) = original.remove_at(&["stringData"]) {
-        let data = original.object_entry("data");
-        for key in keys.keys() {
-            data.insert(key, "");
-        }
-    }
-    Some(original)
+/// Returns the last applied manifest of a live object.
+///
+/// Adopting an object also adopts what `kubectl apply` declared, except for the keys of ConfigMaps and Secrets.
+fn original(live: &Value) -> Option<Map> {
+    let is_adopted = owner_of(live).is_none() && !is_core(live, "ConfigMap") && !is_core(live, "Secret");
+    let text = live.annotation(names::LAST_APPLIED).or(live.annotation(KUBECTL_LAST_APPLIED).filter(|_| is_adopted))?;
+    let mut original = normalize::manifest(json::parse(text.as_bytes()).ok()?);
+    // Other Applications may still share the object after this one drops its policy.
+    original.remove_at(&["metadata", "annotations", names::SHARED_BY]);
+    normalize::without_bookkeeping(original).as_object().cloned()
 }
 
 fn definition(object: &Value) -> Option<&'static Definition> {
-    let api_version = object.str_at(&["apiVersion"])?;
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    kinds::find_kind(group, version, object.str_at(&["kind"])?)?.1.definition()
+    normalize::built_in(object)?.definition()
 }
 
 /// A place in a built-in type, for the strategic merge.
@@ -337,6 +349,38 @@ mod tests {
         assert!(patch.contains(r#"{"image":"a:2","name":"a"}"#), "{patch}");
         assert!(patch.contains(r#"{"$patch":"delete","name":"b"}"#), "{patch}");
         assert!(!patch.contains(r#""name":"side","$patch""#), "{patch}");
+    }
+
+    #[test]
+    fn a_dropped_list_keeps_the_items_of_others() {
+        let pod = |rest: &str| {
+            format!(
+                r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{"name":"a"}},"spec":{{"containers":[{{"name":"c"{rest}}}]}}}}"#
+            )
+        };
+        let ours = r#","livenessProbe":{"exec":{"command":["x"]}},"env":[{"name":"MINE"}]"#;
+        let theirs = r#","livenessProbe":{"exec":{"command":["x"]},"timeoutSeconds":1},"env":[{"name":"MINE"},{"name":"THEIRS"}]"#;
+        let merged = merge(&live(&pod(ours), &pod(theirs)), &parse(&pod(""))).unwrap().1;
+        assert_eq!(merged.get("spec"), parse(&pod(r#","env":[{"name":"THEIRS"}]"#)).get("spec"));
+    }
+
+    #[test]
+    fn the_stored_form_of_a_manifest_is_no_drift() {
+        for (api_version, kind, fields) in [
+            ("v1", "Secret", r#""stringData":{"k":"v"}"#),
+            ("v1", "ResourceQuota", r#""spec":{"hard":{"cpu":0.5,"memory":"1024Mi"},"scopes":[]},"status":{}"#),
+            (
+                "v1",
+                "Pod",
+                r#""spec":{"hostNetwork":false,"containers":[{"name":"c","env":[{"name":"A","value":""}]}]}"#,
+            ),
+            ("networking.k8s.io/v1", "NetworkPolicy", r#""spec":{"ingress":[{"ports":[{"port":80}]}]}"#),
+        ] {
+            let manifest = format!(
+                r#"{{"apiVersion":"{api_version}","kind":"{kind}","metadata":{{"name":"a","creationTimestamp":null}},{fields}}}"#
+            );
+            assert_eq!(patch_of(&normalize::stored(live(&manifest, "{}")), &manifest), "none", "{kind}");
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use super::actor::Actor;
 use super::three_way::{self, Access, Change};
+use super::{drift, run_once};
 use crate::api::{digest, names};
 use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
@@ -107,15 +108,15 @@ impl Writer<'_> {
         let id = &entry.identity;
         let content = digest::of(desired).max(1);
         let Site { cluster, keeper, .. } = self.site(&entry.cluster)?;
-        if keeper.is_settled(self.owner, id, content) {
+        if keeper.is_settled(self.owner, id, content) || self.finished(entry, desired).is_some() {
             return Ok(Applied::Done { written: false });
         }
         if !dry_run && stage == Stage::Keep && keeper.left_alone(id).is_some() {
-            return Err(format!("{id}: another actor changes this object back again and again"));
+            return Err(format!("{id}: another controller keeps reverting this object; backing off"));
         }
         let mut applied = Applied::Done { written: false };
         let work = async {
-            let (now, live) = self.write(cluster.as_ref(), id, desired, stage, attempt).await?;
+            let (now, live) = self.write(cluster.as_ref(), entry, desired, stage, attempt).await?;
             applied = now;
             Ok::<_, String>(live)
         };
@@ -136,19 +137,20 @@ impl Writer<'_> {
     async fn write(
         &self,
         cluster: &dyn Cluster,
-        id: &Identity,
+        entry: &Entry,
         desired: &Value,
         stage: Stage,
         attempt: Attempt,
     ) -> Result<(Applied, Option<Value>), String> {
         let dry_run = attempt == Attempt::Trial;
+        let id = &entry.identity;
         retry_on_conflict(|earlier| async move {
             let live = if earlier == 0 && attempt == (Attempt::Real { is_new: true }) {
                 None
             } else {
                 cluster.get(id).await.map_err(|error| format!("{}: {error}", described(id)))?
             };
-            self.write_over(cluster, id, live, desired, stage, dry_run).await
+            self.write_over(cluster, entry, live, desired, stage, dry_run).await
         })
         .await
     }
@@ -157,20 +159,33 @@ impl Writer<'_> {
     async fn write_over(
         &self,
         cluster: &dyn Cluster,
-        id: &Identity,
+        entry: &Entry,
         live: Option<Value>,
         desired: &Value,
         stage: Stage,
         dry_run: bool,
     ) -> Result<(Applied, Option<Value>), WriteError<String>> {
+        let id = &entry.identity;
         let failed = |error: Error| {
             let why = format!("{}: {error}", described(id));
             let is_moved = error.is_already_exists() || error.is_conflict() || error.is_not_found();
             if is_moved { WriteError::Conflict(why) } else { WriteError::Other(why) }
         };
-        if live.as_ref().is_some_and(is_deleted) {
+        if let Some(live) = live.as_ref().filter(|live| is_deleted(live)) {
+            self.observe(entry, live);
+            if self.finished(entry, desired).is_some() {
+                return Ok((Applied::Done { written: false }, None));
+            }
             return Err(format!("{} is being deleted", described(id)).into());
         }
+        // A waiting step applies its objects again, which is no update.
+        let is_applied = live.as_ref().is_some_and(|live| {
+            // KubeVela's trackers have no render hash.
+            let label =
+                if desired.label(names::RENDER_HASH).is_some() { names::RENDER_HASH } else { names::APP_REVISION };
+            live.label(label).is_some() && live.label(label) == desired.label(label)
+        });
+        let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
         let (wanted, declared) = match three_way::access(live.as_ref(), self.owner, rights, &described(id))? {
             // No watch tells of what does not carry the labels: it is asked for each time.
@@ -180,18 +195,15 @@ impl Writer<'_> {
                 if live.annotation(names::SHARED_BY) == Some(&sharers) {
                     return Ok((Applied::Done { written: false }, Some(live)));
                 }
-                let patch = map! { "metadata" => map! { "annotations" => map! { names::SHARED_BY => sharers } } };
+                let patch = map! { "metadata" => map! {
+                    "resourceVersion" => live.meta_str("resourceVersion"),
+                    "annotations" => map! { names::SHARED_BY => sharers },
+                } };
                 let written =
                     cluster.patch(id, &Patch::Merge(patch.into()), &patching(dry_run)).await.map_err(failed)?;
                 return Ok((Applied::Done { written: true }, Some(written)));
             }
             Access::Write(sharers) => {
-                // What was applied already, and is applied again because its step waits, is kept.
-                let is_applied = live.as_ref().is_some_and(|live| {
-                    let hash = live.label(names::RENDER_HASH);
-                    hash.is_some() && hash == desired.label(names::RENDER_HASH)
-                });
-                let stage = if is_applied { Stage::Keep } else { stage };
                 let Some(mut wanted) = self.policies.once(desired, live.as_ref(), stage)? else {
                     return Ok((Applied::Stale, None));
                 };
@@ -213,18 +225,36 @@ impl Writer<'_> {
         let params = WriteParams { field_manager: MANAGER.into(), dry_run, ..WriteParams::default() };
         let written = match change {
             Change::None => return Ok((Applied::Done { written: false }, live)),
-            Change::Create(object) => cluster.create(id, &object, &params).await,
+            Change::Create(mut object) => {
+                run_once::hold(&mut object);
+                cluster.create(id, &object, &params).await
+            }
             Change::Patch(patch) => cluster.patch(id, &patch, &patching(dry_run)).await,
             Change::Replace(object) => cluster.replace(id, &object, &params).await,
-            Change::Recreate(_) if dry_run => return Ok((Applied::Done { written: true }, live)),
-            Change::Recreate(object) => {
-                let live = live.unwrap_or_default();
-                cluster.delete(id, &exactly(&live, None)).await.map_err(failed)?;
+            Change::Recreate(mut object) => {
+                // The old object is only deleted if its replacement is valid. It still holds its name, address and quota.
+                match cluster.create(id, &object, &WriteParams { dry_run: true, ..params.clone() }).await {
+                    Err(error) if !is_in_use(&error) => return Err(failed(error)),
+                    _ if dry_run => return Ok((Applied::Done { written: true }, live)),
+                    _ => {}
+                }
+                let old = live.clone().unwrap_or_default();
+                let old = self.release(entry, &old).await?.unwrap_or(old);
+                cluster.delete(id, &exactly(&old, Some(Propagation::Cascading))).await.map_err(failed)?;
+                run_once::hold(&mut object);
                 cluster.create(id, &object, &params).await
             }
         };
-        let applied = if is_made { Applied::Made } else { Applied::Done { written: true } };
-        Ok((applied, Some(written.map_err(failed)?)))
+        let written = written.map_err(failed)?;
+        let version = written.meta_str("resourceVersion");
+        let is_changed = dry_run || live.as_ref().is_none_or(|live| live.meta_str("resourceVersion") != version);
+        if stage == Stage::Keep
+            && !dry_run
+            && let Some(drift) = drift::describe(&described(id), live.as_ref(), &written)
+        {
+            self.fleet.journal.note_drift(self.owner, drift);
+        }
+        Ok((if is_made { Applied::Made } else { Applied::Done { written: is_changed } }, Some(written)))
     }
 
     /// The live object of an entry, if the application owns or shares it.
@@ -254,11 +284,15 @@ impl Writer<'_> {
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
         let id = &entry.identity;
         let cluster = self.site(&entry.cluster)?.cluster;
+        let released = self.release(entry, live).await?;
+        let live = released.as_ref().unwrap_or(live);
         let propagation = self.policies.propagation(live);
         let patch = three_way::leave(live, self.owner).or_else(|| {
-            (entry.skip_gc || self.orphans || propagation == Some(Propagation::Orphan)).then(|| {
+            (entry.skip_gc || self.orphans || self.policies.protects(live)).then(|| {
                 let labels = map! { names::APP_NAME => Value::Null, names::APP_NAMESPACE => Value::Null };
-                map! { "metadata" => map! { "labels" => labels } }.into()
+                let annotations = map! { names::SHARED_BY => Value::Null };
+                let version = live.meta_str("resourceVersion");
+                map! { "metadata" => map! { "labels" => labels, "annotations" => annotations, "resourceVersion" => version } }.into()
             })
         });
         let outcome = match patch {
@@ -276,6 +310,12 @@ impl Writer<'_> {
             outcome => outcome.map_err(|error| format!("{}: {error}", described(id))),
         }
     }
+}
+
+/// Returns whether a create failed only because the object that it replaces still exists.
+fn is_in_use(error: &Error) -> bool {
+    error.is_already_exists()
+        || ["already allocated", "exceeded quota"].iter().any(|text| error.to_string().contains(text))
 }
 
 fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {

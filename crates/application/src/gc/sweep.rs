@@ -10,8 +10,10 @@ use object::{Value, map};
 
 use super::{GcDecision, Occasion};
 use crate::api::names;
+use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, joined, side_by_side, store};
 use crate::gc;
+use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 
 /// When garbage that waits for others is looked at again, should nobody tell that it is gone.
@@ -56,11 +58,10 @@ impl Dispatcher<'_> {
             .iter()
             .map(|tracker| (tracker.clone(), gc::fate(tracker, &self.trackers, occasion, policy)))
             .collect();
-        if occasion == Occasion::Deleting {
-            let Trackers { current, root, component_revisions, .. } = &self.trackers;
-            let rest = [current, root, component_revisions].into_iter().flatten();
-            all.extend(rest.map(|tracker| (tracker.clone(), GcDecision::Collected)));
-        }
+        let Trackers { current, root, component_revisions, .. } = &self.trackers;
+        let others = [current, root, component_revisions].into_iter().flatten();
+        let others = others.filter(|tracker| occasion == Occasion::Deleting || tracker.is_deleting());
+        all.extend(others.map(|tracker| (tracker.clone(), GcDecision::Collected)));
         let api = self.api();
         for (tracker, _) in
             all.iter_mut().filter(|(tracker, fate)| *fate == GcDecision::Collected && !tracker.is_deleting())
@@ -80,7 +81,10 @@ impl Dispatcher<'_> {
             if *fate == GcDecision::Stays || (*fate == GcDecision::Archived && tracker.is_archived()) {
                 continue;
             }
-            if self.empty(&gc::own(tracker, &executors), depends, &mut rest).await {
+            // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
+            let is_lifted = occasion == Occasion::Succeeded || self.writer.orphans;
+            let recorded = if is_lifted { None } else { tracker.policies()? };
+            if self.empty(&gc::own(tracker, &executors), depends, recorded.as_ref(), &mut rest).await {
                 finish(&api, tracker, *fate).await?;
             }
         }
@@ -104,8 +108,7 @@ impl Dispatcher<'_> {
     ///
     /// Why one cannot be deleted; the others are.
     pub async fn prune_component_revisions(&mut self) -> Result<(), String> {
-        let Some(mut tracker) = self.trackers.component_revisions.take().filter(|tracker| !tracker.is_deleting())
-        else {
+        let Some(mut tracker) = self.trackers.component_revisions.take_if(|tracker| !tracker.is_deleting()) else {
             return Ok(());
         };
         let used: BTreeSet<CompactString> = self.kept().into_values().map(|entry| entry.component.clone()).collect();
@@ -137,7 +140,13 @@ impl Dispatcher<'_> {
     }
 
     /// Deletes the objects of entries, as far as it is their turn; whether all are gone.
-    async fn empty(&self, entries: &[&Entry], depends: Option<&HashMap<String, Vec<String>>>, rest: &mut Rest) -> bool {
+    async fn empty(
+        &self,
+        entries: &[&Entry],
+        depends: Option<&HashMap<String, Vec<String>>>,
+        recorded: Option<&Policies>,
+        rest: &mut Rest,
+    ) -> bool {
         let look = entries.iter().map(|entry| (entry.cluster.clone(), self.find(entry).boxed()));
         let mut left = Vec::new();
         let mut live = HashMap::new();
@@ -163,7 +172,8 @@ impl Dispatcher<'_> {
         let now: BTreeSet<ResourceKey> = due.iter().map(|entry| entry.key()).collect();
         let delete = due.into_iter().filter_map(|entry| {
             let object = live.get(&entry.key())?;
-            let work = async move { (entry, self.writer.remove(entry, object).await) };
+            let orphans = self.writer.orphans || recorded.is_some_and(|policies| policies.protects(object));
+            let work = async move { (entry, Writer { orphans, ..self.writer }.remove(entry, object).await) };
             Some((entry.cluster.clone(), work.boxed()))
         });
         let mut gone = BTreeSet::new();

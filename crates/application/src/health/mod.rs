@@ -16,6 +16,8 @@ pub struct Health {
 
 /// How the message begins where the health cannot be known.
 pub const UNKNOWN: &str = "Unknown: ";
+/// The prefix of the message of a component that could not be applied.
+pub(crate) const NOT_APPLIED: &str = "failed to apply: ";
 
 impl Health {
     /// Healthy, without more words.
@@ -49,6 +51,9 @@ pub fn of(live: &Value) -> Health {
     if is_deleted(live) {
         return Health::when(false, "is being deleted");
     }
+    if let Some(state) = resting_state(live) {
+        return Health::when(true, state);
+    }
     let api_version = live.str_at(&["apiVersion"]).unwrap_or_default();
     let group = api_version.split_once('/').map_or("", |(group, _)| group);
     match (group, live.str_at(&["kind"]).unwrap_or_default()) {
@@ -60,12 +65,31 @@ pub fn of(live: &Value) -> Health {
         ("", "Pod") => pod(live),
         ("", "PersistentVolumeClaim") => {
             let phase = live.str_at(&["status", "phase"]).unwrap_or("Pending");
-            Health::when(phase == "Bound", if phase == "Bound" { String::new() } else { format!("claim is {phase}") })
+            // A pending claim may be waiting for its first consumer, which a later step creates.
+            Health::when(phase != "Lost", if phase == "Bound" { String::new() } else { format!("claim is {phase}") })
         }
         ("", "Service") => service(live),
         ("", "Namespace") => Health::when(live.str_at(&["status", "phase"]) != Some("Terminating"), ""),
         _ => by_conditions(live),
     }
+}
+
+/// Returns the state of an object whose spec tells it not to make progress.
+fn resting_state(live: &Value) -> Option<&'static str> {
+    let is_set = |field| live.at(&["spec", field]) == Some(&Value::Bool(true));
+    let gates = live.at(&["spec", "schedulingGates"]).and_then(Value::as_array).unwrap_or_default();
+    let states =
+        [(is_set("suspend"), "suspended"), (is_set("paused"), "paused"), (!gates.is_empty(), "scheduling gated")];
+    states.into_iter().find_map(|(applies, state)| applies.then_some(state))
+}
+
+/// Returns how many of `wanted` pods the update strategy of a workload updates by itself.
+fn updates(live: &Value, wanted: i64) -> i64 {
+    if live.str_at(&["spec", "updateStrategy", "type"]) == Some("OnDelete") {
+        return 0;
+    }
+    let partition = live.at(&["spec", "updateStrategy", "rollingUpdate", "partition"]).and_then(Value::as_int);
+    wanted.saturating_sub(partition.unwrap_or_default())
 }
 
 fn number(live: &Value, part: &str, field: &str) -> Option<i64> {
@@ -84,16 +108,20 @@ fn workload(live: &Value, wanted: i64) -> Health {
     let updated = if live.str_at(&["kind"]) == Some("ReplicaSet") { wanted } else { count("updatedReplicas") };
     let ready = count("readyReplicas");
     let observed = number(live, "status", "observedGeneration").is_some() && is_observed(live);
-    let healthy = observed && ready == wanted && updated == wanted && count("replicas") == wanted;
-    Health::when(healthy, format!("Ready:{ready}/{wanted}"))
+    let healthy = observed && ready == wanted && updated >= updates(live, wanted) && count("replicas") == wanted;
+    // During a rollout, the ready pods may all be old ones.
+    let rollout = if !healthy && ready >= wanted { " (rollout in progress)" } else { "" };
+    Health::when(healthy, format!("Ready:{ready}/{wanted}{rollout}"))
 }
 
 fn daemon_set(live: &Value) -> Health {
     let count = |field| number(live, "status", field).unwrap_or_default();
     let wanted = count("desiredNumberScheduled");
     let observed = number(live, "status", "observedGeneration").is_some() && is_observed(live);
-    let fields = ["numberReady", "updatedNumberScheduled", "currentNumberScheduled"];
-    let healthy = observed && fields.iter().all(|field| count(field) == wanted);
+    let fields = ["numberReady", "currentNumberScheduled"];
+    let healthy = observed
+        && fields.iter().all(|field| count(field) == wanted)
+        && count("updatedNumberScheduled") >= updates(live, wanted);
     Health::when(healthy, format!("Ready:{}/{wanted}", count("numberReady")))
 }
 
@@ -103,7 +131,9 @@ fn job(live: &Value) -> Health {
     }
     let succeeded = number(live, "status", "succeeded").unwrap_or_default();
     let wanted = number(live, "spec", "completions").or(number(live, "spec", "parallelism")).unwrap_or(1);
-    Health::when(succeeded >= wanted, format!("Succeeded:{succeeded}/{wanted}"))
+    // A success policy completes a Job before all of its pods succeed.
+    let is_complete = condition(live, "Complete").is_some_and(|it| it.str_at(&["status"]) == Some("True"));
+    Health::when(is_complete || succeeded >= wanted, format!("Succeeded:{succeeded}/{wanted}"))
 }
 
 fn pod(live: &Value) -> Health {

@@ -11,7 +11,8 @@ use crate::health;
 use crate::policy::placement::Placement;
 use crate::render::schematic::Schematic;
 use crate::render::{AUXILIARY, Context, Definitions, is_later};
-use crate::tracker::Entry;
+
+use runtime::status::is_deleted;
 
 /// What became of a component in one place: how it is, and its live objects as far as they were looked at.
 pub type Brought = Result<(Service, Live), String>;
@@ -74,7 +75,18 @@ pub struct Service {
 impl Service {
     /// A component of which nothing can be known, and why.
     pub fn unknown(component: &Component, placement: &Placement, workload: Option<&Value>, why: &str) -> Self {
-        let told = Told { health: Health::unknown(why), details: Map::new() };
+        Service::unhealthy(component, placement, workload, Health::unknown(why))
+    }
+
+    /// Returns a component that could not be rendered or applied.
+    pub(crate) fn failed(component: &Component, placement: &Placement, why: &str) -> Self {
+        let service =
+            Service::unhealthy(component, placement, None, Health::bad(&format!("{}{why}", health::NOT_APPLIED)));
+        Service { traits: Vec::new(), ..service }
+    }
+
+    fn unhealthy(component: &Component, placement: &Placement, workload: Option<&Value>, health: Health) -> Self {
+        let told = Told { health, details: Map::new() };
         let traits = component.traits.iter();
         let traits = traits
             .map(|attached| TraitHealth { kind: attached.kind.clone(), told: told.clone(), is_pending: false })
@@ -191,9 +203,14 @@ impl Look<'_> {
             let live = if are_live.get(index) == Some(&true) {
                 Some(Ok(object.clone()))
             } else if has_status(object) || is_judged || self.wants_output {
-                let entry = Entry::of(object).ok_or("an object has no apiVersion, kind or name")?;
+                let entry = writer.entry(object.clone()).await?;
                 let cluster = writer.site(&entry.cluster)?.cluster;
                 let live = cluster.get(&entry.identity).await.map_err(|error| error.to_string())?;
+                live.iter().for_each(|live| writer.observe(&entry, live));
+                let live = match live {
+                    Some(live) if !is_deleted(&live) => Some(live),
+                    gone => writer.finished(&entry, object).or(gone),
+                };
                 Some(live.ok_or_else(|| format!("{} not found", named(&entry))))
             } else {
                 None

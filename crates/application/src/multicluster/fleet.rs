@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use client::cache::Selection;
 use client::resources::SECRETS;
@@ -16,8 +16,10 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::access::{Access, former_names, names};
+use super::observed::{Listener, Observed};
 use super::remote::Remote;
 use crate::dispatch::actor::Actor;
+use crate::dispatch::journal::Journal;
 use crate::dispatch::write::MANAGER;
 use crate::tracker::Entry;
 
@@ -86,6 +88,10 @@ pub struct Fleet {
     secrets: Option<Arc<Cache>>,
     changed: Arc<Notify>,
     state: Mutex<State>,
+    /// Is notified of every change of a managed object.
+    pub(crate) listener: OnceLock<Listener>,
+    /// What the running reconciliations have observed in the clusters.
+    pub(crate) journal: Journal,
 }
 
 /// What is to be followed from now on, and what no longer.
@@ -168,6 +174,8 @@ impl Fleet {
             secrets: None,
             changed: Arc::default(),
             state: Mutex::default(),
+            listener: OnceLock::new(),
+            journal: Journal::default(),
         }
     }
 
@@ -201,6 +209,14 @@ impl Fleet {
             None => Arc::new(self.client.acting_as(actor.user(), &groups)),
         };
         Ok(Site { cluster, ..site })
+    }
+
+    /// Returns a client of a reachable cluster that impersonates `actor`, if there is one.
+    pub(crate) fn client_as(&self, name: &str, actor: Option<&Actor>) -> Result<Client, String> {
+        self.trouble(name).map_or(Ok(()), Err)?;
+        let site = self.site(name)?;
+        let client = site.remote.as_ref().map_or(&self.client, |remote| remote.client());
+        Ok(actor.map_or_else(|| client.clone(), |actor| client.acting_as(actor.user(), &actor.groups())))
     }
 
     /// Why a cluster cannot be worked with now; nothing if it can, as far as is known.
@@ -425,8 +441,12 @@ async fn follow(fleet: Arc<Fleet>, name: String, site: Site, tell: Arc<dyn Fn(Cl
             tell(ClusterEvent::Work(vec![site.keeper.drifted().await.parent.to_string()]));
         }
     };
+    let cluster: Arc<dyn Cluster> = match fleet.listener.get() {
+        Some(listener) => Arc::new(Observed { site: site.clone(), listener: listener.clone() }),
+        None => site.cluster.clone(),
+    };
     let watches = async {
-        let Some(remote) = &site.remote else { return site.keeper.watch(site.cluster.clone()).await };
+        let Some(remote) = &site.remote else { return site.keeper.watch(cluster.clone()).await };
         loop {
             let turn = async {
                 remote.lost().await;
@@ -436,7 +456,7 @@ async fn follow(fleet: Arc<Fleet>, name: String, site: Site, tell: Arc<dyn Fn(Cl
             };
             // Watches that have broken wait ever longer; when the cluster is back they begin anew at once.
             tokio::select! {
-                () = site.keeper.watch(site.cluster.clone()) => {}
+                () = site.keeper.watch(cluster.clone()) => {}
                 () = turn => {}
             }
         }

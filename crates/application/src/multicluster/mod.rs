@@ -9,6 +9,7 @@
 mod access;
 mod circuit;
 mod fleet;
+mod observed;
 pub mod records;
 mod remote;
 

@@ -56,6 +56,11 @@ impl Remote {
         }
     }
 
+    /// Returns the client, which bypasses the circuit breaker.
+    pub(super) fn client(&self) -> &Client {
+        &self.client
+    }
+
     /// Why the cluster cannot be asked now; nothing if it can, as far as is known.
     pub fn trouble(&self) -> Option<String> {
         self.circuit.lock().why().map(|why| unreachable_text(&self.name, why))

@@ -1,12 +1,14 @@
 //! The policies of an Application that say what becomes of its objects.
 
 pub mod placement;
+pub(crate) mod schema;
+pub(crate) mod transform;
 
 use std::borrow::Cow;
 
-use object::Value;
+use object::{Value, json, map};
 
-use crate::api::spec::bare;
+use crate::api::spec::{bare, list, text};
 use crate::api::{field, names};
 use crate::dispatch::three_way::{Rights, Strategy};
 
@@ -52,7 +54,7 @@ impl Selector {
             }
         }
         if lists.is_empty() {
-            return Err(format!("{path}.selector: an empty selector matches nothing; name what the rule is about"));
+            return Err(format!("{path}.selector: an empty selector matches nothing; set at least one field"));
         }
         Ok(Selector { lists })
     }
@@ -71,8 +73,11 @@ impl Selector {
 }
 
 /// Types of policies that need no definition.
-pub(crate) const BUILT_IN: [&str; 9] = [
+pub(crate) const BUILT_IN: [&str; 12] = [
     "apply-once",
+    "debug",
+    "env-binding",
+    "envbinding",
     "garbage-collect",
     "override",
     "read-only",
@@ -82,6 +87,10 @@ pub(crate) const BUILT_IN: [&str; 9] = [
     "take-over",
     "topology",
 ];
+
+/// Types of policies that govern how objects are applied and deleted.
+const RESOURCE_POLICIES: [&str; 6] =
+    ["apply-once", "garbage-collect", "read-only", "resource-update", "shared-resource", "take-over"];
 
 /// When an object is collected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -147,6 +156,8 @@ pub struct Policies {
     take_over: Vec<Selector>,
     shared: Vec<Selector>,
     updates: Vec<(Selector, Strategy)>,
+    /// The result of [`Policies::list_of`], as JSON.
+    source: String,
 }
 
 impl Policies {
@@ -156,7 +167,7 @@ impl Policies {
     ///
     /// If a rule has a selector that matches nothing, or a value that is none.
     pub fn read(application: &Value) -> Result<Self, String> {
-        let mut all = Policies::default();
+        let mut all = Policies { source: json::to_string(&Policies::list_of(application)), ..Policies::default() };
         let mut has_apply_once = false;
         let (mut once_enabled, mut has_once_rules) = (false, false);
         let policies = application.at(&["spec", "policies"]).and_then(Value::as_array).unwrap_or_default();
@@ -183,7 +194,7 @@ impl Policies {
                     for rule in rules {
                         let (selector, rule, path) = rule?;
                         let strategy = match rule.str_at(&["strategy"]).unwrap_or("onAppUpdate") {
-                            "onAppUpdate" => Collect::OnUpdate,
+                            "" | "onAppUpdate" => Collect::OnUpdate,
                             "onAppDelete" => Collect::OnDelete,
                             "never" => Collect::Never,
                             other => return Err(format!("{path}.strategy: unknown strategy {other:?}")),
@@ -200,7 +211,7 @@ impl Policies {
                 "apply-once" => {
                     has_apply_once = true;
                     once_enabled |= flag("enable");
-                    has_once_rules |= properties.get("rules").is_some();
+                    has_once_rules |= properties.get("rules").is_some_and(|rules| !rules.is_null());
                     for rule in rules {
                         let (selector, rule, path) = rule?;
                         let paths = rule.at(&["strategy", "path"]).and_then(Value::as_array).unwrap_or_default();
@@ -252,6 +263,46 @@ impl Policies {
         Ok(all)
     }
 
+    /// Returns the resource policies of an Application as a list, including the implicit one of an addon.
+    pub(crate) fn list_of(application: &Value) -> Value {
+        let is = |policy: &Value, kinds: &[&str]| kinds.contains(&bare(&text(policy, "type")));
+        let mut all = list(application, &["spec", "policies"]).to_vec();
+        all.retain(|policy| is(policy, &RESOURCE_POLICIES));
+        if application.label(names::ADDON).is_some() && !all.iter().any(|policy| is(policy, &["apply-once"])) {
+            all.push(map! { "type" => "apply-once", "properties" => map! { "enable" => true } }.into());
+        }
+        Value::Array(all)
+    }
+
+    /// Reads the result of [`Policies::list_of`].
+    pub(crate) fn from_list(policies: Value) -> Result<Self, String> {
+        Policies::read(&map! { "spec" => map! { "policies" => policies } }.into())
+    }
+
+    /// Returns the list from which the policies were read.
+    pub(crate) fn to_list(&self) -> Value {
+        json::parse(self.source.as_bytes()).unwrap_or_else(|_| Value::Array(Vec::new()))
+    }
+
+    /// Reads only the `garbage-collect` policies of an Application, strictly. No other policy affects its deletion.
+    pub(crate) fn for_deletion(application: &Value) -> Result<Self, String> {
+        let mut all = list(application, &["spec", "policies"]).to_vec();
+        all.retain(|policy| bare(&text(policy, "type")) == "garbage-collect");
+        let application = map! { "spec" => map! { "policies" => all } }.into();
+        schema::validate(&application)?;
+        Policies::read(&application)
+    }
+
+    /// Returns whether any rule records objects in the root tracker.
+    pub(crate) fn uses_root(&self) -> bool {
+        self.collect.rules.iter().any(|rule| rule.1 != Collect::OnUpdate)
+    }
+
+    /// Returns whether garbage collection must leave an object in place.
+    pub(crate) fn protects(&self, object: &Value) -> bool {
+        self.collects(object) == Collect::Never || self.propagation(object) == Some(Propagation::Orphan)
+    }
+
     /// When an object is collected.
     pub fn collects(&self, object: &Value) -> Collect {
         self.rule(object).map(|rule| rule.1).unwrap_or_default()
@@ -259,7 +310,7 @@ impl Policies {
 
     /// What of its dependents an object takes along; `None` leaves it to the server.
     pub fn propagation(&self, object: &Value) -> Option<Propagation> {
-        self.rule(object)?.2
+        self.collect.rules.iter().filter(|rule| rule.0.matches(object)).find_map(|rule| rule.2)
     }
 
     fn rule(&self, object: &Value) -> Option<&(Selector, Collect, Option<Propagation>)> {
@@ -352,7 +403,7 @@ mod tests {
             let read = policies(&format!(
                 r#"[{{"name":"p","type":"{kind}","properties":{{"rules":[{{"selector":{{}}}}]}}}}]"#
             ));
-            let message = "policy p: rules[0].selector: an empty selector matches nothing; name what the rule is about";
+            let message = "policy p: rules[0].selector: an empty selector matches nothing; set at least one field";
             assert_eq!(read, Err(message.to_owned()), "{kind}");
         }
     }

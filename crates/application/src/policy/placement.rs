@@ -2,7 +2,7 @@
 
 use object::{Map, Value, map};
 
-use crate::api::spec::{Attached, Component, bare, text, texts};
+use crate::api::spec::{Attached, Component, bare, list, text, texts};
 use crate::multicluster::Fleet;
 
 /// Where a component goes.
@@ -195,7 +195,10 @@ pub fn selection(application: &Value, directory: &dyn Directory) -> Option<Vec<S
 /// The clusters into which the topologies and steps of an application may bring something, by the names of now.
 pub fn reach(application: &Value, directory: &dyn Directory) -> Vec<String> {
     let topologies = written(application).into_iter().filter(Policy::is_topology);
-    let mut all: Vec<String> = topologies.flat_map(|policy| clusters(&policy, directory).unwrap_or_default()).collect();
+    // One missing cluster must not make the others of its topology look deselected.
+    let reached =
+        |policy: Policy| clusters(&policy, directory).unwrap_or_else(|_| texts(&policy.properties, "clusters"));
+    let mut all: Vec<String> = topologies.flat_map(reached).collect();
     let mut steps: Vec<Value> =
         application.at(&["spec", "workflow", "steps"]).and_then(Value::as_array).unwrap_or_default().to_vec();
     while let Some(step) = steps.pop() {
@@ -289,6 +292,25 @@ fn override_by(all: &mut Vec<Component>, patch: &Value) {
     if !is_met && !name.is_empty() && !name.contains('*') && !kind.is_empty() {
         all.push(Component::read(patch));
     }
+}
+
+/// Returns the policies that a `deploy` step names, followed by its inline policies.
+///
+/// # Errors
+///
+/// If a named policy is not found.
+pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Policy>, String> {
+    let read = |items: &[Value]| -> Vec<Policy> {
+        items.iter().enumerate().map(|(index, policy)| Policy::read(policy, index)).collect()
+    };
+    let all = read(list(application, &["spec", "policies"]));
+    let find = |name: String| {
+        let policy = all.iter().find(|policy| policy.name == name).cloned();
+        policy.ok_or_else(|| format!("policy {name} not found"))
+    };
+    let mut named = texts(properties, "policies").into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    named.extend(read(list(properties, &["inlinePolicies"])));
+    Ok(named)
 }
 
 #[cfg(test)]

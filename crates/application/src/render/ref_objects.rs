@@ -1,28 +1,36 @@
 //! Components of type `ref-objects`: objects that live already, which the application takes over elsewhere.
 
 use client::{Client, ListParams, Resource};
-use object::{Map, Value};
+use object::Value;
 
-use crate::api::spec::{Component, text};
+use crate::api::names;
+use crate::api::spec::{Component, list, text};
+use crate::dispatch::actor::Actor;
+use crate::dispatch::normalize::{is_core, without_bookkeeping};
+use crate::multicluster::Fleet;
 
 /// The objects that a `ref-objects` component names, without what is particular to where they are.
 ///
 /// # Errors
 ///
 /// If one does not exist, may not be read, or is named in a way that is not supported.
-pub(crate) async fn referred(client: &Client, namespace: &str, component: &Component) -> Result<Vec<Value>, String> {
+pub(crate) async fn referred(
+    fleet: &Fleet,
+    actor: Option<&Actor>,
+    namespace: &str,
+    component: &Component,
+) -> Result<Vec<Value>, String> {
     let told = |why: &dyn std::fmt::Display| format!("component {}: {why}", component.name);
     if component.properties.get("urls").is_some() {
         return Err(told(
             &"properties.urls: objects are not fetched from addresses; list them in a component of type k8s-objects",
         ));
     }
-    let wanted = component.properties.get("objects").and_then(Value::as_array).unwrap_or_default();
+    let wanted = component.properties.get("objects").and_then(Value::as_array);
+    let wanted = wanted.ok_or_else(|| told(&"properties.objects: Required value"))?;
     let mut found = Vec::new();
     for one in wanted {
-        if !["", "local"].contains(&text(one, "cluster").as_str()) {
-            return Err(told(&"properties.objects: only objects of the cluster of the application can be referred to"));
-        }
+        let client = &fleet.client_as(&text(one, "cluster"), actor).map_err(|why| told(&why))?;
         let resource = resource_of(client, one).await.map_err(|why| told(&why))?;
         let of = |why: &dyn std::fmt::Display| told(&format!("{}: {why}", resource.kind));
         let given = text(one, "namespace");
@@ -43,12 +51,52 @@ pub(crate) async fn referred(client: &Client, namespace: &str, component: &Compo
             }
         }
     }
-    found.iter_mut().for_each(strip);
-    Ok(found)
+    let source = |live: &Value| {
+        let mut object = portable(live);
+        if !live.namespace().is_empty() {
+            object.set_at(&["metadata", "namespace"], live.namespace().into());
+        }
+        object.set_at(&["metadata", "annotations", names::REFERRED_BY], component.name.as_str().into());
+        object
+    };
+    Ok(found.iter().map(source).collect())
+}
+
+/// Selects the objects of a component from the `referredObjects` of a revision. Returns `None` if any is missing.
+pub(crate) fn recorded(sources: &[Value], namespace: &str, component: &Component) -> Option<Vec<Value>> {
+    let is_marked = |object: &&Value| object.annotation(names::REFERRED_BY) == Some(component.name.as_str());
+    let mut found: Vec<Value> = sources.iter().filter(is_marked).map(portable).collect();
+    if !found.is_empty() {
+        return Some(found);
+    }
+    // KubeVela records one list for all components.
+    let mut select = |is_meant: &dyn Fn(&Value) -> bool| {
+        let count = found.len();
+        found.extend(sources.iter().filter(|object| is_meant(object)).map(portable));
+        (found.len() > count).then_some(())
+    };
+    for one in list(&component.properties, &["objects"]) {
+        select(&|object| {
+            let or = |key, default| one.str_at(&[key]).filter(|it| !it.is_empty()).unwrap_or(default);
+            let kind = text(object, "kind").to_lowercase();
+            let spellings =
+                [format!("{kind}s"), format!("{kind}es"), format!("{}ies", kind.trim_end_matches('y')), kind];
+            spellings.contains(&or("resource", or("kind", "")).to_lowercase())
+                && ["", or("namespace", namespace)].contains(&object.namespace())
+                && match one.get("labelSelector").and_then(Value::as_object) {
+                    Some(labels) => labels.iter().all(|(key, value)| object.label(key) == value.as_str()),
+                    None => object.name() == or("name", &component.name),
+                }
+        })?;
+    }
+    for url in list(&component.properties, &["urls"]) {
+        select(&|object| object.annotation("app.oam.dev/resource-url") == url.as_str())?;
+    }
+    Some(found)
 }
 
 /// The resource of a reference: by `apiVersion` and `kind`, or by the name of the `resource` and perhaps its `group`.
-async fn resource_of(client: &Client, one: &Value) -> Result<Resource, String> {
+pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource, String> {
     let (api_version, mut kind) = (text(one, "apiVersion"), text(one, "kind"));
     let name = text(one, "resource");
     let versions = match (name.as_str(), text(one, "group")) {
@@ -95,15 +143,19 @@ async fn kind_of(client: &Client, version: &str, name: &str) -> Result<Option<St
     Ok(served.iter().find(is_meant).map(|resource| text(resource, "kind")))
 }
 
-/// Takes away what an object has because of where it is.
-fn strip(object: &mut Value) {
+/// Returns a copy of an object that can be applied in another namespace or cluster.
+pub(crate) fn portable(source: &Value) -> Value {
+    let mut object = source.clone();
     object.remove_at(&["status"]);
-    let mut metadata = Map::new();
-    for key in ["name", "labels", "annotations"] {
-        if let Some(value) = object.at(&["metadata", key]) {
-            metadata.insert(key, value.clone());
-        }
+    object.metadata_mut().retain(|key, _| ["name", "labels", "annotations"].contains(&key));
+    let kubectl = "kubectl.kubernetes.io/last-applied-configuration";
+    for key in [kubectl, "deployment.kubernetes.io/revision", names::SHARED_BY, names::REFERRED_BY] {
+        object.remove_at(&["metadata", "annotations", key]);
     }
-    metadata.object_entry("annotations").remove("kubectl.kubernetes.io/last-applied-configuration");
-    object.set_at(&["metadata"], metadata.into());
+    object.remove_at(&["metadata", "labels", names::CLUSTER]);
+    if is_core(&object, "Service") && object.str_at(&["spec", "clusterIP"]) != Some("None") {
+        object.remove_at(&["spec", "clusterIP"]);
+        object.remove_at(&["spec", "clusterIPs"]);
+    }
+    without_bookkeeping(object)
 }

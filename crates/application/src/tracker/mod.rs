@@ -1,8 +1,11 @@
 //! ResourceTrackers: the record of what an application has in the clusters.
 
-pub mod compression;
+mod annotations;
+pub(crate) mod load;
 
-use std::collections::HashMap;
+pub use crate::api::compression;
+
+use std::collections::{BTreeMap, HashMap};
 
 use compact_str::CompactString;
 use keeper::{Identity, Kind};
@@ -89,7 +92,7 @@ impl Entry {
         if let Some(raw) = &self.raw {
             return raw.clone();
         }
-        let labels = map! { names::COMPONENT => &*self.component, names::TRAIT_TYPE => &*self.from_trait };
+        let labels = map! { names::CLUSTER => &*self.cluster, names::COMPONENT => &*self.component, names::TRAIT_TYPE => &*self.from_trait };
         let metadata =
             map! { "name" => &*self.identity.name, "namespace" => &*self.identity.namespace, "labels" => labels };
         let kind = &self.identity.kind;
@@ -235,7 +238,11 @@ impl Tracker {
             Some(packed) => compression::unpack(compression, packed)?,
             None => spec("managedResources").cloned().unwrap_or_default(),
         };
-        let entries = entries.as_array().unwrap_or_default().iter().filter_map(Entry::read).collect();
+        let entries = match &entries {
+            Value::Null => Some(Vec::new()),
+            entries => entries.as_array().and_then(|entries| entries.iter().map(Entry::read).collect()),
+        };
+        let entries = entries.ok_or("managedResources must be a list of entries with a kind and a name")?;
         Ok(Tracker {
             kind: TrackerKind::read(object.str_at(&["spec", "type"]).unwrap_or_default()),
             generation: spec("applicationGeneration").and_then(Value::as_int).unwrap_or_default(),
@@ -368,7 +375,7 @@ impl Trackers {
                 TrackerKind::ComponentRevision => all.component_revisions = Some(tracker),
             }
         }
-        all.history.sort_by_key(|tracker| tracker.generation);
+        all.history.sort_by_key(Tracker::position);
         let is_current = |tracker: &Tracker| {
             !tracker.is_deleting()
                 && if publish_version.is_empty() {
@@ -381,6 +388,19 @@ impl Trackers {
             all.current = Some(all.history.remove(position));
         }
         Ok(all)
+    }
+
+    /// Returns the entries that are healed, each with its tracker. Those of earlier versions count until the current
+    /// version `is_complete`.
+    pub(crate) fn kept(&self, is_complete: bool) -> BTreeMap<ResourceKey, (&Tracker, &Entry)> {
+        let history = self.history.iter().filter(|_| !is_complete).map(|tracker| (tracker, true));
+        let now = self.current.iter().chain(&self.root).map(|tracker| (tracker, false));
+        let mut kept = BTreeMap::new();
+        for (tracker, is_old) in history.chain(now).filter(|(it, _)| !it.is_deleting() && !it.is_archived()) {
+            let entries = tracker.entries.iter().filter(|entry| !(is_old && entry.deleted));
+            kept.extend(entries.map(|entry| (entry.key(), (tracker, entry))));
+        }
+        kept
     }
 
     /// All of them, history first, then the current one, then the root, then the revisions of components.

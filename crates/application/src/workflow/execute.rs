@@ -13,13 +13,13 @@ use tokio::sync::Mutex;
 use super::builtin::{self, StepAction};
 use super::{Phase, Run, Step, StepOutcome};
 use crate::api::kinds::APPLICATIONS;
-use crate::api::spec::{self, Attached, Component, bare, components, filled, text, texts};
+use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, dispatch, named, side_by_side};
-use crate::health::Health;
 use crate::health::observe::{Brought, Live, Look, Service};
+use crate::health::{Health, NOT_APPLIED};
 use crate::multicluster::Fleet;
-use crate::policy::placement::{Placement, Policy, overridden, placements};
+use crate::policy::placement::{Placement, of_step, overridden, placements};
 use crate::render::{Context, Definitions, is_later, object_of_step, render, render_step};
 use crate::tracker::Entry;
 
@@ -48,6 +48,8 @@ impl Executor<'_> {
                 let wait = step.properties.str_at(&["duration"]).and_then(super::duration);
                 return StepOutcome::Suspended(wait.and_then(|wait| Duration::try_from(wait).ok()));
             }
+            // A group with steps is not executed itself.
+            "step-group" => Ok(StepOutcome::Succeeded(Value::Null)),
             "apply-component" => self.apply_component(step, run, dispatcher).await,
             "deploy" => {
                 let properties = run.filled(step, step.properties.clone());
@@ -204,10 +206,10 @@ impl Executor<'_> {
                 Ok(match (&found, phase) {
                     (_, Some("running")) => StepOutcome::Succeeded(Value::Null),
                     (None, _) => StepOutcome::Waiting(format!("there is no Application {namespace}/{name} yet")),
-                    (_, phase) => {
-                        let phase = phase.unwrap_or("not begun");
-                        StepOutcome::Waiting(format!("Application {namespace}/{name} is {phase}"))
-                    }
+                    (Some(dependency), phase) => StepOutcome::Waiting(match crate::api::status::failure(dependency) {
+                        Some(why) => format!("dependency Application {namespace}/{name} has failed: {why}"),
+                        None => format!("Application {namespace}/{name} is {}", phase.unwrap_or("not reconciled yet")),
+                    }),
                 })
             }
         }
@@ -265,6 +267,7 @@ impl Executor<'_> {
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
+            (Err(why), None) => Ok((Service::failed(component, placement, &why), Live::default())),
             (brought, _) => brought,
         }
     }
@@ -274,8 +277,9 @@ impl Executor<'_> {
         let (service, live) = brought?;
         let outcome = outcome(&service, &live);
         self.services.retain(|known| (&known.name, &known.placement) != (&service.name, &service.placement));
+        let failure = service.health.message.strip_prefix(NOT_APPLIED).map(str::to_owned);
         self.services.push(service);
-        Ok(outcome)
+        failure.map_or(Ok(outcome), Err)
     }
 
     /// Deploys the components to where the topologies say, as the overrides change them, everywhere at once; what depends
@@ -286,13 +290,10 @@ impl Executor<'_> {
         run: &Run,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<StepOutcome, String> {
-        let policies = self.policies(properties)?;
+        let policies = of_step(self.application, properties)?;
         let placements = placements(&policies, self.fleet)?;
         let mut components = overridden(components(self.application)?, &policies)?;
-        if properties.get("ignoreTerraformComponent").and_then(Value::as_bool) != Some(false) {
-            let is_terraform = |definition: &Value| definition.at(&["spec", "schematic", "terraform"]).is_some();
-            components.retain(|component| !self.definitions.component(&component.kind).is_some_and(is_terraform));
-        }
+        components.retain(|component| !is_skipped_by_deploy(component, properties, self.definitions));
         let width = properties.get("parallelism").and_then(Value::as_int).and_then(|width| usize::try_from(width).ok());
         let width = width.filter(|width| *width > 0).unwrap_or(PARALLELISM);
         let writer = dispatcher.writer;
@@ -381,22 +382,6 @@ impl Executor<'_> {
         }
     }
 
-    /// The policies that a deploy step names, and those that it writes down itself.
-    fn policies(&self, properties: &Value) -> Result<Vec<Policy>, String> {
-        let list = |value: Option<&'_ Value>| -> Vec<Policy> {
-            let items = value.and_then(Value::as_array).unwrap_or_default();
-            items.iter().enumerate().map(|(index, policy)| Policy::read(policy, index)).collect()
-        };
-        let all = list(self.application.at(&["spec", "policies"]));
-        let find = |name: String| {
-            let policy = all.iter().find(|policy| policy.name == name).cloned();
-            policy.ok_or_else(|| format!("policy {name} not found"))
-        };
-        let mut named = texts(properties, "policies").into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
-        named.extend(list(properties.get("inlinePolicies")));
-        Ok(named)
-    }
-
     /// Looks at the health of every component as it was rendered last, without applying anything, everywhere at once.
     /// What cannot be known is told as unknown.
     pub async fn look(&mut self, placements: &[(Component, Placement)], dispatcher: &Dispatcher<'_>) {
@@ -471,4 +456,10 @@ fn outcome(service: &Service, live: &Live) -> StepOutcome {
         Health { healthy: true, .. } => StepOutcome::Succeeded(live.to_value()),
         Health { message, .. } => StepOutcome::Waiting(format!("wait healthy: {message}")),
     }
+}
+
+/// Returns whether a `deploy` step with these properties skips a component because Terraform provisions it.
+pub(crate) fn is_skipped_by_deploy(component: &Component, properties: &Value, definitions: &dyn Definitions) -> bool {
+    properties.get("ignoreTerraformComponent").and_then(Value::as_bool) != Some(false)
+        && definitions.component(&component.kind).is_some_and(|it| it.at(&["spec", "schematic", "terraform"]).is_some())
 }

@@ -2,6 +2,8 @@
 
 pub(crate) mod builtin;
 pub(crate) mod condition;
+pub(crate) mod context;
+mod deadline;
 pub mod execute;
 mod state;
 mod steps;

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use object::{Map, Value, map};
 
 use super::steps::{Mode, Plan, Step};
+use crate::api::digest;
 use crate::api::spec::{filled, given};
 
 /// What a step has come to.
@@ -47,6 +48,8 @@ pub enum Reason {
     Suspend,
     /// The run was ended.
     Terminate,
+    /// The step failed itself, and is not retried.
+    Action,
 }
 
 const PHASES: [(&str, Phase); 6] = [
@@ -58,7 +61,8 @@ const PHASES: [(&str, Phase); 6] = [
     ("skipped", Phase::Skipped),
 ];
 
-const REASONS: [(&str, Reason); 8] = [
+const REASONS: [(&str, Reason); 9] = [
+    ("Action", Reason::Action),
     ("", Reason::None),
     ("Wait", Reason::Wait),
     ("Execute", Reason::Execute),
@@ -136,6 +140,7 @@ impl StepState {
 
     fn to_value(&self, step: &Step) -> Map {
         let mut out = map! { "name" => step.name.as_str(), "type" => step.kind.as_str(), "phase" => self.phase.name() };
+        out.insert("id", format!("{:010x}", digest::of(&step.name.as_str().into()) >> 24));
         for (key, text) in [("reason", self.reason.name()), ("message", &self.message)] {
             if !text.is_empty() {
                 out.insert(key, text);
@@ -330,7 +335,7 @@ impl Run {
     ) {
         for (index, step) in steps.iter().enumerate() {
             let state = self.state(&step.name);
-            if state.is_over() {
+            if state.is_over() || state.phase == Phase::Suspending {
                 continue;
             }
             let is_over = |name: &str| self.steps.get(name).is_some_and(StepState::is_over);
@@ -352,10 +357,11 @@ impl Run {
                 continue;
             }
             if self.is_overdue(step, now) {
-                self.fail(step, Reason::Timeout, "the step took too long", now);
+                self.fail(step, Reason::Timeout, "the step timed out", now);
                 continue;
             }
-            if state.phase == Phase::Failed && state.tried.is_some_and(|tried| now < tried + retry_wait(state.failures))
+            if state.phase == Phase::Failed
+                && state.tried.is_some_and(|tried| now.duration_since(tried) < retry_wait(state.failures))
             {
                 continue;
             }
@@ -401,7 +407,7 @@ impl Run {
         now.duration_since(begun) >= timeout
     }
 
-    fn fail(&mut self, step: &Step, reason: Reason, message: &str, now: Timestamp) {
+    pub(super) fn fail(&mut self, step: &Step, reason: Reason, message: &str, now: Timestamp) {
         let state = self.steps.entry(step.name.clone()).or_default();
         (state.phase, state.reason, state.tried) = (Phase::Failed, reason, Some(now));
         message.clone_into(&mut state.message);
@@ -427,6 +433,12 @@ impl Run {
     pub fn note(&mut self, step: &Step, outcome: StepOutcome, now: Timestamp) {
         let state = self.steps.entry(step.name.clone()).or_default();
         state.begun = state.begun.or(Some(now));
+        // An unchanged wait must not cause a status update.
+        if state.reason == Reason::Wait
+            && matches!(&outcome, StepOutcome::Waiting(message) if *message == state.message)
+        {
+            return;
+        }
         state.tried = Some(now);
         (state.reason, state.message) = (Reason::None, String::new());
         match outcome {
@@ -475,6 +487,7 @@ impl Run {
                 (state.phase, state.reason, state.tried) = (Phase::Failed, Reason::Terminate, Some(now));
             }
         }
+        self.suspended |= self.suspended_steps(plan) > 0;
         let is_over = plan.steps.iter().all(|step| self.state(&step.name).is_over());
         let has_failed = self.steps.values().any(|state| state.phase == Phase::Failed && state.is_over());
         self.phase = match (self.terminated, self.suspended) {
@@ -498,7 +511,7 @@ pub fn backoff(tries: u32, longest: u64) -> Duration {
     Duration::from_secs_f64(seconds.floor()).min(Duration::from_secs(longest))
 }
 
-fn retry_wait(failures: u32) -> SignedDuration {
+pub(super) fn retry_wait(failures: u32) -> SignedDuration {
     SignedDuration::try_from(backoff(failures, 300)).unwrap_or(SignedDuration::ZERO)
 }
 

@@ -2,7 +2,7 @@
 
 use object::{Value, map};
 
-use crate::api::spec::{bare, inputs, outputs, text, texts};
+use crate::api::spec::{bare, inputs, list, outputs, text, texts};
 
 /// How steps follow each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +61,14 @@ impl Step {
         let name = if name.is_empty() { format!("step-{position}") } else { name };
         let sub_steps = step.get("subSteps").and_then(Value::as_array).unwrap_or_default();
         let sub_steps = sub_steps.iter().enumerate();
+        let mut sub_steps: Vec<Step> =
+            sub_steps.map(|(index, step)| Step::read(step, &format!("{position}-{index}"))).collect();
+        if step.str_at(&["mode"]) == Some("StepByStep") {
+            let mut previous = None;
+            for step in &mut sub_steps {
+                step.depends_on.extend(previous.replace(step.name.clone()));
+            }
+        }
         Step {
             kind: text(step, "type"),
             when: text(step, "if"),
@@ -69,7 +77,7 @@ impl Step {
             inputs: inputs(step),
             outputs: outputs(step),
             properties: step.get("properties").cloned().unwrap_or_default(),
-            sub_steps: sub_steps.map(|(index, step)| Step::read(step, &format!("{position}-{index}"))).collect(),
+            sub_steps,
             name,
         }
     }
@@ -106,7 +114,7 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
     let part = |key| written.and_then(|written| written.get(key));
     let inline = part("steps").and_then(Value::as_array).filter(|steps| !steps.is_empty());
     let named = part("ref").and_then(Value::as_str).filter(|name| !name.is_empty());
-    let (steps, modes) = match (inline, named, workflow) {
+    let (mut steps, modes) = match (inline, named, workflow) {
         (Some(_), Some(_), _) => return Err("spec.workflow: ref and steps exclude each other".to_owned()),
         (Some(steps), _, _) => (read(steps), part("mode")),
         (_, Some(_), Some(workflow)) => {
@@ -116,6 +124,9 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
         (_, Some(name), None) => return Err(format!("workflow {name} not found")),
         _ => (derived(application), part("mode")),
     };
+    if inline.is_some() || named.is_some() {
+        inherit_from_components(&mut steps, application);
+    }
     let mode = |key| modes.and_then(|modes| modes.get(key)).and_then(Value::as_str);
     let default = if inline.is_some() || named.is_some() { Mode::StepByStep } else { Mode::Dag };
     let mut names: Vec<&str> = steps
@@ -128,6 +139,37 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
         return Err(format!("spec.workflow.steps: Duplicate value: {:?}", twice[0]));
     }
     Ok(Plan { mode: Mode::read(mode("steps"), default), sub_mode: Mode::read(mode("subSteps"), Mode::Dag), steps })
+}
+
+/// Gives each `apply-component` step the inputs, outputs and dependencies of its component.
+fn inherit_from_components(steps: &mut [Step], application: &Value) {
+    let applied = |step: &Step| (step.kind == "apply-component").then(|| text(&step.properties, "component"));
+    let siblings: Vec<(Option<String>, String)> = steps.iter().map(|step| (applied(step), step.name.clone())).collect();
+    for step in steps {
+        inherit_from_components(&mut step.sub_steps, application);
+        let mut components = list(application, &["spec", "components"]).iter();
+        let Some(component) = components.find(|it| Some(text(it, "name")) == applied(step)) else { continue };
+        step.inputs.extend(inputs(component));
+        step.outputs.extend(outputs(component));
+        for need in texts(component, "dependsOn") {
+            let first = siblings.iter().find(|(component, _)| component.as_ref() == Some(&need));
+            step.depends_on.extend(first.map(|(_, name)| name.clone()));
+        }
+    }
+}
+
+/// Returns a step for each environment of the deprecated `env-binding` policies.
+fn environment_steps(policies: &[Value]) -> Vec<Step> {
+    let bindings = policies.iter().filter(|it| matches!(it.str_at(&["type"]), Some("env-binding" | "envbinding")));
+    let names = bindings
+        .flat_map(|it| list(it, &["properties", "envs"]).iter().map(|env| (text(it, "name"), text(env, "name"))));
+    let step = |(policy, env): (String, String)| Step {
+        name: format!("deploy-{policy}-{env}"),
+        kind: "deploy2env".to_owned(),
+        properties: map! { "policy" => policy, "env" => env }.into(),
+        ..Step::default()
+    };
+    names.map(step).collect()
 }
 
 fn read(steps: &[Value]) -> Vec<Step> {
@@ -158,6 +200,10 @@ fn derived(application: &Value) -> Vec<Step> {
     }
     if !overrides.is_empty() {
         return vec![deploy("deploy".to_owned(), overrides)];
+    }
+    let environments = environment_steps(policies);
+    if !environments.is_empty() {
+        return environments;
     }
     let component = |component: &Value| Step {
         name: text(component, "name"),

@@ -42,7 +42,7 @@ fn rows() -> Vec<Row> {
                 Up(referring("{urls: ['https://x.io/a.yaml']}")),
                 Says("objects are not fetched from addresses"),
                 Up(referring("{objects: [{resource: configmap, name: x, cluster: eu}]}")),
-                Says("only objects of the cluster of the application can be referred to"),
+                Says("component r: cluster eu is not known"),
             ],
         ),
         (

@@ -1,16 +1,22 @@
-//! `stanchion app`: the day's work with Applications.
+//! `stanchion app`: deploying and inspecting Applications.
 
 mod commands;
 mod definitions;
+mod files;
+mod preview;
 mod view;
+mod wait;
 
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{Output, Wait};
-use clap::{Args as ClapArgs, Subcommand};
-use manager::application::clusters::names::NAMESPACE;
+use application::multicluster::names::NAMESPACE;
+use application::ops::adopt::Mode;
+use application::ops::workflow::Control;
+use clap::{Args as ClapArgs, Subcommand, ValueEnum};
 use std::path::PathBuf;
+use std::process::ExitCode;
 
-/// Deploy Applications, and see what became of them.
+/// Deploy and inspect Applications.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
     #[command(subcommand)]
@@ -19,7 +25,7 @@ pub struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
 
-    /// Namespace of the Secrets of other clusters
+    /// Namespace of the Secrets of managed clusters
     #[arg(long, value_name = "NAME", default_value = NAMESPACE, global = true)]
     cluster_namespace: String,
 }
@@ -28,6 +34,18 @@ pub struct Args {
 enum Command {
     #[command(flatten)]
     Cluster(Action),
+    /// Validate and render Applications without a cluster
+    DryRun {
+        /// File with Applications and the definitions, Policies and Workflows they use; - for standard input; repeatable
+        #[arg(short, long, value_name = "FILE", required = true)]
+        file: Vec<PathBuf>,
+        /// Print the values of Secrets instead of masking them
+        #[arg(long)]
+        show_secrets: bool,
+        /// Output format [default: yaml]
+        #[arg(short, long, value_enum, value_name = "FORMAT")]
+        output: Option<Output>,
+    },
     /// List the types of components and traits that come along, or show one of them
     #[command(visible_alias = "def")]
     Definitions {
@@ -38,7 +56,7 @@ enum Command {
     },
 }
 
-/// What is done in a cluster.
+/// The commands that need a cluster.
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Apply a file of Applications and other objects
@@ -55,32 +73,62 @@ enum Action {
     /// List Applications
     #[command(visible_alias = "ls")]
     List {
-        /// Those of all namespaces
+        /// List across all namespaces
         #[arg(short = 'A', long)]
         all_namespaces: bool,
-        /// Those whose labels match
+        /// Label selector to filter on
         #[arg(short = 'l', long, value_name = "LABELS", default_value = "")]
         selector: String,
         #[command(flatten)]
         form: Form,
     },
-    /// Show what an Application has come to
+    /// Show the status of an Application
     Status {
         /// Name of the Application
         name: String,
-        /// Show its objects, of this and earlier versions
+        /// List the managed objects of the current and earlier versions
         #[arg(short, long)]
         tree: bool,
-        /// Show its objects, and of each what it says of itself
+        /// List the managed objects with their health
         #[arg(short, long)]
         detail: bool,
+        /// List the addresses of its Services and Ingresses
+        #[arg(long, conflicts_with_all = ["tree", "detail"])]
+        endpoint: bool,
         #[command(flatten)]
         form: Form,
     },
-    /// Show where live objects differ from what is declared
+    /// Show the drift of an Application, or the changes that applying a file would cause
     Diff {
-        /// Name of the Application
-        name: String,
+        /// Name of the Application whose drift is shown
+        #[arg(required_unless_present = "file", conflicts_with_all = ["file", "publish_version"])]
+        name: Option<String>,
+        /// File with Applications and the definitions they use; - for standard input; repeatable
+        #[arg(short, long, value_name = "FILE")]
+        file: Vec<PathBuf>,
+        /// Version that the Applications would be published under
+        #[arg(short = 'v', long, value_name = "VERSION")]
+        publish_version: Option<String>,
+        /// Exit with 1 if there are differences, and with 2 on errors
+        #[arg(long)]
+        exit_code: bool,
+    },
+    /// Generate an Application for existing objects
+    Adopt {
+        /// Objects, as TYPE/NAME or TYPE/NAMESPACE/NAME
+        #[arg(required = true, value_name = "OBJECT")]
+        objects: Vec<String>,
+        /// Name of the Application [default: the name of the first object]
+        #[arg(long, value_name = "NAME")]
+        app_name: Option<String>,
+        /// What the Application may do with the objects
+        #[arg(short, long, value_enum, default_value = "read-only")]
+        mode: AdoptMode,
+        /// Create the Application instead of printing it
+        #[arg(long)]
+        apply: bool,
+        #[command(flatten)]
+        wait: Wait,
     },
     /// List the revisions of an Application
     History {
@@ -89,27 +137,30 @@ enum Action {
         #[command(flatten)]
         form: Form,
     },
-    /// Bring an earlier revision back
+    /// Roll an Application back to an earlier revision
     Rollback {
         /// Name of the Application
         name: String,
-        /// Revision or published version [default: the last that succeeded before this one]
+        /// Revision or publish version [default: the last one that succeeded before the current spec]
         #[arg(long, value_name = "REVISION")]
         to: Option<String>,
         #[command(flatten)]
         wait: Wait,
     },
-    /// Hold the workflow of an Application
+    /// Suspend the workflow of an Application
     Suspend {
         /// Name of the Application
         name: String,
     },
-    /// Let a suspended workflow go on
+    /// Resume a suspended workflow
     Resume {
         /// Name of the Application
         name: String,
+        /// Resume only this step or step group
+        #[arg(long, value_name = "NAME")]
+        step: Option<String>,
     },
-    /// End the workflow of an Application; what it has brought stays
+    /// Terminate an Application's workflow without deleting applied resources
     Terminate {
         /// Name of the Application
         name: String,
@@ -119,22 +170,37 @@ enum Action {
         /// Name of the Application
         name: String,
     },
-    /// Delete an Application and its objects
+    /// Delete Applications and their objects
     Delete {
-        /// Name of the Application
-        name: String,
-        /// Leave its objects behind
+        /// Names of the Applications
+        #[arg(required = true)]
+        name: Vec<String>,
+        /// Leave the objects in place
         #[arg(short, long)]
         orphan: bool,
+        /// Delete without the manager, and do not wait for objects that are stuck or unreachable
+        #[arg(short, long)]
+        force: bool,
+        /// Accepted for compatibility with vela; this command never asks for confirmation
+        #[arg(short, long)]
+        yes: bool,
         #[command(flatten)]
         wait: Wait,
     },
 }
 
-/// How something is printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum AdoptMode {
+    /// Only report their health
+    ReadOnly,
+    /// Own, heal and delete them
+    TakeOver,
+}
+
+/// The output format.
 #[derive(Clone, Copy, Debug, ClapArgs)]
 struct Form {
-    /// Form of the output [default: a table]
+    /// Output format [default: a table]
     #[arg(short, long, value_enum, value_name = "FORMAT")]
     output: Option<Output>,
 }
@@ -142,12 +208,14 @@ struct Form {
 /// How much of an Application is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shown {
-    /// What it has come to.
+    /// Its status.
     Summary,
     /// Its objects.
     Tree,
-    /// Its objects, with what each says of itself.
+    /// Its objects with their health.
     Details,
+    /// The addresses of its Services and Ingresses.
+    Endpoints,
 }
 
 impl Shown {
@@ -161,31 +229,53 @@ impl Shown {
 }
 
 /// Runs the command.
-pub fn run(args: Args) -> Result<(), Failure> {
+pub fn run(args: Args) -> Result<ExitCode, Failure> {
+    let signals_differences = matches!(args.command, Command::Cluster(Action::Diff { exit_code: true, .. }));
+    match tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(execute(args)) {
+        Err(error) if signals_differences => {
+            eprintln!("stanchion: {error}");
+            Ok(ExitCode::from(2))
+        }
+        outcome => outcome,
+    }
+}
+
+async fn execute(args: Args) -> Result<ExitCode, Failure> {
     let action = match args.command {
         Command::Cluster(action) => action,
-        Command::Definitions { name, form } => return definitions::show(name.as_deref(), form.output),
-    };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (client, namespace) = args.cluster.session()?;
-    runtime.block_on(async {
-        let session = commands::Session::new(client, namespace, args.cluster_namespace);
-        match action {
-            Action::Up { file, publish_version, wait } => session.up(&file, publish_version.as_deref(), wait).await,
-            Action::List { all_namespaces, selector, form } => {
-                session.list(all_namespaces, &selector, form.output).await
-            }
-            Action::Status { name, tree, detail, form } => {
-                session.status(&name, Shown::of(tree, detail), form.output).await
-            }
-            Action::Diff { name } => session.diff(&name).await,
-            Action::History { name, form } => session.history(&name, form.output).await,
-            Action::Rollback { name, to, wait } => session.rollback(&name, to.as_deref(), wait).await,
-            Action::Suspend { name } => session.set_suspended(&name, true).await,
-            Action::Resume { name } => session.set_suspended(&name, false).await,
-            Action::Terminate { name } => session.terminate(&name).await,
-            Action::Restart { name } => session.restart(&name).await,
-            Action::Delete { name, orphan, wait } => session.delete(&name, orphan, wait).await,
+        Command::Definitions { name, form } => {
+            return definitions::show(name.as_deref(), form.output).map(|()| ExitCode::SUCCESS);
         }
-    })
+        Command::DryRun { file, show_secrets, output } => {
+            let namespace = args.cluster.namespace.as_deref().unwrap_or("default");
+            return preview::dry_run(&file, namespace, show_secrets, output).await.map(|()| ExitCode::SUCCESS);
+        }
+    };
+    let (client, namespace) = args.cluster.session()?;
+    let session = commands::Session { client, namespace, cluster_namespace: args.cluster_namespace };
+    match action {
+        Action::Up { file, publish_version, wait } => session.up(&file, publish_version.as_deref(), wait).await?,
+        Action::List { all_namespaces, selector, form } => session.list(all_namespaces, &selector, form.output).await?,
+        Action::Status { name, tree, detail, endpoint, form } => {
+            session
+                .status(&name, if endpoint { Shown::Endpoints } else { Shown::of(tree, detail) }, form.output)
+                .await?;
+        }
+        Action::Diff { name, file, publish_version, exit_code } => {
+            let differs = session.diff(name.as_deref(), &file, publish_version.as_deref()).await?;
+            return Ok(ExitCode::from(u8::from(differs && exit_code)));
+        }
+        Action::Adopt { objects, app_name, mode, apply, wait } => {
+            let mode = if mode == AdoptMode::ReadOnly { Mode::ReadOnly } else { Mode::TakeOver };
+            session.adopt(&objects, app_name.as_deref(), mode, apply.then_some(wait)).await?;
+        }
+        Action::History { name, form } => session.history(&name, form.output).await?,
+        Action::Rollback { name, to, wait } => session.rollback(&name, to.as_deref(), wait).await?,
+        Action::Suspend { name } => session.control(&name, Control::Suspend).await?,
+        Action::Resume { name, step } => session.control(&name, Control::Resume(step.as_deref())).await?,
+        Action::Terminate { name } => session.control(&name, Control::Terminate).await?,
+        Action::Restart { name } => session.restart(&name).await?,
+        Action::Delete { name, orphan, force, yes: _, wait } => session.delete(&name, orphan, force, wait).await?,
+    }
+    Ok(ExitCode::SUCCESS)
 }

@@ -1,8 +1,10 @@
 //! What is shown of Applications: texts made of objects.
 
-use crate::terminal::table;
-use manager::application::tracker::{Entry, Tracker, Trackers};
-use manager::application::{health, names};
+use crate::terminal::{Document, table};
+use application::api::{names, status};
+use application::health;
+use application::ops::endpoints::Endpoint;
+use application::tracker::{Entry, Tracker, Trackers};
 use object::{Map, Value, map};
 
 fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {
@@ -17,7 +19,8 @@ fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
 pub fn applications(all: &[Value], wide: bool) -> String {
     let mut rows = Vec::new();
     for application in all {
-        for component in list(application, &["spec", "components"]) {
+        let components = list(application, &["spec", "components"]);
+        for component in components.iter().chain(components.is_empty().then_some(&Value::Null)) {
             let name = text(component, &["name"]);
             let services: Vec<&Value> =
                 list(application, &["status", "services"]).iter().filter(|s| text(s, &["name"]) == name).collect();
@@ -30,7 +33,7 @@ pub fn applications(all: &[Value], wide: bool) -> String {
                 traits.join(","),
                 text(application, &["status", "status"]).to_owned(),
                 overall(&services),
-                messages(&services),
+                status::failure(application).unwrap_or_else(|| messages(&services)),
                 application.meta_str("creationTimestamp").to_owned(),
             ];
             if wide {
@@ -109,6 +112,13 @@ pub fn status(application: &Value) -> String {
             out += &format!("  {}: {}\n", text(condition, &["type"]), text(condition, &["message"]));
         }
     }
+    if let Some(drift) = status::condition(application, status::DRIFT_CORRECTED) {
+        out += &format!(
+            "\nLast drift correction:\n\n  {} {}\n",
+            text(drift, &["lastTransitionTime"]),
+            text(drift, &["message"])
+        );
+    }
     let workflow = application.at(&["status", "workflow"]);
     if let Some(workflow) = workflow {
         out += &format!(
@@ -159,9 +169,26 @@ pub fn suspended(application: &Value) -> Option<&str> {
     all.find(|step| text(step, &["phase"]) == "suspending").map(|step| text(step, &["name"]))
 }
 
-/// How a workflow ended, in words.
-pub fn ended(phase: &str) -> &str {
-    if phase == "terminated" { "was terminated" } else { phase }
+/// Returns endpoints as a table or as a document.
+pub fn endpoints(all: &[Endpoint], document: Option<Document>) -> String {
+    let leaves = all.iter().map(|endpoint| (Leaf::of(&endpoint.entry, ""), endpoint));
+    let Some(document) = document else {
+        let row = |(leaf, it): (Leaf, &Endpoint)| {
+            vec![leaf.cluster, leaf.component, leaf.resource, it.address.clone(), it.is_internal.to_string()]
+        };
+        return table(
+            &["CLUSTER", "COMPONENT", "RESOURCE", "ENDPOINT", "INTERNAL"],
+            &leaves.map(row).collect::<Vec<_>>(),
+        );
+    };
+    let item = |(leaf, endpoint): (Leaf, &Endpoint)| {
+        let mut item = leaf.to_value();
+        item.remove_at(&["status"]);
+        item.set_at(&["endpoint"], endpoint.address.as_str().into());
+        item.set_at(&["internal"], endpoint.is_internal.into());
+        item
+    };
+    document.one(Value::Array(leaves.map(item).collect()))
 }
 
 fn steps(step: &Value, indent: usize, out: &mut String) {
@@ -180,7 +207,8 @@ pub fn progress(application: &Value) -> String {
     let phase = Some(text(application, &["status", "status"])).filter(|phase| !phase.is_empty()).unwrap_or("waiting");
     let step = list(application, &["status", "workflow", "steps"])
         .iter()
-        .find(|step| !["succeeded", "skipped"].contains(&text(step, &["phase"])));
+        .find(|step| !["succeeded", "skipped"].contains(&text(step, &["phase"])))
+        .filter(|_| !["starting", "rendering"].contains(&phase));
     let service = || list(application, &["status", "services"]).iter().find(|service| state(service) != "healthy");
     let condition = || {
         let is_bad = |condition: &&Value| text(condition, &["status"]) == "False";

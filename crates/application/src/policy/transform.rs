@@ -3,28 +3,25 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use client::events::EventType;
 use object::{Map, Value, map};
 
-use super::Controller;
 use crate::api::names;
-use crate::api::spec::bare;
-use crate::definition::catalog::{SYSTEM_NAMESPACE, is_shaping};
-use crate::definition::kind::DefinitionKind;
-use crate::policy;
+use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::render::schematic::Schematic;
 
 /// The definitions of policies that an application names, by that name.
-pub(super) type Pinned = BTreeMap<String, Arc<Value>>;
+pub(crate) type Pinned = BTreeMap<String, Arc<Value>>;
 
 /// An application as its policies make it.
-pub(super) struct Shaped {
+pub(crate) struct Shaped {
     /// The application.
     pub application: Value,
     /// What templates see as `context.custom`.
     pub custom: Map,
     /// For the status: which policies had a part in it.
     pub applied: Vec<Map>,
+    /// The errors of the global policies that were skipped.
+    pub warnings: Vec<String>,
 }
 
 /// A policy that is to be applied.
@@ -36,70 +33,31 @@ struct Shaping {
     is_explicit: bool,
 }
 
-impl Controller {
-    /// The definitions of policies that an application names, with or without a version, and that change it. What was made
-    /// a moment ago is asked for.
-    ///
-    /// # Errors
-    ///
-    /// If there is no definition for a policy that is no built-in one, or one that changes no applications, or the server
-    /// cannot tell.
-    pub(super) async fn pinned_policies(&self, application: &Value) -> Result<Pinned, String> {
-        let mut pinned = Pinned::new();
-        let declared = application.at(&["spec", "policies"]).and_then(Value::as_array).unwrap_or_default();
-        for policy in declared {
-            let kind = policy.str_at(&["type"]).unwrap_or_default();
-            let told = |why: &str| Err(format!("policy {}: {why}", policy.str_at(&["name"]).unwrap_or(kind)));
-            let is_built_in = policy::BUILT_IN.contains(&bare(kind));
-            if is_built_in && !kind.contains('@') {
-                continue;
-            }
-            let found = self.catalogue.find(DefinitionKind::Policy, application.namespace(), kind, true).await;
-            match found.map_err(|error| error.to_string())? {
-                Some(found) if is_shaping(&found) => drop(pinned.insert(kind.to_owned(), found)),
-                _ if is_built_in => {}
-                Some(_) => {
-                    return told(&format!(
-                        "definition {kind} has not the scope Application; policies bring no objects"
-                    ));
-                }
-                None => {
-                    return told(&format!("policy definition {kind} not found, and no built-in policy has that name"));
-                }
-            }
-        }
-        Ok(pinned)
+/// An application as its policies make it, those of everybody and its own; each sees what those before it made. They
+/// come by priority, the lowest first; of one priority those of everybody come first.
+///
+/// # Errors
+///
+/// If a policy that the application names cannot be applied. One of everybody is left out, and told of.
+pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned) -> Result<Shaped, String> {
+    let mut shaped = Shaped { application, custom: Map::new(), applied: Vec::new(), warnings: Vec::new() };
+    let definitions = catalogue.shaping();
+    if definitions.is_empty() && pinned.is_empty() {
+        return Ok(shaped);
     }
-
-    /// An application as its policies make it, those of everybody and its own; each sees what those before it made. They
-    /// come by priority, the lowest first; of one priority those of everybody come first.
-    ///
-    /// # Errors
-    ///
-    /// If a policy that the application names cannot be applied. One of everybody is left out, and told of.
-    pub(super) fn shaped(&self, application: Value, pinned: &Pinned) -> Result<Shaped, String> {
-        let mut shaped = Shaped { application, custom: Map::new(), applied: Vec::new() };
-        let definitions = self.catalogue.shaping();
-        if definitions.is_empty() && pinned.is_empty() {
-            return Ok(shaped);
-        }
-        for shaping in all(&shaped.application, &definitions, pinned)? {
-            let kind = shaping.definition.name();
-            match apply(&mut shaped, &shaping) {
-                Ok(is_applied) => {
-                    let mut told = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
-                    told.insert("namespace", shaping.definition.namespace());
-                    shaped.applied.push(told);
-                }
-                Err(why) if shaping.is_explicit => return Err(format!("policy {}: {why}", shaping.name)),
-                Err(why) => {
-                    let message = format!("policy {kind}: {why}");
-                    self.record_event(&shaped.application, EventType::Warning, "GlobalPolicyFailed", &message);
-                }
+    for shaping in all(&shaped.application, &definitions, pinned)? {
+        let kind = shaping.definition.name();
+        match apply(&mut shaped, &shaping) {
+            Ok(is_applied) => {
+                let mut told = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
+                told.insert("namespace", shaping.definition.namespace());
+                shaped.applied.push(told);
             }
+            Err(why) if shaping.is_explicit => return Err(format!("policy {}: {why}", shaping.name)),
+            Err(why) => shaped.warnings.push(format!("policy {kind}: {why}")),
         }
-        Ok(shaped)
     }
+    Ok(shaped)
 }
 
 /// The policies that shape an application, in their order.
@@ -209,7 +167,8 @@ mod tests {
             all.iter().map(|shaping| shaping.name.clone()).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(order(&application), "p all");
-        let mut shaped = Shaped { application: application.clone(), custom: Map::new(), applied: Vec::new() };
+        let mut shaped =
+            Shaped { application: application.clone(), custom: Map::new(), applied: Vec::new(), warnings: Vec::new() };
         for shaping in all(&application, &definitions, &Pinned::new()).unwrap_or_default() {
             assert_eq!(apply(&mut shaped, &shaping), Ok(true), "{}", shaping.name);
         }

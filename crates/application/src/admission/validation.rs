@@ -1,0 +1,51 @@
+//! Validation of Applications before they are stored.
+
+use client::Client;
+use object::Value;
+use runtime::admission::Request;
+use runtime::status::is_deleted;
+
+use super::is_application;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::definition::catalog::Catalogue;
+use crate::version::{self, Version};
+
+/// Validates a write of an Application by resolving and rendering it. Other writes pass.
+///
+/// Definitions are read from the API server, so one that was created by the previous request is found.
+///
+/// # Errors
+///
+/// The reason for rejecting the write.
+pub async fn validate(client: &Client, request: &Request<'_>, object: &Value) -> Result<(), String> {
+    // An invalid Application can still be labelled, repaired step by step while it is terminating, and finalized.
+    if !is_application(request) || is_deleted(object) || request.old.is_some_and(|old| is_same_version(old, object)) {
+        return Ok(());
+    }
+    let mut application = object.clone();
+    application.set_at(&["metadata", "namespace"], request.namespace.into());
+    let unreadable = |error: client::Error| format!("failed to validate the Application: {error}");
+    let mut pinned = None;
+    if request.old.is_some() {
+        // A rollback uses the recorded definitions, which may no longer exist in the cluster.
+        let revisions = Revision::list(client, &application).await.map_err(unreadable)?;
+        pinned = version::pinned_revision(client, &application, &revisions).await.map_err(unreadable)?;
+        let keeps_spec = request.old.is_some_and(|old| old.get("spec") == object.get("spec"));
+        pinned = pinned.filter(|revision| keeps_spec || version::has_spec_of(object, revision));
+    }
+    let catalogue = Catalogue::uncached(client, request.namespace, &[]).await.map_err(unreadable)?;
+    let mut version =
+        Version::resolve(&catalogue, &application, pinned.as_ref()).await.map_err(|stopped| stopped.why)?;
+    if version.is_recorded {
+        return Ok(());
+    }
+    version.load_definitions(&catalogue, true).await?;
+    let validated = tokio::task::spawn_blocking(move || version.validate()).await;
+    validated.map_err(|error| format!("failed to validate the Application: {error}"))?
+}
+
+fn is_same_version(old: &Value, new: &Value) -> bool {
+    old.get("spec") == new.get("spec")
+        && [names::PUBLISH_VERSION, names::AUTO_UPDATE].iter().all(|key| old.annotation(key) == new.annotation(key))
+}

@@ -1,0 +1,80 @@
+//! Keeping `status.services` up to date.
+
+use object::Value;
+
+use super::Controller;
+use super::resolve::Declared;
+use crate::api::spec::{Component, text};
+use crate::api::status::Status;
+use crate::dispatch::Dispatcher;
+use crate::health::NOT_APPLIED;
+use crate::health::observe::Service;
+use crate::policy::placement::{self, Placement};
+use crate::workflow::execute::Executor;
+
+impl Controller {
+    /// Assesses the services of the status again, except for the `fresh` ones. Returns whether all are healthy.
+    pub(super) async fn assess(
+        &self,
+        status: &mut Status,
+        declared: &Declared,
+        dispatcher: &Dispatcher<'_>,
+        fresh: &[Service],
+    ) -> bool {
+        let version = &declared.version;
+        let namespace = version.application.namespace();
+        let fresh: Vec<Identity> = fresh.iter().map(|service| identity(&service.to_value(namespace))).collect();
+        let components = [version.components.clone(), placement::overriding(&version.application)].concat();
+        let component = |name: &str| components.iter().find(|component| component.name == name).cloned();
+        let place = |cluster: &str, at: &str| Placement {
+            cluster: self.fleet.name_now(cluster).into(),
+            namespace: if at == namespace { String::new() } else { at.to_owned() },
+        };
+        let reported = status.fields.get("services").and_then(Value::as_array).unwrap_or_default().to_vec();
+        let mut placed: Vec<(Component, Placement)> = Vec::new();
+        if reported.is_empty() && dispatcher.is_complete {
+            // No step reported the services of a version that was restored from its tracker.
+            for entry in dispatcher.kept().into_values() {
+                let at = Some(entry.identity.namespace.as_str()).filter(|at| !at.is_empty()).unwrap_or(namespace);
+                let found = component(&entry.component).map(|component| (component, place(&entry.cluster, at)));
+                placed.extend(found.filter(|found| !placed.contains(found)));
+            }
+        }
+        let (kept, stale): (Vec<Value>, Vec<Value>) = reported.into_iter().partition(|service| {
+            let message = text(service, "message");
+            let is_unapplied = message.starts_with(NOT_APPLIED) || message.starts_with(crate::health::UNKNOWN);
+            fresh.contains(&identity(service)) || !dispatcher.is_complete && is_unapplied
+        });
+        for (name, cluster, at) in stale.iter().map(identity) {
+            placed.extend(component(&name).map(|component| (component, place(&cluster, &at))));
+        }
+        let mut executor = Executor {
+            application: &version.application,
+            definitions: &version.definitions,
+            fleet: &self.fleet,
+            context: declared.context(),
+            services: Vec::new(),
+        };
+        executor.look(&placed, dispatcher).await;
+        status.fields.insert("services", kept);
+        merge_services(status, &executor.services, namespace);
+        executor.services.iter().all(|service| service.health.healthy)
+    }
+}
+
+/// The component, cluster and namespace of a service.
+type Identity = (String, String, String);
+
+fn identity(service: &Value) -> Identity {
+    let cluster = Some(text(service, "cluster")).filter(|cluster| cluster != "local").unwrap_or_default();
+    (text(service, "name"), cluster, text(service, "namespace"))
+}
+
+/// Writes services to a status, replacing the entries with the same identity.
+pub(super) fn merge_services(status: &mut Status, services: &[Service], namespace: &str) {
+    let mut all: Vec<Value> = services.iter().map(|service| service.to_value(namespace)).collect();
+    all.extend_from_slice(status.fields.get("services").and_then(Value::as_array).unwrap_or_default());
+    all.sort_by_cached_key(identity);
+    all.dedup_by_key(|service| identity(service));
+    status.fields.insert("services", all);
+}

@@ -1,0 +1,121 @@
+//! Running the steps of a workflow, and persisting their state.
+
+use std::time::Duration;
+
+use client::Error;
+use object::Value;
+
+use super::Controller;
+use super::health::merge_services;
+use super::resolve::Declared;
+use crate::api::spec::{Component, bare};
+use crate::api::status::Status;
+use crate::dispatch::Dispatcher;
+use crate::health::observe::Service;
+use crate::workflow::execute::Executor;
+use crate::workflow::{Phase, Plan, Reason, Run, RunPhase, Step, condition, context};
+
+/// The interval at which a step is polled although a watch reports what it waits for.
+const WATCHED: Duration = Duration::from_secs(60);
+
+impl Controller {
+    /// Runs the workflow as far as it can go and writes it to `status`. Returns the services that the steps assessed.
+    pub(super) async fn advance(
+        &self,
+        application: &Value,
+        declared: &Declared,
+        run: &mut Run,
+        dispatcher: &mut Dispatcher<'_>,
+        status: &mut Status,
+    ) -> Result<Vec<Service>, Error> {
+        let (key, version) = (client::cache::key(application), &declared.version);
+        let previous = status.fields.get("workflow").filter(|_| !run.steps.is_empty()).cloned().unwrap_or_default();
+        // KubeVela's CRD prunes the outputs and the failure counts from the status.
+        let mut backend = previous.get("contextBackend").cloned();
+        if let Some(backend) = backend.as_ref().filter(|_| run.outputs.is_empty()) {
+            run.outputs = context::load(&self.client, application, backend).await?;
+        }
+        for (name, failures) in self.memory.lock().failures.remove(&key).unwrap_or_default() {
+            run.steps.entry(name).and_modify(|state| state.failures = state.failures.max(failures));
+        }
+        let outputs = run.outputs.clone();
+        let mut executor = Executor {
+            application: &version.application,
+            definitions: &version.definitions,
+            fleet: &self.fleet,
+            context: declared.context(),
+            services: Vec::new(),
+        };
+        let depends = version.plan.all().any(|step| bare(&step.kind) == "depends-on-app");
+        if depends {
+            self.memory.lock().dependents.insert(key.clone());
+        }
+        self.execute(&version.plan, run, &mut executor, dispatcher).await;
+        if run.is_over() {
+            self.memory.lock().dependents.remove(&key);
+        } else {
+            let failing = run.steps.iter().filter(|(_, state)| state.failures > 0);
+            self.memory
+                .lock()
+                .failures
+                .insert(key, failing.map(|(name, state)| (name.clone(), state.failures)).collect());
+            if run.outputs != outputs {
+                backend = Some(context::save(&self.client, application, backend.as_ref(), &run.outputs).await?);
+            }
+        }
+        let mut workflow = run.to_value(&version.plan);
+        context::keep_step_ids(&previous, &mut workflow);
+        if let Some(backend) = backend {
+            workflow.set_at(&["contextBackend"], backend);
+        }
+        status.fields.insert("workflow", workflow);
+        merge_services(status, &executor.services, application.namespace());
+        Ok(executor.services)
+    }
+
+    /// Executes each step that is or becomes ready, once.
+    async fn execute(&self, plan: &Plan, run: &mut Run, executor: &mut Executor<'_>, dispatcher: &mut Dispatcher<'_>) {
+        run.wake(plan, self.now());
+        let seen = executor.context.to_value(&Component::default());
+        let mut tried: Vec<&str> = Vec::new();
+        loop {
+            let mut ready = run.next(plan, self.now(), &|when, run| condition::holds(when, plan, run, &seen));
+            ready.retain(|step| !tried.contains(&step.name.as_str()));
+            if ready.is_empty() {
+                break;
+            }
+            if tried.is_empty() {
+                executor.bring_at_once(&ready, run, dispatcher).await;
+            }
+            for step in ready {
+                if run.terminated {
+                    break;
+                }
+                tried.push(&step.name);
+                let outcome = executor.execute(step, run, dispatcher).await;
+                run.note(step, outcome, self.now());
+            }
+        }
+        run.settle(plan, self.now());
+    }
+
+    /// Returns the time after which a workflow has more to do without any event.
+    pub(super) fn workflow_wait(&self, application: &Value, plan: &Plan, run: &Run) -> Option<Duration> {
+        let now = self.now();
+        let deadline = run.next_deadline(plan, now).and_then(|at| Duration::try_from(at.duration_since(now)).ok());
+        let waits_for_health = |step: &Step| {
+            let state = run.state(&step.name);
+            state.is_over()
+                || state.phase == Phase::Pending
+                || state.reason == Reason::Wait && matches!(bare(&step.kind), "apply-component" | "deploy")
+        };
+        let is_watched = || self.fleet.versions(&client::cache::key(application)).is_some();
+        let poll = match run.phase {
+            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => WATCHED,
+            RunPhase::Executing => self.backoff(application, 60),
+            RunPhase::Suspending => return deadline,
+            _ => return None,
+        };
+        Some(deadline.map_or(poll, |deadline| deadline.min(poll)))
+    }
+}

@@ -1,0 +1,224 @@
+//! Run-to-completion workloads: Jobs, and Pods that do not restart.
+//!
+//! The tracker that lists such a workload also records its outcome. Once there is an outcome, the workload is neither
+//! applied nor healed again for that revision, and its health is derived from the record.
+//!
+//! A Job with a TTL could finish and disappear unobserved. It is therefore created with a finalizer, which is removed
+//! after the outcome is stored.
+
+use client::{Patch, PatchParams};
+use object::{Map, Value, map};
+use runtime::status::is_deleted;
+
+use super::normalize::is_core;
+use super::write::{MANAGER, Writer};
+use super::{Dispatcher, joined, named, store};
+use crate::api::names;
+use crate::tracker::{Entry, Tracker};
+
+fn is_job(object: &Value) -> bool {
+    object.str_at(&["apiVersion"]) == Some("batch/v1") && object.str_at(&["kind"]) == Some("Job")
+}
+
+/// Returns whether an object runs to completion.
+pub(crate) fn applies_to(object: &Value) -> bool {
+    is_job(object)
+        || is_core(object, "Pod") && matches!(object.str_at(&["spec", "restartPolicy"]), Some("Never" | "OnFailure"))
+}
+
+fn has_ttl(object: &Value) -> bool {
+    is_job(object) && object.at(&["spec", "ttlSecondsAfterFinished"]).is_some_and(|ttl| !ttl.is_null())
+}
+
+/// Adds the finalizer to a Job with a TTL that is about to be created.
+pub(super) fn hold(object: &mut Value) {
+    if has_ttl(object) {
+        let finalizers = Value::from([object.meta_list("finalizers"), vec![names::RUN_FINALIZER]].concat());
+        object.set_at(&["metadata", "finalizers"], finalizers);
+    }
+}
+
+/// Returns the fields that health checks read from a finished workload, or `None` if it has not finished.
+fn outcome(live: &Value) -> Option<Value> {
+    let pick = |part: &str, keys: &[&str]| -> Map {
+        keys.iter().filter_map(|key| Some((*key, live.at(&[part, key])?.clone()))).collect()
+    };
+    if !is_job(live) {
+        // A Pod also ends in one of these phases when it is deleted while running.
+        let is_finished = matches!(live.str_at(&["status", "phase"]), Some("Succeeded" | "Failed"));
+        return (applies_to(live) && is_finished && !is_deleted(live))
+            .then(|| map! { "status" => pick("status", &["phase"]) }.into());
+    }
+    let conditions = live.at(&["status", "conditions"])?.as_array()?;
+    let last = conditions.iter().find(|condition| {
+        matches!(condition.str_at(&["type"]), Some("Complete" | "Failed"))
+            && condition.str_at(&["status"]) == Some("True")
+    })?;
+    let mut status = pick("status", &["succeeded", "failed"]);
+    status.insert("conditions", vec![last.clone()]);
+    Some(map! { "spec" => pick("spec", &["completions", "parallelism"]), "status" => status }.into())
+}
+
+/// Returns the outcome that is assumed for a Job whose TTL expired before outcomes were recorded.
+fn assumed_success(job: &Value) -> Value {
+    let count = |key| job.at(&["spec", key]).and_then(Value::as_int);
+    let parallelism = count("parallelism").unwrap_or(1);
+    let status = map! { "succeeded" => count("completions").unwrap_or(parallelism) };
+    map! { "spec" => map! { "parallelism" => parallelism }, "status" => status }.into()
+}
+
+fn revision(object: &Value) -> &str {
+    object.label(names::APP_REVISION).unwrap_or_default()
+}
+
+fn record_key(entry: &Entry) -> String {
+    let id = &entry.identity;
+    format!("{}/{}/{}/{}", entry.cluster, id.kind.kind, id.namespace, id.name)
+}
+
+impl Tracker {
+    /// Returns the run records by workload. Each has a `revision`; after the run it has an `outcome`, and `held` until
+    /// the finalizer is removed.
+    fn runs(&self) -> Map {
+        self.json_annotation(names::RUNS).and_then(|runs| runs.as_object().cloned()).unwrap_or_default()
+    }
+
+    /// Opens a run record for each listed workload that has none for its revision. Returns whether it opened any.
+    pub(super) fn expect_runs(&mut self, entries: &[Entry]) -> bool {
+        let mut runs = self.runs();
+        for entry in entries {
+            let Some(raw) = entry.raw.as_ref().filter(|raw| applies_to(raw)) else { continue };
+            let known = runs.get(&record_key(entry)).and_then(|run| run.str_at(&["revision"]));
+            if known != Some(revision(raw)) && self.entries.iter().any(|listed| listed.key() == entry.key()) {
+                runs.insert(record_key(entry), map! { "revision" => revision(raw) });
+            }
+        }
+        !runs.is_empty() && self.set_json_annotation(names::RUNS, &runs.into())
+    }
+
+    /// Returns whether the workload of an entry has finished.
+    pub(crate) fn has_finished(&self, entry: &Entry) -> bool {
+        matches!(entry.identity.kind.kind.as_str(), "Job" | "Pod")
+            && self.runs().get(&record_key(entry)).is_some_and(|run| run.get("outcome").is_some())
+    }
+}
+
+impl Writer<'_> {
+    /// Returns `manifest` with its final status if the workload has finished for the manifest's revision.
+    pub(crate) fn finished(&self, entry: &Entry, manifest: &Value) -> Option<Value> {
+        let outcome = self.fleet.journal.outcome(self.owner, entry.key(), revision(manifest))?;
+        Some(patch::merge::apply(manifest.clone(), outcome))
+    }
+
+    /// Notes the outcome of a live object, if it is a finished workload.
+    pub(crate) fn observe(&self, entry: &Entry, live: &Value) {
+        if let Some(outcome) = outcome(live) {
+            self.fleet.journal.note_outcome(self.owner, entry.key(), revision(live), outcome);
+        }
+    }
+
+    /// Removes the finalizer from a live object. Returns the updated object if it had the finalizer.
+    pub(crate) async fn release(&self, entry: &Entry, live: &Value) -> Result<Option<Value>, String> {
+        if !live.meta_list("finalizers").contains(&names::RUN_FINALIZER) {
+            return Ok(None);
+        }
+        let metadata = map! { "$deleteFromPrimitiveList/finalizers" => vec![names::RUN_FINALIZER] };
+        let patch = Patch::Strategic(map! { "metadata" => metadata }.into());
+        let params = PatchParams { field_manager: MANAGER.into(), ..PatchParams::default() };
+        match self.site(&entry.cluster)?.cluster.patch(&entry.identity, &patch, &params).await {
+            Ok(released) => Ok(Some(released)),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(format!("failed to remove the finalizer of {}: {error}", named(entry))),
+        }
+    }
+
+    /// Brings a run record up to date. Returns the live workload if it had to be read and exists.
+    async fn update_run(&self, entry: &Entry, run: &mut Value, is_legacy: bool) -> Result<Option<Value>, String> {
+        let journal = &self.fleet.journal;
+        let revision = run.str_at(&["revision"]).unwrap_or_default().to_owned();
+        let note = |outcome: Value| {
+            if entry.raw.is_none() {
+                // An entry without a manifest is looked up without a revision.
+                journal.note_outcome(self.owner, entry.key(), "", outcome.clone());
+            }
+            journal.note_outcome(self.owner, entry.key(), &revision, outcome);
+        };
+        if let Some(outcome) = run.get("outcome") {
+            note(outcome.clone());
+            if run.get("held").is_none() {
+                return Ok(None);
+            }
+        }
+        let live = self.fleet.live(entry).await?;
+        match (&live, &entry.raw) {
+            (Some(live), _) => self.observe(entry, live),
+            (None, Some(raw)) if is_legacy && has_ttl(raw) => note(assumed_success(raw)),
+            (None, _) => {}
+        }
+        if let Some(outcome) = journal.outcome(self.owner, entry.key(), &revision) {
+            run.set_at(&["outcome"], outcome.clone());
+            note(outcome);
+            if live.as_ref().is_some_and(|live| live.meta_list("finalizers").contains(&names::RUN_FINALIZER)) {
+                run.set_at(&["held"], true.into());
+            } else {
+                run.remove_at(&["held"]);
+            }
+        }
+        Ok(live)
+    }
+}
+
+impl Dispatcher<'_> {
+    /// Stores the outcomes of the workloads that have finished, and then removes their finalizers.
+    ///
+    /// # Errors
+    ///
+    /// If a workload in a reachable cluster cannot be read, or a tracker cannot be stored.
+    pub(crate) async fn sync_runs(&mut self) -> Result<(), String> {
+        let (api, writer) = (self.api(), self.writer);
+        let (mut held, mut errors) = (Vec::new(), Vec::new());
+        let all = self.trackers.history.iter_mut().chain(&mut self.trackers.current).chain(&mut self.trackers.root);
+        for tracker in all.filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()) {
+            let mut runs = tracker.runs();
+            for entry in tracker.entries.iter().filter(|entry| !entry.deleted) {
+                let (mut run, is_legacy) = match (runs.get(&record_key(entry)), &entry.raw) {
+                    (Some(run), _) => (run.clone(), false),
+                    (None, Some(raw)) if applies_to(raw) => (map! { "revision" => revision(raw) }.into(), true),
+                    (None, _) => continue,
+                };
+                match writer.update_run(entry, &mut run, is_legacy).await {
+                    Ok(Some(live)) if is_deleted(&live) || outcome(&live).is_some() => held.push((entry.clone(), live)),
+                    Err(error) if writer.fleet.trouble(&entry.cluster).is_none() => errors.push(error),
+                    _ => {}
+                }
+                if run.get("outcome").is_some() {
+                    runs.insert(record_key(entry), run);
+                }
+            }
+            if !runs.is_empty() && tracker.set_json_annotation(names::RUNS, &runs.into()) {
+                store(&api, tracker).await?;
+            }
+        }
+        for (entry, live) in held {
+            errors.extend(writer.release(&entry, &live).await.err());
+        }
+        joined(errors)
+    }
+
+    /// Forgets the outcomes of the current version, so that a restarted workflow recreates the workloads that are gone.
+    ///
+    /// # Errors
+    ///
+    /// If a tracker cannot be stored.
+    pub(crate) async fn reset_runs(&mut self) -> Result<(), String> {
+        let api = self.api();
+        for tracker in [&mut self.trackers.current, &mut self.trackers.root].into_iter().flatten() {
+            let mut runs = tracker.runs();
+            runs.values_mut().for_each(|run| drop(run.remove_at(&["outcome"])));
+            if !runs.is_empty() && tracker.set_json_annotation(names::RUNS, &runs.into()) {
+                store(&api, tracker).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! Notifications about every change of a managed object, including its status.
+//!
+//! The keeper's metadata watches report drift only. Health also depends on status changes, which the same watches
+//! deliver, so no further watch or cache is needed.
+
+use std::sync::Arc;
+
+use client::{DeleteParams, List, Patch, PatchParams, WatchEvent, WriteParams};
+use futures_util::StreamExt;
+use keeper::{Answer, Cluster, Deleted, Events, Identity, Kind, Scope};
+use object::Value;
+
+use super::Site;
+
+/// Receives the key of an Application after one of its objects changed.
+pub(crate) type Listener = Arc<dyn Fn(&str) + Send + Sync>;
+
+/// A cluster whose lists and watches also notify a listener.
+#[derive(Clone)]
+pub(super) struct Observed {
+    pub site: Site,
+    pub listener: Listener,
+}
+
+impl Observed {
+    fn notify(&self, kind: &Kind, object: &Value) {
+        let id = Identity { kind: kind.clone(), namespace: object.namespace().into(), name: object.name().into() };
+        for application in self.site.keeper.claimants(&id.object()) {
+            (self.listener)(&application);
+        }
+    }
+}
+
+impl Cluster for Observed {
+    fn list_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, token: &'a str) -> Answer<'a, List> {
+        Box::pin(async move {
+            let list = self.site.cluster.list_metadata(kind, selector, token).await?;
+            // Any of them may have changed while no watch was open.
+            list.items.iter().for_each(|object| self.notify(kind, object));
+            Ok(list)
+        })
+    }
+
+    fn watch_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, version: &'a str) -> Answer<'a, Events> {
+        Box::pin(async move {
+            let events = self.site.cluster.watch_metadata(kind, selector, version).await?;
+            let (observed, kind) = (self.clone(), kind.clone());
+            let events = events.inspect(move |event| {
+                if let Ok(WatchEvent::Modified(object) | WatchEvent::Deleted(object)) = event {
+                    observed.notify(&kind, object);
+                }
+            });
+            Ok(events.boxed())
+        })
+    }
+
+    fn scope<'a>(&'a self, kind: &'a Kind) -> Answer<'a, Option<Scope>> {
+        self.site.cluster.scope(kind)
+    }
+
+    fn get<'a>(&'a self, id: &'a Identity) -> Answer<'a, Option<Value>> {
+        self.site.cluster.get(id)
+    }
+
+    fn create<'a>(&'a self, id: &'a Identity, object: &'a Value, params: &'a WriteParams) -> Answer<'a, Value> {
+        self.site.cluster.create(id, object, params)
+    }
+
+    fn replace<'a>(&'a self, id: &'a Identity, object: &'a Value, params: &'a WriteParams) -> Answer<'a, Value> {
+        self.site.cluster.replace(id, object, params)
+    }
+
+    fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
+        self.site.cluster.patch(id, patch, params)
+    }
+
+    fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
+        self.site.cluster.delete(id, params)
+    }
+}

@@ -1,0 +1,98 @@
+//! Deleting Applications.
+
+use std::collections::HashMap;
+
+use client::{Client, DeleteParams, Patch, PatchParams};
+use object::{Value, map};
+use runtime::status::is_deleted;
+
+use super::{Error, resources, update};
+use crate::api::kinds::{APPLICATIONS, TRACKERS};
+use crate::api::names;
+use crate::dispatch::write::Writer;
+use crate::dispatch::{Dispatcher, named};
+use crate::gc::Occasion;
+use crate::multicluster::Fleet;
+use crate::policy::Policies;
+
+/// Requests the deletion of an Application. With `orphan`, the manager leaves its objects in place.
+///
+/// # Errors
+///
+/// If the Application is not found, or a request fails.
+pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) -> Result<(), Error> {
+    update(client, namespace, name, async |application| {
+        let finalizers = application.meta_list("finalizers");
+        if orphan && !finalizers.contains(&names::ORPHAN_FINALIZER) {
+            if is_deleted(&application) {
+                let why = format!(
+                    "application {name:?} is already being deleted; add --force to orphan its remaining objects"
+                );
+                return Err(Error::Rejected(why));
+            }
+            set_finalizers(client, &application, [finalizers, vec![names::ORPHAN_FINALIZER]].concat()).await?;
+        }
+        let params = DeleteParams { uid: application.meta_str("uid").to_owned(), ..DeleteParams::default() };
+        client.api(&APPLICATIONS).delete(namespace, name, &params).await?;
+        Ok(())
+    })
+    .await
+}
+
+/// Deletes an Application without the manager, and without waiting for its objects to disappear. Garbage collection
+/// policies still apply. Returns the objects that may be left.
+///
+/// # Errors
+///
+/// If the trackers or the garbage collection policies cannot be read, or a request to the control plane fails.
+pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: bool) -> Result<Vec<String>, Error> {
+    let (namespace, name) = (application.namespace(), application.name());
+    let orphans = orphan || application.meta_list("finalizers").contains(&names::ORPHAN_FINALIZER);
+    let unreadable = |why| Error::Rejected(format!("{why}; correct the policy or add --orphan"));
+    let policies =
+        if orphans { Policies::default() } else { Policies::for_deletion(application).map_err(unreadable)? };
+    delete(client, namespace, name, orphans && !is_deleted(application)).await?;
+    let owner = client::cache::key(application);
+    let writer = Writer { fleet, owner: &owner, policies: &policies, orphans, actor: None };
+    let trackers = resources::trackers(client, application).await?;
+    let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
+    let mut left = Vec::from_iter(dispatcher.collect(Occasion::Deleting, &HashMap::new()).await.err());
+    for entry in resources::entries(&dispatcher.trackers) {
+        match writer.owned(entry).await {
+            Ok(None) => {}
+            Ok(Some(_)) => left.push(format!("{} still exists", named(entry))),
+            Err(why) => left.push(format!("{} may still exist: {why}", named(entry))),
+        }
+    }
+    let (api, release) =
+        (client.api(&TRACKERS), Patch::Merge(map! { "metadata" => map! { "finalizers" => Value::Null } }.into()));
+    for tracker in dispatcher.trackers.iter() {
+        ignore_not_found(api.delete("", tracker.name(), &DeleteParams::default()).await)?;
+        ignore_not_found(api.patch("", tracker.name(), &release, &PatchParams::default()).await)?;
+    }
+    let released = update(client, namespace, name, async |current| {
+        if current.meta_str("uid") != application.meta_str("uid") {
+            return Ok(());
+        }
+        let mut finalizers = current.meta_list("finalizers");
+        finalizers.retain(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer));
+        ignore_not_found(set_finalizers(client, &current, finalizers).await)
+    });
+    match released.await {
+        Ok(()) | Err(Error::NotFound { .. }) => Ok(left),
+        Err(error) => Err(error),
+    }
+}
+
+async fn set_finalizers(client: &Client, application: &Value, finalizers: Vec<&str>) -> client::Result<Value> {
+    let metadata = map! { "finalizers" => finalizers, "resourceVersion" => application.meta_str("resourceVersion") };
+    let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+    client.api(&APPLICATIONS).patch(application.namespace(), application.name(), &patch, &PatchParams::default()).await
+}
+
+fn ignore_not_found(outcome: client::Result<Value>) -> Result<(), Error> {
+    match outcome {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(()),
+    }
+}

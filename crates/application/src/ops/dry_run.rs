@@ -1,0 +1,54 @@
+//! Rendering an Application without a cluster.
+
+use object::Value;
+
+use super::Error;
+use crate::definition::catalog::Catalogue;
+use crate::dispatch::normalize::{is_core, without_bookkeeping};
+use crate::version::Version;
+use crate::version::preview::AnyCluster;
+pub use crate::version::preview::{Omission, Preview};
+
+/// Validates and renders an Application with the built-in definitions and with the definitions, Policies and Workflows
+/// among `files`. Cluster selectors match the local cluster.
+///
+/// # Errors
+///
+/// The reason for which admission would reject the Application.
+pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Error> {
+    let catalogue = Catalogue::offline(files);
+    let mut version = Version::resolve(&catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
+    version.load_definitions(&catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
+    let context = version.context(&format!("{}-v1", application.name()));
+    let mut preview = version.preview(&context, &AnyCluster).map_err(Error::Rejected)?;
+    preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();
+    preview.omissions.extend(version.warnings.into_iter().map(|message| Omission { component: None, message }));
+    Ok(preview)
+}
+
+/// Replaces the values of every Secret in `object`, also of one that is embedded in another object. A value that
+/// differs from the one at the same position in `other` is marked with `side`.
+pub fn mask_secrets(object: &mut Value, other: Option<&Value>, side: &str) {
+    if is_core(object, "Secret") {
+        for field in ["data", "stringData"] {
+            for (key, value) in
+                object.get_mut(field).and_then(Value::as_object_mut).into_iter().flat_map(|it| it.iter_mut())
+            {
+                let differs = other.and_then(|other| other.at(&[field, key])).is_some_and(|other| other != value);
+                *value = if differs { format!("*** ({side})").into() } else { "***".into() };
+            }
+        }
+        object.remove_at(&["metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration"]);
+    }
+    match object {
+        Value::Object(fields) => {
+            fields.iter_mut().for_each(|(key, it)| mask_secrets(it, other.and_then(|other| other.get(key)), side))
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                mask_secrets(item, other.and_then(|other| other.as_array()?.get(index)), side);
+            }
+        }
+        _ => {}
+    }
+}

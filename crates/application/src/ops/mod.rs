@@ -1,0 +1,75 @@
+//! Operations that users perform on Applications. They return data and print nothing.
+
+pub mod adopt;
+pub mod delete;
+pub mod diff;
+pub mod dry_run;
+pub mod endpoints;
+pub mod resources;
+pub mod rollback;
+pub mod workflow;
+
+use client::Client;
+use object::Value;
+
+use crate::api::kinds::APPLICATIONS;
+
+/// The field manager with which users' Applications are written.
+pub const FIELD_MANAGER: &str = "stanchion-app";
+
+/// The reason why an operation failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A request failed.
+    #[error(transparent)]
+    Request(#[from] client::Error),
+    /// The Application CRD is not installed.
+    #[error("the server does not serve Applications; run `stanchion server --manager` or `stanchion manager`")]
+    NotServed,
+    /// The Application does not exist.
+    #[error("application {name:?} not found in namespace {namespace:?}")]
+    NotFound {
+        /// Its namespace.
+        namespace: String,
+        /// Its name.
+        name: String,
+    },
+    /// The input or the state of the Application does not allow the operation.
+    #[error("{0}")]
+    Rejected(String),
+}
+
+/// Gets an Application.
+///
+/// # Errors
+///
+/// If it is not found, or the request fails.
+pub async fn get(client: &Client, namespace: &str, name: &str) -> Result<Value, Error> {
+    client.api(&APPLICATIONS).get(namespace, name).await.map_err(|error| match error {
+        error if error.is_unserved() => Error::NotServed,
+        error if error.is_not_found() => Error::NotFound { namespace: namespace.to_owned(), name: name.to_owned() },
+        error => error.into(),
+    })
+}
+
+/// Returns whether an object is an Application.
+pub fn is_application(object: &Value) -> bool {
+    object.str_at(&["kind"]) == Some("Application")
+        && object.str_at(&["apiVersion"]) == Some(&APPLICATIONS.api_version())
+}
+
+/// Runs an update on the latest state of an Application, again if it conflicts with another write.
+async fn update<T>(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    write: impl AsyncFn(Value) -> Result<T, Error>,
+) -> Result<T, Error> {
+    let mut attempts = 10;
+    loop {
+        match write(get(client, namespace, name).await?).await {
+            Err(Error::Request(error)) if error.is_conflict() && attempts > 1 => attempts -= 1,
+            outcome => return outcome,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! State that is stored in the annotations of a tracker, because KubeVela's CRD has no field for it.
+
+use object::{Value, json};
+
+use super::{Tracker, Trackers};
+use crate::api::names;
+use crate::policy::Policies;
+
+impl Tracker {
+    /// Returns an annotation that holds JSON.
+    pub(crate) fn json_annotation(&self, key: &str) -> Option<Value> {
+        json::parse(self.metadata.str_at(&["annotations", key])?.as_bytes()).ok()
+    }
+
+    /// Sets an annotation that holds JSON. Returns whether it changed.
+    pub(crate) fn set_json_annotation(&mut self, key: &str, value: &Value) -> bool {
+        let text = Value::from(json::to_string(value));
+        self.metadata.object_entry("annotations").insert(key, text.clone()) != Some(text)
+    }
+
+    /// Returns the position of the tracker in the order of dispatch. Changing only the publish version does not change
+    /// the generation, so a sequence number breaks ties.
+    pub(crate) fn position(&self) -> (i64, i64) {
+        (self.generation, self.json_annotation(names::SEQUENCE).and_then(|number| number.as_int()).unwrap_or_default())
+    }
+
+    /// Returns whether the resource policies of the tracker's version are known.
+    pub(crate) fn has_policies(&self) -> bool {
+        self.metadata.at(&["annotations", names::POLICIES]).is_some()
+    }
+
+    /// Returns the resource policies under which the entries were dispatched, if they are recorded.
+    ///
+    /// # Errors
+    ///
+    /// If the record is invalid.
+    pub(crate) fn policies(&self) -> Result<Option<Policies>, String> {
+        let policies = match self.json_annotation(names::POLICIES) {
+            Some(list @ Value::Array(_)) => Policies::from_list(list),
+            _ if self.has_policies() => Err(format!("annotation {} must be a JSON list", names::POLICIES)),
+            _ => return Ok(None),
+        };
+        policies
+            .map(Some)
+            .map_err(|why| format!("failed to read the policies of resourcetracker {}: {why}", self.name()))
+    }
+}
+
+impl Trackers {
+    /// Makes the most recently dispatched version the current one, whatever the Application's spec contains.
+    pub(crate) fn select_dispatched(&mut self) {
+        self.history.extend(self.current.take());
+        self.history.sort_by_key(Tracker::position);
+        let last = self.history.iter().rposition(|tracker| !tracker.is_deleting() && !tracker.is_archived());
+        self.current = last.map(|position| self.history.remove(position));
+    }
+
+    /// Returns whether another version was dispatched after the current one.
+    pub(crate) fn is_superseded(&self) -> bool {
+        self.current.as_ref().is_some_and(|current| {
+            current.is_archived() || self.history.iter().any(|other| other.position() > current.position())
+        })
+    }
+
+    /// Marks the current tracker as the most recently dispatched one, for a generation of the Application.
+    pub(crate) fn activate(&mut self, generation: i64) {
+        let last = self.history.iter().map(|tracker| tracker.position().1).max().unwrap_or_default();
+        if let Some(current) = &mut self.current {
+            current.generation = generation;
+            current.metadata.remove_at(&["annotations", names::ARCHIVED]);
+            current.set_json_annotation(names::SEQUENCE, &last.saturating_add(1).into());
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! A version of an Application: its spec together with the policies, workflow and definitions that it refers to.
+//!
+//! The controller, admission and the previews all resolve and validate a spec here, so they agree on what is valid.
+
+pub(crate) mod preview;
+mod validate;
+
+use object::{Map, Value};
+
+use crate::api::kinds::WORKFLOWS;
+use crate::api::names;
+use crate::api::revision::{self, Revision};
+use crate::api::spec::{self, Component, components, list, text};
+use crate::definition::catalog::{Catalogue, Known};
+use crate::policy::placement;
+use crate::policy::transform::{self, Shaped};
+use crate::render::{Context, render_step};
+use crate::workflow::{self, Plan};
+
+/// The reason why a spec cannot be deployed.
+pub(crate) struct Stopped {
+    /// The type of the condition that reports it.
+    pub stage: &'static str,
+    /// The message.
+    pub why: String,
+}
+
+impl Stopped {
+    /// Returns a function that attributes an error to a stage.
+    pub fn at<E: ToString>(stage: &'static str) -> impl Fn(E) -> Stopped {
+        move |why| Stopped { stage, why: why.to_string() }
+    }
+}
+
+/// A resolved spec.
+pub(crate) struct Version {
+    /// The Application after its policies have transformed it, with external policies inlined.
+    pub application: Value,
+    /// The digest of the spec and of the external policies and workflow.
+    pub hash: String,
+    /// The entries of `status.appliedApplicationPolicies`.
+    pub applied: Vec<Map>,
+    /// The errors of the global policies that were skipped.
+    pub warnings: Vec<String>,
+    /// The definitions that have been loaded.
+    pub definitions: Known,
+    /// Whether the definitions are those that a revision recorded.
+    pub is_recorded: bool,
+    /// The workflow.
+    pub plan: Plan,
+    /// The components, before overrides.
+    pub components: Vec<Component>,
+    custom: Map,
+}
+
+impl Version {
+    /// Resolves the spec of an Application, or the spec of `recorded` with everything that this revision recorded.
+    pub async fn resolve(
+        catalogue: &Catalogue,
+        application: &Value,
+        recorded: Option<&Revision>,
+    ) -> Result<Self, Stopped> {
+        let parsed = Stopped::at::<String>("Parsed");
+        if auto_updates(application) && !publish_version(application).is_empty() {
+            let (follows, pins) = (names::AUTO_UPDATE, names::PUBLISH_VERSION);
+            return Err(parsed(format!("the annotations {follows} and {pins} exclude each other")));
+        }
+        let mut source = application.clone();
+        source.remove_at(&["metadata", "annotations", names::ROLLBACK_TO]);
+        let mut definitions = Known::default();
+        if let Some(revision) = recorded {
+            source.set_at(&["spec"], revision.spec());
+            definitions = Known::read(&revision.object);
+        }
+        let mut workflow = definitions.workflow().cloned();
+        if let (None, Some(name)) = (&workflow, source.str_at(&["spec", "workflow", "ref"]).filter(|it| !it.is_empty()))
+        {
+            workflow =
+                catalogue.outside(&WORKFLOWS, source.namespace(), name).await.map_err(&parsed)?.as_deref().cloned();
+        }
+        definitions.load_policies(catalogue, &source).await.map_err(&parsed)?;
+        let shaped = transform::shaped(catalogue, source, &definitions.transforms()).map_err(Stopped::at("Policy"))?;
+        let Shaped { application: mut shaped, custom, applied, warnings } = shaped;
+        let outside = match recorded {
+            Some(_) => definitions.policies().clone(),
+            None => catalogue.policies_of(&shaped, workflow.as_ref()).await.map_err(&parsed)?,
+        };
+        // Transformations create a revision only if the Application opts in.
+        let hashed = if application.annotation(names::AUTO_REVISION) == Some("true") { &shaped } else { application };
+        let hash = revision::hash(hashed, workflow.as_ref(), &outside);
+        shaped.get_mut("spec").into_iter().for_each(spec::name_policies);
+        placement::inline(&mut shaped, &outside);
+        let components = components(&shaped).map_err(&parsed)?;
+        let plan = workflow::plan(&shaped, workflow.as_ref()).map_err(Stopped::at("Render"))?;
+        let (definitions, is_recorded) = (definitions.with(outside, workflow.as_ref()), recorded.is_some());
+        Ok(Version { application: shaped, hash, applied, warnings, definitions, is_recorded, plan, components, custom })
+    }
+
+    /// Loads the component and trait definitions that exist. With `is_new`, a cache miss is confirmed by a request.
+    pub async fn load_components(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), String> {
+        if self.is_recorded {
+            return Ok(());
+        }
+        let all = [self.components.clone(), placement::overriding(&self.application)].concat();
+        self.definitions.load_components(catalogue, self.application.namespace(), &all, is_new).await
+    }
+
+    /// Loads every definition that the workflow needs, and fails if one is not found.
+    pub async fn load_definitions(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), String> {
+        self.load_components(catalogue, is_new).await?;
+        self.definitions.load_steps(catalogue, self.application.namespace(), &self.plan, is_new).await?;
+        self.definitions.complete(&self.components, &self.plan)
+    }
+
+    /// Returns the context in which templates are rendered for a revision.
+    pub fn context(&self, revision: &str) -> Context {
+        let application = &self.application;
+        let of = |key: &str| application.at(&["metadata", key]).and_then(Value::as_object).cloned().unwrap_or_default();
+        Context {
+            app: application.name().to_owned(),
+            namespace: application.namespace().to_owned(),
+            app_namespace: application.namespace().to_owned(),
+            revision: revision.to_owned(),
+            publish_version: publish_version(application).to_owned(),
+            cluster: String::new(),
+            labels: of("labels"),
+            annotations: of("annotations"),
+            custom: self.custom.clone(),
+        }
+    }
+
+    /// Renders the objects that policies output.
+    pub fn policy_outputs(&self, context: &Context) -> Result<Vec<Value>, String> {
+        let mut objects = Vec::new();
+        for policy in list(&self.application, &["spec", "policies"]) {
+            if let Some(definition) = self.definitions.output_policy(&text(policy, "type")) {
+                let rendered = render_step(&Component::read(policy), definition, context);
+                objects.extend(rendered.map_err(|why| why.replacen("step", "policy", 1))?);
+            }
+        }
+        Ok(objects)
+    }
+
+    /// Returns whether a revision holds this version. KubeVela's digests differ from ours, so content is compared.
+    pub fn is_held_by(&self, application: &Value, revision: &Revision) -> bool {
+        let recorded = Known::read(&revision.object);
+        (has_spec_of(application, revision) || has_spec_of(&self.application, revision))
+            && self.definitions.has_same_references(&recorded)
+            && (!auto_updates(application) || self.definitions.has_same_templates(&recorded))
+    }
+}
+
+/// Returns the publish version of an Application, or an empty string.
+pub(crate) fn publish_version(application: &Value) -> &str {
+    application.annotation(names::PUBLISH_VERSION).unwrap_or_default()
+}
+
+/// Returns whether a change of a definition creates a new version of an Application.
+pub(crate) fn auto_updates(application: &Value) -> bool {
+    application.annotation(names::AUTO_UPDATE) == Some("true")
+}
+
+/// Returns whether an Application has the spec that a decoded revision recorded.
+pub(crate) fn has_spec_of(application: &Value, revision: &Revision) -> bool {
+    application.get("spec").zip(revision.application().get("spec")).is_some_and(|(a, b)| spec::equivalent(a, b))
+}
+
+/// Returns the revision that pins an Application: that of its publish version, or the target of a rollback.
+pub(crate) async fn pinned_revision(
+    client: &client::Client,
+    application: &Value,
+    revisions: &[Revision],
+) -> Result<Option<Revision>, client::Error> {
+    let namespace = application.namespace();
+    if publish_version(application).is_empty() {
+        let target = application.annotation(names::ROLLBACK_TO);
+        let Some(target) =
+            revisions.iter().find(|it| Some(it.name.as_str()) == target && it.publish_version.is_empty())
+        else {
+            return Ok(None);
+        };
+        return Ok(Revision::fetch(client, namespace, &target.name).await?.filter(|it| has_spec_of(application, it)));
+    }
+    match revision::find(revisions, "", publish_version(application)) {
+        Ok(found) => Revision::fetch(client, namespace, &found.name).await,
+        Err(_) => Ok(None),
+    }
+}

@@ -1,0 +1,137 @@
+//! Rendering a whole version without running its workflow.
+
+use object::Value;
+
+use super::Version;
+use crate::api::spec::{Component, bare, text};
+use crate::policy::placement::{self, Directory, Placement};
+use crate::render::{Context, Definitions, is_later, object_of_step, render};
+use crate::workflow::Step;
+use crate::workflow::builtin::{self, StepAction};
+use crate::workflow::execute::is_skipped_by_deploy;
+
+/// The objects that a workflow would apply.
+#[derive(Clone, Debug, Default)]
+pub struct Preview {
+    /// The manifests, in the order of the steps.
+    pub objects: Vec<Value>,
+    /// The parts whose objects are only known while the workflow runs.
+    pub omissions: Vec<Omission>,
+}
+
+/// A part of an Application that cannot be rendered in advance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Omission {
+    /// The component, or `None` for a step that may apply any object.
+    pub component: Option<String>,
+    /// The part and the reason.
+    pub message: String,
+}
+
+/// A directory for use without a cluster: every named cluster exists, and selectors match the local cluster.
+pub(crate) struct AnyCluster;
+
+impl Directory for AnyCluster {
+    fn name_now(&self, name: &str) -> String {
+        if name == "local" { String::new() } else { name.to_owned() }
+    }
+
+    fn has(&self, _: &str) -> bool {
+        true
+    }
+
+    fn select(&self, _: &[(String, String)]) -> Vec<String> {
+        vec!["local".to_owned()]
+    }
+}
+
+impl Preview {
+    fn omit(&mut self, component: Option<&str>, message: String) {
+        let omission = Omission { component: component.map(str::to_owned), message };
+        if !self.omissions.contains(&omission) {
+            self.omissions.push(omission);
+        }
+    }
+}
+
+impl Version {
+    /// Renders every step, regardless of its `if`.
+    pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
+        let mut preview = Preview { objects: self.policy_outputs(context)?, omissions: Vec::new() };
+        for step in self.plan.all() {
+            let Step { name, properties, .. } = step;
+            let target = Placement {
+                cluster: directory.name_now(&text(properties, "cluster")),
+                namespace: text(properties, "namespace"),
+            };
+            match bare(&step.kind) {
+                "suspend" | "step-group" | "depends-on-app" | "read-object" => {}
+                "apply-component" => {
+                    let wanted = properties.str_at(&["component"]).unwrap_or(name);
+                    let component = self.components.iter().find(|component| component.name == wanted);
+                    // As in KubeVela, this fails the step and not the Application's admission.
+                    let Some(component) = component else {
+                        preview.omit(Some(wanted), format!("step {name} will fail: component {wanted} not found"));
+                        continue;
+                    };
+                    let component = Component { inputs: step.inputs.clone(), ..component.clone() };
+                    self.preview_component(&component, &target, context, &mut preview)?;
+                }
+                _ if has_parameters(&step.inputs) => {
+                    preview.omit(None, format!("step {name} takes inputs from other steps"))
+                }
+                "deploy" => {
+                    let policies = placement::of_step(&self.application, properties)?;
+                    let mut components = placement::overridden(self.components.clone(), &policies)?;
+                    components.retain(|component| !is_skipped_by_deploy(component, properties, &self.definitions));
+                    for target in placement::placements(&policies, directory)? {
+                        for component in &components {
+                            self.preview_component(component, &target, context, &mut preview)?;
+                        }
+                    }
+                }
+                kind => match builtin::deed(kind, properties) {
+                    Ok(Some(StepAction::Apply(object))) if !builtin::replaces(self.definitions.step(&step.kind)) => {
+                        let component = Component { name: name.clone(), kind: kind.to_owned(), ..Component::default() };
+                        let context = Context { cluster: target.cluster, ..context.clone() };
+                        preview.objects.push(object_of_step(&component, object, &context)?);
+                    }
+                    _ => preview.omit(None, format!("step {name} ({kind}) is only evaluated when the workflow runs")),
+                },
+            }
+        }
+        Ok(preview)
+    }
+
+    fn preview_component(
+        &self,
+        component: &Component,
+        target: &Placement,
+        context: &Context,
+        preview: &mut Preview,
+    ) -> Result<(), String> {
+        let name = component.name.as_str();
+        if has_parameters(&component.inputs) {
+            preview.omit(Some(name), format!("component {name} takes inputs from other steps"));
+            return Ok(());
+        }
+        if self.definitions.lacks_referred(component) {
+            preview.omit(Some(name), format!("component {name} refers to objects in a cluster"));
+            return Ok(());
+        }
+        for later in component.traits.iter().filter(|it| self.definitions.of_trait(&it.kind).is_some_and(is_later)) {
+            preview.omit(Some(name), format!("trait {} is rendered after component {name} is healthy", later.kind));
+        }
+        let mut context = Context { cluster: target.cluster.clone(), ..context.clone() };
+        if !target.namespace.is_empty() {
+            context.namespace.clone_from(&target.namespace);
+        }
+        preview.objects.extend(render(component, &self.definitions, &context, None)?);
+        Ok(())
+    }
+}
+
+/// Returns whether any input sets a parameter.
+fn has_parameters(inputs: &[(String, String)]) -> bool {
+    inputs.iter().any(|(_, key)| !key.is_empty())
+}

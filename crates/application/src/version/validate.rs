@@ -1,0 +1,60 @@
+//! Validation of a version before anything is applied.
+
+use std::collections::BTreeSet;
+
+use super::Version;
+use super::preview::AnyCluster;
+use crate::api::spec::bare;
+use crate::policy::{Policies, placement, schema};
+use crate::workflow::Step;
+
+impl Version {
+    /// Checks the policies and the workflow, and renders everything that does not depend on the cluster.
+    ///
+    /// # Errors
+    ///
+    /// The first fault. Retrying does not help until the spec or a definition changes.
+    pub fn validate(&self) -> Result<(), String> {
+        if self.application.at(&["spec", "components"]).and_then(object::Value::as_array).is_none() {
+            return Err("spec.components: Required value".to_owned());
+        }
+        schema::validate(&self.application)?;
+        Policies::read(&self.application)?;
+        let added = placement::overriding(&self.application);
+        let components = self.components.iter().chain(&added);
+        check_dependencies("component", components.map(|it| (it.name.as_str(), &it.depends_on[..])).collect())?;
+        check_dependencies("step", self.plan.all().map(|it| (it.name.as_str(), &it.depends_on[..])).collect())?;
+        self.plan.all().try_for_each(check_durations)?;
+        self.preview(&self.context(&format!("{}-v1", self.application.name())), &AnyCluster).map(drop)
+    }
+}
+
+/// Rejects a `dependsOn` that would wait forever: on an unknown name, or in a cycle.
+fn check_dependencies(what: &str, mut pending: Vec<(&str, &[String])>) -> Result<(), String> {
+    let names = |nodes: &[(&str, &[String])]| nodes.iter().map(|node| node.0.to_owned()).collect::<BTreeSet<_>>();
+    let known = names(&pending);
+    for (name, needs) in &pending {
+        if let Some(unknown) = needs.iter().find(|need| !known.contains(*need)) {
+            return Err(format!("{what} {name}: dependsOn: {what} {unknown} not found"));
+        }
+    }
+    while !pending.is_empty() {
+        let (waiting, count) = (names(&pending), pending.len());
+        pending.retain(|(_, needs)| needs.iter().any(|need| waiting.contains(need)));
+        if pending.len() == count {
+            return Err(format!("dependsOn has a cycle among the {what}s {}", Vec::from_iter(waiting).join(", ")));
+        }
+    }
+    Ok(())
+}
+
+fn check_durations(step: &Step) -> Result<(), String> {
+    let duration = step.properties.get("duration").filter(|it| !it.is_null() && bare(&step.kind) == "suspend");
+    let duration = duration.map(|it| it.as_str().map_or_else(|| object::json::to_string(it), str::to_owned));
+    for (field, text) in [("timeout", step.timeout.as_str()), ("duration", duration.as_deref().unwrap_or_default())] {
+        if !text.is_empty() && object::duration::go(text).is_err() {
+            return Err(format!("step {}: invalid {field} {text:?}; use a duration such as 30s, 5m or 1h", step.name));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! `--wait`: following a rollout or a deletion.
+
+use std::time::{Duration, Instant};
+
+use application::api::kinds::APPLICATIONS;
+use application::api::{names, status};
+use application::ops;
+use object::Value;
+
+use super::commands::Session;
+use super::view;
+use crate::cluster::Failure;
+use crate::terminal::{LOOK, Progress, Wait};
+
+/// The time for which a rendering error must persist. The manager retries within it, for example with a new definition.
+const FINAL_AFTER: Duration = Duration::from_secs(3);
+
+fn number(object: &Value, path: &[&str]) -> i64 {
+    object.at(path).and_then(Value::as_int).unwrap_or_default()
+}
+
+impl Session {
+    /// Waits until the version that was `applied` is running, is suspended or has failed.
+    pub async fn until_running(&self, applied: &Value, wait: Wait) -> Result<(), Failure> {
+        let (name, begin) = (applied.name(), Instant::now());
+        // Pinning a version does not change the generation.
+        let pin = [names::PUBLISH_VERSION, names::ROLLBACK_TO]
+            .into_iter()
+            .find(|key| applied.annotation(key).is_some_and(|it| !it.is_empty()));
+        let (mut progress, mut failing_since) = (Progress::new(name), None);
+        loop {
+            let application = ops::get(&self.client, applied.namespace(), name).await?;
+            let is_observed =
+                number(&application, &["status", "observedGeneration"]) >= number(applied, &["metadata", "generation"]);
+            let run = application.str_at(&["status", "workflow", "appRevision"]);
+            let is_current =
+                is_observed && pin.and_then(|key| application.annotation(key)).is_none_or(|pin| run == Some(pin));
+            if is_current {
+                progress.say(&view::progress(&application));
+            }
+            let failure = status::failure(&application).filter(|_| is_observed);
+            match (application.str_at(&["status", "status"]), failure) {
+                (Some("running"), _) if is_current => return Ok(()),
+                (Some("workflowSuspending"), _) if is_current && !resumes_by_itself(&application) => {
+                    let step =
+                        view::suspended(&application).map(|step| format!(" at step {step:?}")).unwrap_or_default();
+                    return Err(
+                        format!("application {name:?} is suspended{step}; run `stanchion app resume {name}`").into()
+                    );
+                }
+                (Some("starting" | "rendering"), Some(why)) => {
+                    if failing_since.get_or_insert_with(Instant::now).elapsed() > FINAL_AFTER {
+                        return Err(format!("application {name:?} cannot be deployed: {why}").into());
+                    }
+                }
+                (_, Some(why)) if is_current => return Err(format!("application {name:?} failed: {why}").into()),
+                _ => failing_since = None,
+            }
+            if begin.elapsed() > Duration::from_secs(wait.timeout) {
+                let state = Some(progress.said()).filter(|it| !it.is_empty());
+                let state = state.unwrap_or("it has not been reconciled; check that a manager is running");
+                return Err(format!("application {name:?} is not running after {} s: {state}", wait.timeout).into());
+            }
+            tokio::time::sleep(LOOK).await;
+        }
+    }
+
+    /// Waits until an Application is gone.
+    pub async fn until_gone(&self, name: &str, wait: Wait) -> Result<(), Failure> {
+        let (begin, mut progress) = (Instant::now(), Progress::new(name));
+        while let Some(application) = self.client.api(&APPLICATIONS).find(&self.namespace, name).await? {
+            if let Some(message) = status::condition(&application, "Ready").and_then(|ready| ready.str_at(&["message"]))
+            {
+                progress.say(message);
+            }
+            let is_held = progress.said().starts_with(status::DELETION_ON_HOLD) && begin.elapsed() > FINAL_AFTER;
+            if is_held || begin.elapsed() > Duration::from_secs(wait.timeout) {
+                let seconds = begin.elapsed().as_secs();
+                return Err(format!("application {name:?} still exists after {seconds} s: {}", progress.said()).into());
+            }
+            tokio::time::sleep(LOOK).await;
+        }
+        Ok(())
+    }
+}
+
+/// Returns whether the suspended step has a `duration`.
+fn resumes_by_itself(application: &Value) -> bool {
+    let plan = application::workflow::plan(application, None).unwrap_or_default();
+    plan.all().any(|step| {
+        Some(step.name.as_str()) == view::suspended(application) && step.properties.get("duration").is_some()
+    })
+}
