@@ -14,9 +14,9 @@ use crate::identity::Identity;
 use crate::item::Item;
 use crate::keeper::{Desired, Done, Work, digest, manager};
 use crate::managed;
-use crate::parent::LIFECYCLE_MANAGER;
+use crate::parent::{LIFECYCLE_MANAGER, Parent};
 use crate::plan::{self, Rivals, Target};
-use crate::policy::Creation;
+use crate::policy::{Creation, Deletion};
 use crate::tracking::{self, Operations, Others};
 
 /// When what waits for others is looked at again.
@@ -51,12 +51,16 @@ impl Work<'_> {
         let manager = manager(self.parent, &item);
         let content = digest(&desired.object, desired.policy);
         item.origin = desired.origin.clone();
+        // Orphan needs no write, so it takes effect even if the apply fails.
+        if let Some(stored) = item.state.policy.as_mut().filter(|_| desired.policy.deletion == Deletion::Orphan) {
+            stored.deletion = Deletion::Orphan;
+        }
         let shared = &self.keeper.shared;
         if !self.dry_run {
             let index = shared.index.lock();
             let inherits = !item.state.created && index.rivals(&key, &manager).handed_over;
             let is_known = item.state.ready == Some(true) && desired.condition.is_none() && !self.verify && !inherits;
-            if is_known && index.is_settled(&key, &manager, content) {
+            if is_known && item.state.policy == Some(desired.policy) && index.is_settled(&key, &manager, content) {
                 return Done::kept(item, 0);
             }
             let now = shared.now();
@@ -104,6 +108,11 @@ impl Work<'_> {
         if let Some(done) = self.hindrance(item, desired, live) {
             return Attempt::done(done);
         }
+        let adopted = match self.adopt_field_manager(item, manager, live).await {
+            Ok(adopted) => adopted,
+            Err(error) => return Attempt::Again(error),
+        };
+        let live = adopted.as_ref().or(live);
         let key = item.identity.object();
         let rivals = self.keeper.shared.index.lock().rivals(&key, manager);
         let target = Target { item, manager, parent: self.parent };
@@ -117,7 +126,7 @@ impl Work<'_> {
                 }
             }
         }
-        let created = match plan::adopt(live, target, desired.policy.creation, rivals) {
+        let created = match plan::adopt(live, target, self.creation(target, desired, live), rivals) {
             Ok(created) => created,
             Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
         };
@@ -148,11 +157,26 @@ impl Work<'_> {
         Attempt::done(Done { inherited, ..done })
     }
 
+    /// Returns the effective creation policy: `Owner` may share an object that a peer created.
+    fn creation(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>) -> Creation {
+        let key = target.item.identity.object();
+        let index = self.keeper.shared.index.lock();
+        match live.is_some_and(|live| index.is_created_by_peer(&key, live, &self.parent.key, target.manager)) {
+            true => Creation::Merge,
+            false => desired.policy.creation,
+        }
+    }
+
     /// What keeps the target from being applied, although nothing is wrong.
     fn hindrance(&self, item: &Item, desired: &Desired, live: Option<&Value>) -> Option<Done> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
         if desired.rendered_from.as_ref().is_some_and(|version| version != live_version) {
             return Some(self.failed(item.clone(), "the object changed since it was read for the template"));
+        }
+        let protector =
+            self.keeper.shared.index.lock().privileged_protector(&item.identity.object(), live?, &self.parent.key);
+        if let Some(protector) = protector {
+            return Some(self.failed(item.clone(), &format!("object ({}) is protected by {protector}", item.identity)));
         }
         live?.at(&["metadata", "deletionTimestamp"])?;
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {
@@ -177,6 +201,10 @@ impl Work<'_> {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
         let others = Others { created: rivals.created || rivals.handed_over };
+        // With an owner reference, a foreground deletion of the parent would delete an orphan too.
+        let unreferenced =
+            (desired.policy.deletion == Deletion::Orphan).then(|| Parent { owner_reference: None, ..parent.clone() });
+        let parent = unreferenced.as_ref().unwrap_or(parent);
         tracking::mark(&mut object, plan.live, parent, plan.created, desired.policy.protect, others);
         if let Some(live) = plan.live.filter(|_| plan.exact) {
             object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
@@ -211,7 +239,7 @@ impl Work<'_> {
             return Attempt::done(self.failed(item, &format!("applying object failed: {error}")));
         }
         *writes += 1;
-        if desired.policy.creation == Creation::Merge {
+        if self.creation(target, desired, Some(written)) == Creation::Merge {
             let error = Error::Content(format!("{} was made by another at the same time", item.identity));
             return Attempt::Again(error);
         }
@@ -248,10 +276,13 @@ impl Work<'_> {
             }
             index.applied(&key, manager, content, plan.created);
         }
-        let legacy = tracking::forget_legacy(&written);
-        if !legacy.is_empty() {
+        // An apply does not remove metadata that was patched in while a condition was false.
+        let family_protects = shared.index.lock().family_protects(&key, manager, self.parent.family);
+        let mut leftovers = tracking::forget_legacy(&written);
+        leftovers.extend(plan::skip(Some(&written), target, desired.policy, family_protects).unwrap_or_default());
+        if !leftovers.is_empty() {
             *writes += 1;
-            if let Err(error) = self.patch_tracking(&item.identity, legacy).await {
+            if let Err(error) = self.patch_tracking(&item.identity, leftovers).await {
                 return self.failed(item, &format!("applying managed metadata failed: {error}"));
             }
         }
@@ -276,6 +307,9 @@ impl Work<'_> {
         item.state.created |= inherited;
         let key = item.identity.object();
         let family_protects = self.keeper.shared.index.lock().family_protects(&key, target.manager, self.parent.family);
+        if !self.dry_run {
+            self.keeper.shared.index.lock().skipped(&key, target.manager);
+        }
         if let Some(operations) = plan::skip(live, target, desired.policy, family_protects) {
             if !operations.is_empty() {
                 *writes += 1;

@@ -11,11 +11,15 @@ use object::Value;
 use crate::fight::Fight;
 use crate::identity::{Kind, ObjectKey};
 use crate::managed;
+use crate::parent::is_permit_manager;
 use crate::plan::{Heirs, Rivals};
 use crate::seen::Seen;
 
 /// How long an object is kept for somebody who wants it and has not taken it yet.
 const HAND_OVER: SignedDuration = SignedDuration::from_secs(10);
+
+/// The content digest of a claim whose last apply was skipped.
+const SKIPPED: u64 = u64::MAX;
 
 /// One item's claim on an object.
 #[derive(Clone, Debug)]
@@ -72,6 +76,8 @@ pub(crate) struct Index {
     kinds: BTreeMap<(CompactString, CompactString), Watched>,
     drifted: BTreeMap<Arc<str>, BTreeSet<ObjectKey>>,
     delayed: BTreeMap<Timestamp, Vec<ObjectKey>>,
+    /// The parents that may not change objects that the other parents protect.
+    pub restricted: HashSet<Arc<str>>,
 }
 
 impl Index {
@@ -327,6 +333,33 @@ impl Index {
             claim.disturbed = true;
             self.drifted.entry(claim.parent.clone()).or_default().insert(key.clone());
         }
+    }
+
+    /// Records a skipped apply, after which the object no longer corresponds to any applied digest.
+    pub fn skipped(&mut self, key: &ObjectKey, manager: &str) {
+        let claims = self.objects.get_mut(key).into_iter().flat_map(|entry| &mut entry.claims);
+        claims.filter(|claim| *claim.manager == *manager).for_each(|claim| claim.content = SKIPPED);
+    }
+
+    /// Returns a parent that protects `live` and is more privileged than `parent`.
+    pub fn privileged_protector(&self, key: &ObjectKey, live: &Value, parent: &str) -> Option<Arc<str>> {
+        self.restricted.get(parent)?;
+        self.claims(key)
+            .filter(|claim| claim.protects.is_some() && claim.leaving.is_none())
+            .filter(|claim| !self.restricted.contains(&claim.parent))
+            .find(|claim| claim.created || managed::applied(live, &claim.manager).is_some())
+            .map(|claim| claim.parent.clone())
+    }
+
+    /// Returns whether another item of `parent`, or an equally privileged replication, created `live`.
+    pub fn is_created_by_peer(&self, key: &ObjectKey, live: &Value, parent: &str, manager: &str) -> bool {
+        let is_peer = |claim: &Claim| {
+            let are_replications = !is_permit_manager(manager) && !is_permit_manager(&claim.manager);
+            *claim.parent == *parent
+                || are_replications && self.restricted.contains(parent) == self.restricted.contains(&claim.parent)
+        };
+        self.claims(key)
+            .any(|claim| *claim.manager != *manager && is_peer(claim) && managed::owns_provenance(live, &claim.manager))
     }
 
     /// The parents that protect an object.

@@ -157,8 +157,23 @@ impl Keeper {
         self.claim(parent, inventory.iter().map(|item| (item, false, item.state.policy.unwrap_or_default().protect)));
     }
 
+    /// Sets whether a parent is restricted. It then fails to apply objects that an unrestricted parent protects.
+    pub fn set_restricted(&self, parent: &str, is_restricted: bool) {
+        let restricted = &mut self.shared.index.lock().restricted;
+        match is_restricted {
+            true => restricted.insert(parent.into()),
+            false => restricted.remove(parent),
+        };
+    }
+
+    /// Returns whether a parent is restricted.
+    pub fn is_restricted(&self, parent: &str) -> bool {
+        self.shared.index.lock().restricted.contains(parent)
+    }
+
     /// Forgets a parent that is gone, with what it claimed.
     pub fn forget(&self, parent: &str) {
+        self.set_restricted(parent, false);
         self.shared.index.lock().claim(&Arc::from(parent), Vec::new());
         self.shared.watching.notify_one();
     }

@@ -36,6 +36,7 @@ mod keep;
 mod keeper;
 pub mod managed;
 pub mod matching;
+mod migration;
 mod parent;
 pub mod plan;
 mod policy;

@@ -24,8 +24,13 @@ pub struct Matched {
 /// the place they had before keep theirs.
 pub fn match_items(inventory: Vec<Item>, rendered: Vec<Item>) -> Matched {
     let mut known: HashMap<ObjectKey, Vec<Item>> = HashMap::with_capacity(inventory.len());
-    for item in inventory {
-        known.entry(item.identity.object()).or_default().push(item);
+    for mut item in inventory {
+        let entries = known.entry(item.identity.object()).or_default();
+        // Inventories written by Capsule have no slots.
+        while entries.iter().any(|other| other.tenant == item.tenant && other.slot == item.slot) {
+            item.slot = item.slot.wrapping_add(1);
+        }
+        entries.push(item);
     }
     let mut taken: HashMap<ObjectKey, HashSet<u32>> = HashMap::new();
     let mut is_new = false;

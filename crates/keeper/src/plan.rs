@@ -161,7 +161,7 @@ pub fn release(
             Release::Disown { operations: tracking::disown(live, manager, created), fields: false }
         }
         (Heirs::None, Deletion::Orphan) => {
-            Release::Disown { operations: tracking::forget(live, parent), fields: false }
+            Release::Disown { operations: tracking::orphan(live, parent), fields: false }
         }
         (Heirs::None, Deletion::Remove) if created && deleting => Release::Wait("waiting for resource deletion"),
         (Heirs::None, Deletion::Remove) if created => Release::Delete {
@@ -175,7 +175,11 @@ pub fn release(
 /// What a condition that says no leaves to do: the tracking that follows the policy, on an object that is the parent's.
 pub fn skip(live: Option<&Value>, target: Target<'_>, policy: Policy, family_protects: bool) -> Option<Operations> {
     let live = live.filter(|live| managed::applied(live, target.manager).is_some())?;
-    Some(tracking::reprotect(live, target.parent, policy.protect, family_protects))
+    let mut operations = tracking::reprotect(live, target.parent, policy.protect, family_protects);
+    if policy.deletion == Deletion::Orphan {
+        operations.extend(tracking::remove_owner_reference(live, target.parent));
+    }
+    Some(operations)
 }
 
 /// `apiVersion/kind namespace/name` in parentheses, as upstream's texts have it.

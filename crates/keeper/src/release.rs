@@ -53,6 +53,7 @@ impl Work<'_> {
             return Ok(None);
         }
         let live = self.cluster.get(id).await?;
+        let live = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live);
         let key = id.object();
         let target = Target { item, manager, parent: self.parent };
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;

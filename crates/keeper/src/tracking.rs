@@ -110,10 +110,31 @@ pub type Operations = Vec<Value>;
 /// The patch that takes all tracking off an object that nobody manages any more, and the parent's owner reference;
 /// guarded by the version of `live`.
 pub fn forget(live: &Value, parent: &Parent) -> Operations {
+    forget_except(live, parent, None)
+}
+
+/// Returns the patch that orphans an object. Under `pruningOnDelete: false` the provenance label stays, as in Capsule.
+pub(crate) fn orphan(live: &Value, parent: &Parent) -> Operations {
+    forget_except(live, parent, (!parent.prune_without_policy).then_some(CREATED_BY))
+}
+
+/// Returns the patch that removes the parent's owner reference.
+pub(crate) fn remove_owner_reference(live: &Value, parent: &Parent) -> Operations {
+    let remove = |position: usize| operation("remove", &["metadata", "ownerReferences", &position.to_string()], None);
+    guarded(live, owner_reference(live, parent).map(remove).into_iter().collect())
+}
+
+/// Returns the patch that renames the field manager at `position` of `managedFields`.
+pub(crate) fn rename_manager(live: &Value, position: usize, manager: &str) -> Operations {
+    let path = ["metadata", "managedFields", &position.to_string(), "manager"];
+    guarded(live, vec![operation("replace", &path, Some(manager.into()))])
+}
+
+fn forget_except(live: &Value, parent: &Parent, retained: Option<&str>) -> Operations {
     let mut operations = Vec::new();
     let application = live.label(APPLICATION).filter(|value| Some(*value) == parent.family.application());
     let is_ours = |key: &str| is_tracking_label(key) || key == APPLICATION && application.is_some();
-    remove_labels(live, is_ours, &mut operations);
+    remove_labels(live, |key| is_ours(key) && Some(key) != retained, &mut operations);
     remove_at(live, "annotations", SERVICE_ACCOUNT, &mut operations);
     if let Some(position) = owner_reference(live, parent) {
         operations.push(operation("remove", &["metadata", "ownerReferences", &position.to_string()], None));

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod common;
+mod model;
 
 use common::{Fixture, Recorded, config_map, map, parent, permit, run};
 use keeper::{Creation, Deletion, Extent, Policy, tracking};
