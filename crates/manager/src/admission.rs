@@ -7,3 +7,4 @@ pub mod review;
 
 pub use chain::Admission;
 pub use runtime::admission::Request;
+pub use tenancy::admission::Context;

@@ -2,25 +2,30 @@
 
 use crate::admission::{Admission, BY_PENDING, BY_PROTECTED, pending, protected, reduce};
 use crate::api::{
-    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES,
-    TENANTS,
+    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS,
+    TENANT_OWNERS, TENANT_RESOURCES, TENANTS, labels,
 };
 use crate::permit::controller as permit_controller;
 use crate::permit::controller::Permits;
 use crate::permit::template_controller::PermitTemplates;
+use crate::quota::{self, projection::GlobalQuotas};
 use crate::replication::controller::Replications;
 use crate::replication::pending::PendingScopes;
 use crate::replication::{self, controller as replication_controller};
 use crate::resources::identity::Defaults;
 use crate::shared::{BY_ACCOUNT, Shared};
-use crate::tenant::controller::{ROLE_BINDINGS, Tenants, role_bindings_selection};
-use crate::tenant::fairness;
+use crate::tenant::controller::{Tenants, watch_classes};
 use crate::tenant::index::{TENANT_LABEL, Tenancy};
+use crate::tenant::provisioner::Provisioner;
+use crate::tenant::summaries::Summaries;
+use crate::tenant::volumes::Volumes;
+use crate::tenant::{fairness, is_declared_anew, owners};
 use client::cache::Selection;
 use client::events::Recorder;
-use client::resources::NAMESPACES;
-use client::{Cache, Change, Client, Clock, Queue};
+use client::resources::{CLUSTER_ROLE_BINDINGS, NAMESPACES, SERVICE_ACCOUNTS};
+use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
+use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::metrics::Metrics;
@@ -50,7 +55,6 @@ pub struct Controllers {
     shared: Arc<Shared>,
     tenants: Arc<Cache>,
     namespaces: Arc<Cache>,
-    bindings: Arc<Cache>,
 }
 
 impl Controllers {
@@ -59,7 +63,11 @@ impl Controllers {
         let open = |resource: &client::Resource| Cache::open(client.api(resource), Selection::default());
         let reduced = |resource| Cache::open_reduced(client.api(resource), Selection::default(), reduce);
         let (tenants, namespaces) = (open(&TENANTS), open(&NAMESPACES));
-        let bindings = Cache::open(client.api(&ROLE_BINDINGS), role_bindings_selection());
+        let promoted = |label: &str| {
+            let selection =
+                Selection { label_selector: format!("{label}=true"), metadata_only: true, ..Selection::default() };
+            Cache::open(client.api(&SERVICE_ACCOUNTS), selection)
+        };
         let shared = Arc::new(Shared {
             keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
             recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
@@ -67,6 +75,15 @@ impl Controllers {
             tenancy: Tenancy::new(tenants.clone(), namespaces.clone()),
             replications: fairness::queue(&namespaces),
             configurations: open(&CONFIGURATIONS),
+            tenant_owners: open(&TENANT_OWNERS),
+            global_quotas: open(&GLOBAL_QUOTAS),
+            cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
+            promoted_owners: promoted(labels::PROMOTE_OWNER),
+            promoted_accounts: promoted(labels::PROMOTE),
+            classes: Default::default(),
+            rules: Default::default(),
+            ledger_locks: Default::default(),
+            lacks_admission: false.into(),
             tenant_resources: reduced(&TENANT_RESOURCES),
             global_tenant_resources: reduced(&GLOBAL_TENANT_RESOURCES),
             permits: open(&PERMITS),
@@ -81,7 +98,11 @@ impl Controllers {
         for cache in [
             &tenants,
             &namespaces,
-            &bindings,
+            &shared.tenant_owners,
+            &shared.global_quotas,
+            &shared.cluster_role_bindings,
+            &shared.promoted_owners,
+            &shared.promoted_accounts,
             &shared.configurations,
             &shared.tenant_resources,
             &shared.global_tenant_resources,
@@ -96,6 +117,13 @@ impl Controllers {
             cache.index(BY_PENDING, pending);
             cache.index(BY_ACCOUNT, recorded_accounts);
         }
+        shared.tenant_owners.index(owners::BY_SUBJECT, |owner| vec![owner.sub("spec").text("name").to_owned()]);
+        shared
+            .cluster_role_bindings
+            .index(owners::BY_ROLE, |binding| vec![binding.sub("roleRef").text("name").to_owned()]);
+        shared
+            .global_quotas
+            .index(quota::BY_TENANT, |quota| vec![quota::confined_to(quota).unwrap_or_default().to_owned()]);
         options.admission.begin(&shared);
         let weak = Arc::downgrade(&shared);
         options.metrics.add_collector(move |out| {
@@ -103,17 +131,15 @@ impl Controllers {
                 crate::metrics::collect(out, &shared);
             }
         });
-        Controllers { shared, tenants, namespaces, bindings }
+        Controllers { shared, tenants, namespaces }
     }
 
     /// Runs the controllers, until it is dropped.
     pub async fn run(self) {
-        let Controllers { shared, tenants, namespaces, bindings } = self;
+        let Controllers { shared, tenants, namespaces } = self;
         let mut tasks = JoinSet::new();
 
-        let queue = Queue::default();
-        on_tenancy(&tenants, &namespaces, &bindings, &queue);
-        runner::run(&mut tasks, Arc::new(Tenants::new(shared.clone(), bindings)), &queue, WIDTH, &shared.metrics);
+        let _ledgers = run_tenants(&mut tasks, &shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.
         let replications = Replications::new(shared.clone());
@@ -194,31 +220,17 @@ fn on_templates(templates: [&Arc<Cache>; 2], namespaces: &Cache, queue: &Queue) 
     });
 }
 
-/// Tenants are worked on when they, their namespaces or their role bindings change.
-fn on_tenancy(tenants: &Cache, namespaces: &Cache, bindings: &Cache, queue: &Queue) {
-    let own = queue.clone();
-    tenants.subscribe(move |change| {
-        if is_declared_anew(change) {
-            own.add(change.key());
-        }
-    });
-    for cache in [namespaces, bindings] {
-        let queue = queue.clone();
-        cache.subscribe(move |change| {
-            for tenant in [&change.old, &change.new].into_iter().flatten().filter_map(|o| o.label(TENANT_LABEL)) {
-                queue.add(tenant.to_owned());
-            }
-        });
-    }
-}
-
-/// Whether a change is more than one of the status.
-fn is_declared_anew(change: &Change) -> bool {
-    let (Some(old), Some(new)) = (&change.old, &change.new) else { return true };
-    let metadata = |o: &Value, key: &str| o.at(&["metadata", key]).cloned();
-    ["generation", "deletionTimestamp", "labels", "annotations", "finalizers"]
-        .iter()
-        .any(|key| metadata(old, key) != metadata(new, key))
+/// Starts the controllers of Tenants and the kinds around them. Returns a cache that must be kept alive.
+fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) -> Arc<Cache> {
+    let [tenants, quotas, rbac, summaries, volumes]: [Queue; 5] = Default::default();
+    let metrics = &shared.metrics;
+    tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
+    runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
+    runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);
+    runner::run(tasks, Arc::new(GlobalQuotas::new(shared.clone(), &quotas)), &quotas, WIDTH, metrics);
+    runner::run(tasks, Arc::new(Summaries::new(shared.clone(), &summaries)), &summaries, 1, metrics);
+    runner::run(tasks, Arc::new(Volumes::new(shared.clone(), &volumes)), &volumes, 1, metrics);
+    quota::ledger::watch(shared, tenants, quotas)
 }
 
 fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
@@ -245,7 +257,14 @@ fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
     let weak = Arc::downgrade(shared);
     tenants.subscribe(move |change| {
         let Some(shared) = weak.upgrade() else { return };
-        if is_declared_anew(change) {
+        let differs =
+            |path: &[&str]| change.old.as_ref().map(|o| o.at(path)) != change.new.as_ref().map(|o| o.at(path));
+        // Templates read these parts of the status.
+        if ["uid", "generation", "deletionTimestamp", "labels", "annotations"]
+            .iter()
+            .any(|field| differs(&["metadata", field]))
+            || ["owners", "classes", "promotions"].iter().any(|field| differs(&["status", field]))
+        {
             enqueue(&shared, change.object().name(), None);
         }
     });

@@ -2,6 +2,7 @@
 //!
 //! * [`api`]: the kinds and their CRDs;
 //! * [`tenant`], [`replication`], [`permit`]: one folder per controller;
+//! * `quota`: limits that several namespaces share;
 //! * [`resources`]: the `resources` blocks that replications and permits share;
 //! * [`admission`]: defaults, validation and the protection of managed objects.
 
@@ -10,6 +11,7 @@ pub mod api;
 mod controllers;
 mod metrics;
 pub mod permit;
+mod quota;
 pub mod replication;
 pub mod resources;
 mod shared;

@@ -1,18 +1,25 @@
 //! State shared by the controllers and admission.
 
+use crate::api::configuration::{self, Configuration};
+use crate::api::subject::{any_includes, is_superuser};
+use crate::quota::ledger::Locks;
 use crate::replication::pending::PendingScopes;
 use crate::replication::{Account, controller as replication_controller};
 use crate::resources::identity::Defaults;
+use crate::tenant::classes::Classes;
 use crate::tenant::index::Tenancy;
+use crate::tenant::rules::RuleCache;
 use client::events::{EventType, Marks, Recorder};
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
+use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::Request;
 use runtime::metrics::Metrics;
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The index of parents by the users that work for them.
 pub(crate) const BY_ACCOUNT: &str = "account";
@@ -28,6 +35,18 @@ pub(crate) struct Shared {
     pub metrics: Metrics,
     pub tenancy: Tenancy,
     pub configurations: Arc<Cache>,
+    pub tenant_owners: Arc<Cache>,
+    pub global_quotas: Arc<Cache>,
+    pub cluster_role_bindings: Arc<Cache>,
+    /// ServiceAccounts that are labelled as owners.
+    pub promoted_owners: Arc<Cache>,
+    /// ServiceAccounts that are labelled for the promotions in rules.
+    pub promoted_accounts: Arc<Cache>,
+    pub classes: Classes,
+    pub rules: RuleCache,
+    pub ledger_locks: Locks,
+    /// Set when the API server is known not to call admission.
+    pub lacks_admission: AtomicBool,
     pub tenant_resources: Arc<Cache>,
     pub global_tenant_resources: Arc<Cache>,
     pub permits: Arc<Cache>,
@@ -47,6 +66,16 @@ impl Shared {
     /// The service accounts that stand in where none is named.
     pub fn defaults(&self) -> Defaults {
         Defaults::read(self.configurations.get("", "default").as_deref())
+    }
+
+    /// Returns the current configuration.
+    pub fn configuration(&self) -> Configuration {
+        Configuration(self.configurations.get("", configuration::NAME))
+    }
+
+    /// Returns whether the API server is known not to call admission.
+    pub fn lacks_admission(&self) -> bool {
+        self.lacks_admission.load(Ordering::Relaxed)
     }
 
     pub fn now(&self) -> jiff::Timestamp {
@@ -76,14 +105,19 @@ impl Shared {
             || self.parents().into_iter().any(|cache| !cache.indexed(BY_ACCOUNT, user).is_empty())
     }
 
-    /// Tells people that something is wrong with an object. Where events about what is in no namespace go is configured.
+    /// Records a warning event.
     pub fn warn(&self, object: &Value, reason: &str, message: &str) {
+        self.event(object, EventType::Warning, reason, message);
+    }
+
+    /// Records an event. The configuration specifies the namespace for events about cluster-scoped objects.
+    pub fn event(&self, object: &Value, kind: EventType, reason: &str, message: &str) {
         let configuration = self.configurations.get("", "default");
         let namespace = configuration.as_deref().and_then(|c| c.str_at(&["spec", "events", "namespace"]));
         let marks = Marks { namespace: namespace.unwrap_or_default(), ..Marks::default() };
         let end = message.char_indices().nth(LONGEST_EVENT).map_or(message.len(), |(at, _)| at);
         let message = message.get(..end).unwrap_or(message);
-        self.recorder.event_with(object, marks, EventType::Warning, reason, message);
+        self.recorder.event_with(object, marks, kind, reason, message);
     }
 
     /// There is work for a TenantResource or GlobalTenantResource.
@@ -120,17 +154,6 @@ impl Shared {
 
     /// Whether whoever writes is an administrator: by the configuration, or of the cluster.
     pub fn is_administrator(&self, request: &Request<'_>) -> bool {
-        if request.groups.iter().any(|g| g == "system:masters") {
-            return true;
-        }
-        let configuration = self.configurations.get("", "default");
-        let all = configuration.as_deref().and_then(|c| c.at(&["spec", "administrators"])).and_then(Value::as_array);
-        all.unwrap_or_default().iter().any(|a| {
-            let name = a.str_at(&["name"]).unwrap_or_default();
-            match a.str_at(&["kind"]) {
-                Some("Group") => request.groups.iter().any(|g| g == name),
-                _ => request.user == name,
-            }
-        })
+        is_superuser(request) || any_includes(self.configuration().spec().list("administrators"), request)
     }
 }

@@ -7,6 +7,7 @@ use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING};
 use std::sync::{Arc, OnceLock};
+use tenancy::admission::Context;
 
 /// The manager's admission chain. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -78,24 +79,55 @@ impl Admission {
         self.user.get_or_init(|| user);
     }
 
-    /// Applies defaults and overwrites fields that users may not set. Returns whether the object changed.
+    /// Runs all mutations. Returns whether the object changed.
+    ///
+    /// # Errors
+    ///
+    /// The reason for rejecting the write.
+    pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+        let changed = self.families.tenancy && self.tenancy.mutate_request(request, object).await?;
+        Ok(self.mutate_application(request, object)? || changed)
+    }
+
+    /// Runs all checks. `object` is the object to be stored, or `None` for a delete.
+    ///
+    /// # Errors
+    ///
+    /// The reason for rejecting the write.
+    pub async fn validate_request(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        context: &mut Context<'_>,
+    ) -> Result<(), String> {
+        if self.families.tenancy {
+            self.tenancy.validate_request(request, object, context).await?;
+        }
+        Ok(())
+    }
+
+    /// Runs the part of [`Admission::mutate_request`] that needs no I/O, which excludes tenant rules.
     ///
     /// # Errors
     ///
     /// The reason for rejecting the write.
     pub fn mutate(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        let mut changed = self.families.tenancy && self.tenancy.mutate(request, object)?;
+        let changed = self.families.tenancy && self.tenancy.mutate(request, object)?;
+        Ok(self.mutate_application(request, object)? || changed)
+    }
+
+    fn mutate_application(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
         if self.families.applications
             && self.authenticates
             && is_application(request)
             && self.user.get().ok_or(STARTING)? != request.user
         {
-            changed |= identity::mutate(request, object)?;
+            return identity::mutate(request, object);
         }
-        Ok(changed)
+        Ok(false)
     }
 
-    /// Validates a write. `object` is the object to be stored, or `None` for a delete.
+    /// Runs the part of [`Admission::validate_request`] that needs no I/O, which excludes tenant rules and quotas.
     ///
     /// # Errors
     ///

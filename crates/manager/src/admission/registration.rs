@@ -134,11 +134,11 @@ mod tests {
                 .map(|n| format!("{n}.stanchion-manager.capsule.clastix.io Fail https://here:9443/mutate"))
         );
         assert_eq!(
-            webhooks(&validating),
+            webhooks(&validating)[..6],
             ["kinds", "permits", "statuses", "namespaces", "accounts", "protection"]
                 .map(|n| format!("{n}.stanchion-manager.capsule.clastix.io Fail https://here:9443/validate"))
         );
-        assert!(webhooks(&mutating)[3].starts_with("metadata.stanchion-manager.capsule.clastix.io Ignore"));
+        assert!(webhooks(&mutating)[3].starts_with("metadata.stanchion-manager.capsule.clastix.io Fail"));
         let endpoint = Endpoint::Service { namespace: "n".into(), name: "s".into(), port: 443 };
         assert_eq!(endpoint.client_config("/x", "PEM").str_at(&["service", "name"]), Some("s"));
         assert_eq!(endpoint.client_config("/x", "PEM").str_at(&["caBundle"]), Some("UEVN"));

@@ -1,6 +1,6 @@
 //! AdmissionReviews (`admission.k8s.io/v1`): what an API server asks a webhook, and the answers.
 
-use super::{Admission, Request};
+use super::{Admission, Context, Request};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use object::{Map, Value, json, map};
@@ -14,21 +14,53 @@ pub enum Step {
     Validate,
 }
 
-/// Answers a review.
+/// Returns the response to an AdmissionReview.
 ///
 /// # Errors
 ///
-/// What was sent is no review, or the manager is not ready yet; the caller shall be told so, and its server then does as the
-/// registration's failure policy says.
-pub fn answer(admission: &Admission, step: Step, review: &Value, now: Timestamp) -> Result<Value, String> {
-    let Some(asked) = review.get("request").filter(|r| r.as_object().is_some()) else {
-        return Err("this is no AdmissionReview with a request".to_owned());
+/// The input is not a review, or the manager is not ready. The API server then applies the webhook's failure policy.
+pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Timestamp) -> Result<Value, String> {
+    let review = Review::read(admission, review)?;
+    let (request, mut warnings) = (review.request(now), Vec::new());
+    let result = match (step, review.field("object")) {
+        (Step::Validate, object) => {
+            let mut context =
+                Context { dry_run: review.field("dryRun") == Some(&Value::Bool(true)), warnings: &mut warnings };
+            admission.validate_request(&request, object, &mut context).await.map(|()| Vec::new())
+        }
+        (Step::Mutate, None) => Ok(Vec::new()),
+        (Step::Mutate, Some(object)) => {
+            let mut changed = object.clone();
+            admission.mutate_request(&request, &mut changed).await.map(|_| patch(object, &changed))
+        }
     };
-    if !admission.is_ready() {
-        return Err("the manager is starting; try again".to_owned());
+    Ok(response(&review, result, warnings))
+}
+
+/// Runs the part of [`respond`] that needs no I/O, which excludes tenant rules and quotas.
+///
+/// # Errors
+///
+/// Those of [`respond`].
+pub fn answer(admission: &Admission, step: Step, review: &Value, now: Timestamp) -> Result<Value, String> {
+    let review = Review::read(admission, review)?;
+    let result = match (step, review.field("object")) {
+        (Step::Validate, object) => admission.validate(&review.request(now), object).map(|()| Vec::new()),
+        (Step::Mutate, None) => Ok(Vec::new()),
+        (Step::Mutate, Some(object)) => {
+            let mut changed = object.clone();
+            admission.mutate(&review.request(now), &mut changed).map(|_| patch(object, &changed))
+        }
+    };
+    Ok(response(&review, result, Vec::new()))
+}
+
+fn response(review: &Review<'_>, result: Result<Vec<Value>, String>, warnings: Vec<String>) -> Value {
+    let mut response = map! { "uid" => text(review.body, &["uid"]) };
+    if !warnings.is_empty() {
+        response.insert("warnings", warnings);
     }
-    let mut response = map! { "uid" => text(asked, &["uid"]) };
-    match judge(admission, step, asked, now) {
+    match result {
         Ok(patch) => {
             response.insert("allowed", true);
             if !patch.is_empty() {
@@ -42,7 +74,7 @@ pub fn answer(admission: &Admission, step: Step, review: &Value, now: Timestamp)
         }
     }
     let answer = map! { "apiVersion" => "admission.k8s.io/v1", "kind" => "AdmissionReview", "response" => response };
-    Ok(answer.into())
+    answer.into()
 }
 
 /// Who asks for the write that a review is about.
@@ -55,37 +87,51 @@ pub fn is_refusal(answer: &Value) -> bool {
     answer.at(&["response", "allowed"]).and_then(Value::as_bool) == Some(false)
 }
 
-fn judge(admission: &Admission, step: Step, asked: &Value, now: Timestamp) -> Result<Vec<Value>, String> {
-    let there = |key: &str| asked.get(key).filter(|v| !v.is_null());
-    let groups = asked.at(&["userInfo", "groups"]).and_then(Value::as_array).unwrap_or_default();
-    let groups: Vec<String> = groups.iter().filter_map(Value::as_str).map(str::to_owned).collect();
-    let request = Request {
-        operation: text(asked, &["operation"]),
-        group: text(asked, &["resource", "group"]),
-        resource: text(asked, &["resource", "resource"]),
-        kind: text(asked, &["kind", "kind"]),
-        subresource: text(asked, &["subResource"]),
-        namespace: text(asked, &["namespace"]),
-        name: text(asked, &["name"]),
-        user: text(asked, &["userInfo", "username"]),
-        groups: &groups,
-        old: there("oldObject"),
-        now,
-    };
-    let object = there("object");
-    object.map(client::decode::check_readable).transpose().map_err(|error| error.to_string())?;
-    match (step, object) {
-        (Step::Validate, object) => admission.validate(&request, object).map(|()| Vec::new()),
-        (Step::Mutate, None) => Ok(Vec::new()),
-        (Step::Mutate, Some(object)) => {
-            let mut changed = object.clone();
-            let mut patch = Vec::new();
-            if admission.mutate(&request, &mut changed)? {
-                operations("", object, &changed, &mut patch);
-            }
-            Ok(patch)
+/// The `request` of an AdmissionReview.
+struct Review<'a> {
+    body: &'a Value,
+    groups: Vec<String>,
+}
+
+impl<'a> Review<'a> {
+    fn read(admission: &Admission, review: &'a Value) -> Result<Self, String> {
+        let body = review
+            .get("request")
+            .filter(|r| r.as_object().is_some())
+            .ok_or("expected an AdmissionReview with a request")?;
+        if !admission.is_ready() {
+            return Err(runtime::admission::STARTING.to_owned());
+        }
+        let groups = body.at(&["userInfo", "groups"]).and_then(Value::as_array).unwrap_or_default();
+        Ok(Review { body, groups: groups.iter().filter_map(Value::as_str).map(str::to_owned).collect() })
+    }
+
+    fn field(&self, name: &str) -> Option<&'a Value> {
+        self.body.get(name).filter(|value| !value.is_null())
+    }
+
+    fn request(&self, now: Timestamp) -> Request<'_> {
+        let body = self.body;
+        Request {
+            operation: text(body, &["operation"]),
+            group: text(body, &["resource", "group"]),
+            resource: text(body, &["resource", "resource"]),
+            kind: text(body, &["kind", "kind"]),
+            subresource: text(body, &["subResource"]),
+            namespace: text(body, &["namespace"]),
+            name: text(body, &["name"]),
+            user: text(body, &["userInfo", "username"]),
+            groups: &self.groups,
+            old: self.field("oldObject"),
+            now,
         }
     }
+}
+
+fn patch(from: &Value, to: &Value) -> Vec<Value> {
+    let mut patch = Vec::new();
+    operations("", from, to, &mut patch);
+    patch
 }
 
 fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {

@@ -100,14 +100,16 @@ impl Reviewer {
     }
 
     async fn answer(&self, step: Step, request: &Value) -> Result<Value, String> {
-        let mut answer = review::answer(&self.admission, step, request, Timestamp::now())?;
+        let mut answer = review::respond(&self.admission, step, request, Timestamp::now()).await?;
         if review::user(request).starts_with("system:serviceaccount:") {
             for _ in 0..RECHECKS {
-                if !review::is_refusal(&answer) {
+                // Only protection depends on a status that this replica may not have seen yet.
+                let message = answer.str_at(&["response", "status", "message"]).unwrap_or_default();
+                if !message.starts_with("protected by") && !message.ends_with("set by the controller only") {
                     break;
                 }
                 tokio::time::sleep(RECHECK_INTERVAL).await;
-                answer = review::answer(&self.admission, step, request, Timestamp::now())?;
+                answer = review::respond(&self.admission, step, request, Timestamp::now()).await?;
             }
         }
         Ok(answer)

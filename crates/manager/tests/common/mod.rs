@@ -64,8 +64,10 @@ impl Admission for Managed {
         object: Option<&'a mut Value>,
         _: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
-        let changed = object.map_or(Ok(false), |object| self.0.mutate(&request(&a), object));
-        Box::pin(std::future::ready(changed.map_err(|why| refused(&a, why))))
+        Box::pin(async move {
+            let Some(object) = object else { return Ok(false) };
+            self.0.mutate_request(&request(&a), object).await.map_err(|why| refused(&a, why))
+        })
     }
 
     fn validate<'a>(
@@ -73,11 +75,13 @@ impl Admission for Managed {
         _: &'a Server,
         a: Attributes<'a>,
         object: Option<&'a Value>,
-        _: &'a mut Vec<String>,
+        warnings: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
-        let verdict = self.0.validate(&request(&a), object).map_err(|why| refused(&a, why));
         let (gate, name) = (&self.1, object.filter(|o| o.annotation(HELD).is_some()).map(Value::name));
         Box::pin(async move {
+            let mut context = manager::admission::Context { dry_run: a.dry_run, warnings };
+            let verdict =
+                self.0.validate_request(&request(&a), object, &mut context).await.map_err(|why| refused(&a, why));
             if let Some(name) = name.filter(|_| !*gate.is_open.borrow()) {
                 gate.held.lock().unwrap().insert(name.to_owned());
                 let _ = gate.is_open.subscribe().wait_for(|is_open| *is_open).await;

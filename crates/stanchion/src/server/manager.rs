@@ -10,7 +10,6 @@ use apiserver::auth::UserInfo;
 use apiserver::catalogue::Resource;
 use client::Client;
 use object::{Status, Value};
-use std::future::ready;
 use std::sync::Arc;
 
 /// The user as whom the controllers work.
@@ -84,8 +83,10 @@ impl Admission for Managed {
         object: Option<&'a mut Value>,
         _: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
-        let changed = object.map_or(Ok(false), |object| self.0.mutate(&request(&attributes), object));
-        Box::pin(ready(changed.map_err(|why| refused(&attributes, &why))))
+        Box::pin(async move {
+            let Some(object) = object else { return Ok(false) };
+            self.0.mutate_request(&request(&attributes), object).await.map_err(|why| refused(&attributes, &why))
+        })
     }
 
     fn validate<'a>(
@@ -93,10 +94,15 @@ impl Admission for Managed {
         _: &'a Server,
         attributes: Attributes<'a>,
         object: Option<&'a Value>,
-        _: &'a mut Vec<String>,
+        warnings: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
-        let verdict = self.0.validate(&request(&attributes), object);
-        Box::pin(ready(verdict.map_err(|why| refused(&attributes, &why))))
+        Box::pin(async move {
+            let mut context = manager::admission::Context { dry_run: attributes.dry_run, warnings };
+            self.0
+                .validate_request(&request(&attributes), object, &mut context)
+                .await
+                .map_err(|why| refused(&attributes, &why))
+        })
     }
 
     fn concerns(&self, _: &Resource) -> bool {

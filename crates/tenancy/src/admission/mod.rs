@@ -1,25 +1,48 @@
 //! Admission: defaults and validation for Capsule's kinds, tenant rules, and the protection of managed objects.
-//! Decisions use the caches only.
+//!
+//! * `namespaces`: which tenant a namespace belongs to, and who may change it;
+//! * `rules`: the restrictions on objects in a tenant, one file per rule;
+//! * `specs`: validation of Capsule's own kinds;
+//! * `protection`, `generated`: objects that only the controllers may change;
+//! * [`webhooks`]: the requests that an external API server has to send here.
 
+mod generated;
 mod namespaces;
+mod nodes;
 mod permits;
 mod protection;
+mod quota;
+mod rules;
+mod specs;
 pub mod webhooks;
 
 pub(crate) use protection::{BY_PENDING, BY_PROTECTED, pending, protected, reduce};
 
-use crate::api::{
-    GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES,
-};
-use crate::permit::template::PermitTemplate;
-use crate::resources::block::{self, legacy_policy, policy};
-use crate::resources::condition::{ApplyCondition, Mode};
+use crate::api::subject::is_superuser;
+use crate::api::{GROUP, PERMITS, TENANTS, discovery};
 use crate::shared::Shared;
+use crate::tenant::index::TENANT_LABEL;
+use client::resources::NAMESPACES;
+use client::{Cache, Resource};
 use object::Value;
+use protection::is_part_of_the_cluster;
 use runtime::admission::{Request, STARTING};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
-/// The manager's part in admission. A clone is the same. Before the manager runs, everything passes but permits.
+/// How long a request waits for the caches.
+const CACHE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The attributes of a request beyond [`Request`], and the warnings for its response.
+#[derive(Debug)]
+pub struct Context<'a> {
+    /// Whether the write will not be stored. Admission then has no side effects.
+    pub dry_run: bool,
+    /// Warnings for the client.
+    pub warnings: &'a mut Vec<String>,
+}
+
+/// Tenant admission. Clones share their state.
 #[derive(Clone, Default)]
 pub struct Admission {
     shared: Arc<OnceLock<Arc<Shared>>>,
@@ -32,130 +55,169 @@ impl std::fmt::Debug for Admission {
 }
 
 impl Admission {
-    /// Whether decisions follow from what the server has.
+    /// Returns whether the caches have synced.
     pub fn is_ready(&self) -> bool {
         self.shared.get().is_some()
     }
 
-    /// From now on decisions follow from what these caches hold.
+    /// Connects admission to the synced caches. Only the first call has an effect.
     pub(crate) fn begin(&self, shared: &Arc<Shared>) {
-        // A second manager in one process would be a mistake of the program; the first one stays.
         let _ = self.shared.set(shared.clone());
     }
 
-    /// Gives an object what it lacks, and puts right what its writer may not say. Gives whether it changed.
+    /// Runs all mutations. Returns whether the object changed.
     ///
     /// # Errors
     ///
-    /// Why the write is not possible.
-    pub fn mutate(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        if request.group != GROUP {
-            return self.mutate_others(request, object);
-        }
-        let Some(shared) = self.shared.get() else {
-            let is_permit = request.resource == PERMITS.plural;
-            return if is_permit { Err(STARTING.to_owned()) } else { Ok(false) };
-        };
-        let stamped = namespaces::stamp(shared, request, object);
-        let changed = match (request.resource, request.subresource) {
-            (r, "") if r == TENANT_RESOURCES.plural || r == GLOBAL_TENANT_RESOURCES.plural => Ok(add_policies(object)),
-            (r, sub) if r == PERMITS.plural => permits::mutate(shared, request, sub, object),
-            _ => Ok(false),
-        };
-        changed.map(|changed| changed || stamped)
+    /// The reason for rejecting the write.
+    pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+        let request = &normalize(request, None);
+        let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
+        Ok(self.mutate(request, object)? | rules::mutate(shared, request, object).await?)
     }
 
-    /// What is not of the manager's own kinds: namespaces go to tenants, what is in them is labelled.
-    fn mutate_others(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        match self.shared.get() {
-            None => Ok(false),
-            Some(shared) if (request.group, request.resource) == ("", "namespaces") => {
-                namespaces::mutate(shared, request, object)
+    /// Runs all checks and reserves quota. `object` is the object to be stored, or `None` for a delete.
+    ///
+    /// # Errors
+    ///
+    /// The reason for rejecting the write.
+    pub async fn validate_request(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        context: &mut Context<'_>,
+    ) -> Result<(), String> {
+        let request = normalize(request, object);
+        let Some(shared) = self.synced(&request, object).await? else { return Ok(()) };
+        // An AdmissionReview names the kind of the subresource's body, not that of the object.
+        let mut parent = None;
+        if request.kind == "Scale" && !request.subresource.is_empty() {
+            parent = Box::pin(discovery::find(&shared.client, request.group, request.resource))
+                .await
+                .map_err(|e| e.to_string())?;
+        }
+        let request = &Request { kind: parent.as_ref().map_or(request.kind, |parent| &parent.kind), ..request };
+        self.validate(request, object)?;
+        if let Some(object) = object {
+            if request.group == GROUP && request.subresource.is_empty() {
+                Box::pin(specs::review(shared, request, object, context)).await?;
             }
-            Some(shared) => Ok(namespaces::stamp(shared, request, object)),
+            rules::validate(shared, request, object, context).await?;
         }
+        quota::admit(shared, request, object, context.dry_run).await
     }
 
-    /// Whether a write may happen; `object` is what will be stored, none for a delete.
+    /// Runs the mutations that need no I/O: defaults and tenant assignment, but no tenant rules. Servers call
+    /// [`Admission::mutate_request`].
     ///
     /// # Errors
     ///
-    /// Why it may not.
+    /// The reason for rejecting the write.
+    pub fn mutate(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+        let request = &normalize(request, None);
+        let Some(shared) = self.shared.get() else {
+            return if is(request, &PERMITS) { Err(STARTING.to_owned()) } else { Ok(false) };
+        };
+        let changed = match request.group {
+            _ if is(request, &NAMESPACES) => namespaces::mutate(shared, request, object)?,
+            _ if is(request, &PERMITS) => permits::mutate(shared, request, request.subresource, object)?,
+            GROUP if request.subresource.is_empty() => specs::mutate(request, object),
+            _ => false,
+        };
+        Ok(namespaces::stamp(shared, request, object) | changed)
+    }
+
+    /// Runs the checks that need no I/O: protection and tenant membership, but no tenant rules or shared quotas. Servers
+    /// call [`Admission::validate_request`].
+    ///
+    /// # Errors
+    ///
+    /// The reason for rejecting the write.
     pub fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
+        let request = &normalize(request, object);
         let Some(shared) = self.shared.get() else { return Ok(()) };
         protection::check(shared, request, object)?;
-        if (request.group, request.resource) == ("", "namespaces") {
-            return namespaces::validate(shared, request, object);
-        }
-        if request.group == GROUP && request.subresource == "status" {
-            return statuses(shared, request);
-        }
-        if request.group != GROUP || !request.subresource.is_empty() {
-            return Ok(());
-        }
-        let Some(object) = object else {
-            return if request.resource == PERMITS.plural { permits::delete(shared, request) } else { Ok(()) };
-        };
-        match request.resource {
-            r if r == TENANT_RESOURCES.plural || r == GLOBAL_TENANT_RESOURCES.plural => conditions(object),
-            r if r == PERMIT_TEMPLATES.plural || r == GLOBAL_PERMIT_TEMPLATES.plural => {
-                conditions(object)?;
-                PermitTemplate::read(object).map(drop)
-            }
-            r if r == PERMITS.plural => permits::validate(shared, request, object),
+        generated::validate(shared, request, object)?;
+        rules::cordoning::validate(shared, request)?;
+        match (request.group, request.resource, object) {
+            ("", "namespaces", _) => namespaces::validate(shared, request, object),
+            ("", "nodes", Some(node)) => nodes::validate(shared, request, node),
+            _ if is(request, &PERMITS) && !request.subresource.is_empty() => Ok(()),
+            (_, _, Some(permit)) if is(request, &PERMITS) => permits::validate(shared, request, permit),
+            _ if is(request, &PERMITS) => permits::delete(shared, request),
+            (GROUP, ..) => specs::validate(shared, request, object),
             _ => Ok(()),
         }
     }
-}
 
-/// What a status says of who works for a parent, and of what it manages, is believed: nobody else may say it.
-fn statuses(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
-    let is_believed = [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES].iter().any(|kind| request.resource == kind.plural);
-    match is_believed && !shared.is_controller(request.user) && !shared.is_administrator(request) {
-        true => Err("only the controller writes this status".to_owned()),
-        false => Ok(()),
-    }
-}
-
-/// Gives every block a policy that has none, from the fields of older versions.
-fn add_policies(object: &mut Value) -> bool {
-    let policy = legacy_policy(object.get("spec").unwrap_or(&Value::Null)).to_value();
-    let blocks = object.get_mut("spec").and_then(|s| s.get_mut("resources")).and_then(Value::as_array_mut);
-    let mut changed = false;
-    for block in blocks.into_iter().flatten() {
-        if block.get("policy").is_none_or(Value::is_null) {
-            block.set_at(&["policy"], policy.clone());
-            changed = true;
+    /// Waits until the caches hold the request's namespace and tenant, so that a write cannot outrun its restrictions.
+    /// Returns `None` for the writes that a starting server needs before there are caches.
+    async fn synced(&self, request: &Request<'_>, object: Option<&Value>) -> Result<Option<&Arc<Shared>>, String> {
+        if !self.is_ready() {
+            let is_governed = request.group == GROUP
+                || request.operation == "CREATE" && matches!(request.resource, "pods" | "persistentvolumeclaims")
+                || object.is_some_and(|object| object.label(TENANT_LABEL).is_some())
+                || request.old.is_some_and(|old| old.label(protection::PROTECTED_BY).is_some());
+            if !is_governed && (is_superuser(request) || is_part_of_the_cluster(request.user)) {
+                return Ok(None);
+            }
+            Box::pin(wait_until(|| self.is_ready())).await;
         }
-    }
-    changed
-}
-
-/// Whether the conditions of all blocks are such as may be written today.
-fn conditions(object: &Value) -> Result<(), String> {
-    for (i, block) in block::list(object, &["spec", "resources"]).iter().enumerate() {
-        let place = |e: String| format!("spec.resources[{i}].{e}");
-        policy(block).map_err(place)?;
-        if let Some(text) = block.str_at(&["policy", "condition"]) {
-            ApplyCondition::new(text, Mode::New).map_err(|e| place(format!("policy.condition: Invalid value: {e}")))?;
+        let shared = self.shared.get().ok_or(STARTING)?;
+        let tenancy = &shared.tenancy;
+        if !request.namespace.is_empty() && tenancy.namespace(request.namespace).is_none() {
+            Box::pin(catch_up(shared, &tenancy.namespaces, &NAMESPACES, request.namespace)).await?;
         }
+        let namespace = tenancy.namespace(request.namespace);
+        let tenant =
+            object.filter(|_| is(request, &NAMESPACES)).or(namespace.as_deref()).and_then(|n| n.label(TENANT_LABEL));
+        if let Some(tenant) = tenant.filter(|tenant| tenancy.tenants.get("", tenant).is_none()) {
+            Box::pin(catch_up(shared, &tenancy.tenants, &TENANTS, tenant)).await?;
+        }
+        Ok(Some(shared))
     }
-    Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use object::yaml;
-
-    #[test]
-    fn blocks_without_a_policy_get_one_once() {
-        let mut object =
-            yaml::parse(b"spec: {pruningOnDelete: false, resources: [{}, {policy: {creation: Merge}}]}").unwrap();
-        assert!(add_policies(&mut object));
-        let blocks = block::list(&object, &["spec", "resources"]).to_vec();
-        assert_eq!(blocks[0].str_at(&["policy", "deletion"]), Some("Orphan"));
-        assert_eq!(object::json::to_string(blocks[1].get("policy").unwrap()), r#"{"creation":"Merge"}"#);
-        assert!(!add_policies(&mut object));
+/// Waits until a cache holds a cluster-scoped object, if the object exists.
+async fn catch_up(shared: &Shared, cache: &Cache, resource: &Resource, name: &str) -> Result<(), String> {
+    if !object::names::dns1123_subdomain(name).is_empty() {
+        return Ok(());
     }
+    let live = shared
+        .client
+        .api(resource)
+        .find("", name)
+        .await
+        .map_err(|error| format!("failed to get {} {name}: {error}", resource.kind))?;
+    match live.is_none() || wait_until(|| cache.get("", name).is_some()).await {
+        true => Ok(()),
+        false => Err(format!("the manager has not observed {} {name} yet; try again", resource.kind)),
+    }
+}
+
+async fn wait_until(condition: impl Fn() -> bool) -> bool {
+    let deadline = tokio::time::Instant::now() + CACHE_TIMEOUT;
+    while !condition() && tokio::time::Instant::now() < deadline {
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
+    condition()
+}
+
+/// Makes a request identify its object in one way. A collection delete has no name, and kube-apiserver reports a Namespace
+/// as being in itself.
+fn normalize<'a>(request: &Request<'a>, object: Option<&'a Value>) -> Request<'a> {
+    let mut request = *request;
+    if request.name.is_empty() {
+        request.name = request.old.or(object).map_or("", Value::name);
+    }
+    match (request.group, request.resource) {
+        ("", "namespaces") => request.namespace = "",
+        ("", "pods") => request.kind = "Pod",
+        _ => {}
+    }
+    request
+}
+
+fn is(request: &Request<'_>, resource: &Resource) -> bool {
+    request.group == resource.group && request.resource == resource.plural
 }

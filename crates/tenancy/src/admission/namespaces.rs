@@ -1,104 +1,132 @@
-//! Namespaces of tenants: whose they are when they are made, and that they stay so; and the labels of what is in them.
+//! Tenant membership of namespaces: assignment on creation, and who may change or delete a namespace.
+//!
+//! [`validate`] does not rely on [`mutate`] having run.
 
-use crate::api::TENANTS;
+use super::protection::is_part_of_the_cluster;
+use crate::api::labels::TENANT_LABELS;
+use crate::api::matching::regex;
+use crate::api::subject::is_superuser;
+use crate::api::{GROUP, TENANTS};
 use crate::shared::Shared;
-use crate::tenant::index::TENANT_LABEL;
-use object::{Value, map};
+use crate::tenant::generated::reference;
+use crate::tenant::index::{TENANT_LABEL, is_owned_by, is_terminating};
+use crate::tenant::owners::{is_owner, is_tenant_user};
+use crate::tenant::provisioner::{PROBE, PROBE_REJECTED};
+use kinds::read::Read;
+use object::Value;
 use runtime::admission::Request;
 use runtime::status::is_deleted;
 use std::sync::Arc;
 
-/// The labels that say of an object in a tenant's namespace which tenant that is.
-const LABELS: [&str; 3] = [TENANT_LABEL, "projectcapsule.dev/tenant", "capsule.clastix.io/managed-by"];
+const NO_TENANT: &str = "You do not have any Tenant assigned: please, reach out to the system administrators";
 
-/// Gives a new namespace to a tenant: to the one that it names, or to the only one that its maker owns. It belongs to the
-/// tenant from then on.
-pub(super) fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-    if is_exempt(shared, request) {
+/// Assigns a new namespace to a tenant, and keeps the label and the owner reference of an existing one consistent.
+pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Value) -> Result<bool, String> {
+    if is_exempt(shared, request) || !request.subresource.is_empty() {
         return Ok(false);
     }
-    let named = object.label(TENANT_LABEL).filter(|name| !name.is_empty()).map(str::to_owned);
-    match (request.operation, named) {
-        ("CREATE", Some(name)) => match shared.tenancy.tenant(&name) {
-            Some(tenant) => Ok(own(&tenant, object)),
-            None if shared.is_administrator(request) => Ok(false),
-            None => Err(format!("tenant {name:?} not found")),
-        },
-        ("CREATE", None) if !shared.is_administrator(request) => {
-            let mut owned = shared.tenancy.tenants();
-            owned.retain(|tenant| !is_deleted(tenant) && is_owner(tenant, request));
-            match owned.as_slice() {
-                [] => Ok(false),
-                [tenant] => {
-                    object.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
-                    own(tenant, object);
-                    Ok(true)
-                }
-                _ => Err(format!("you own several tenants: say which one by the label {TENANT_LABEL}")),
+    let before = namespace.sub("metadata").clone();
+    let find = |name: Option<&str>| shared.tenancy.tenants.get("", name?);
+    let (requested, is_administrator) = (tenant_label(namespace), shared.is_administrator(request));
+    match request.old {
+        None if requested.is_none() && !is_administrator => {
+            if let Some(tenant) = choose_tenant(shared, request, namespace)? {
+                assign(namespace, Some(&tenant));
             }
         }
-        ("UPDATE", named) => {
-            let former = tenant_of(request.old);
-            let stays = former == named.as_deref();
-            let left = former.filter(|_| !stays).and_then(|former| shared.tenancy.tenant(former));
-            let left = left.is_some_and(|former| disown(&former, object));
-            // Who writes a namespace as a whole does not know to whom it belongs.
-            let tenant = named.and_then(|name| shared.tenancy.tenant(&name));
-            let its = tenant.filter(|tenant| !stays || request.old.is_some_and(|old| belongs(tenant, old)));
-            Ok(its.is_some_and(|tenant| own(&tenant, object)) || left)
+        None => {
+            if let Some(tenant) = find(requested) {
+                assign(namespace, Some(&tenant));
+            }
         }
-        _ => Ok(false),
+        Some(old) if is_administrator && requested != tenant_label(old) => {
+            // An administrator releases a namespace by removing the label and the reference; for a superuser, the label suffices.
+            let referenced =
+                references(namespace).first().map(|owner| owner.text("name")).filter(|_| !is_superuser(request));
+            let tenant = find(requested.or(referenced));
+            assign(namespace, tenant.as_deref());
+        }
+        Some(old) => {
+            // A write that drops only one of the two, such as a replace, keeps the namespace in its tenant.
+            let current = find(tenant_label(old)).filter(|tenant| is_owned_by(old, tenant));
+            if let Some(tenant) =
+                current.filter(|tenant| requested == Some(tenant.name()) || is_owned_by(namespace, tenant))
+            {
+                assign(namespace, Some(&tenant));
+            }
+        }
     }
+    Ok(before != *namespace.sub("metadata"))
 }
 
-/// Whether a namespace may be made, change or go.
-pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
-    if is_exempt(shared, request) || shared.is_administrator(request) {
+/// Checks a write to a namespace or to one of its subresources.
+pub(super) fn validate(shared: &Shared, request: &Request<'_>, namespace: Option<&Value>) -> Result<(), String> {
+    if request.operation == "CREATE" && request.name == PROBE {
+        return Err(PROBE_REJECTED.to_owned());
+    }
+    if is_exempt(shared, request) || is_superuser(request) {
         return Ok(());
     }
-    let (was, is) = (tenant_of(request.old), tenant_of(object));
-    if request.operation == "UPDATE" {
-        return if was == is {
-            Ok(())
-        } else {
-            Err("the tenant of a namespace is changed by administrators only".to_owned())
-        };
+    let is_administrator = shared.is_administrator(request);
+    let is_confined = !is_administrator && is_tenant_user(shared, request);
+    let tenant = namespace.or(request.old).and_then(tenant_label).and_then(|name| shared.tenancy.tenants.get("", name));
+    let owns = tenant.as_ref().is_some_and(|tenant| is_owner(shared, tenant, request));
+    match (request.old, namespace) {
+        (None, Some(new)) => {
+            check_join(new, tenant.as_deref())?;
+            match &tenant {
+                None if is_confined => return Err(NO_TENANT.to_owned()),
+                None => {}
+                Some(tenant) if owns || is_administrator => check_name(shared, tenant, new.name())?,
+                Some(tenant) => {
+                    return Err(format!(
+                        "can not assign the desired namespace to a non-owned Tenant: you are not an owner of tenant {:?}",
+                        tenant.name()
+                    ));
+                }
+            }
+        }
+        (Some(old), Some(new)) if tenant_label(old) != tenant_label(new) || references(old) != references(new) => {
+            let is_member = |namespace| tenant_label(namespace).is_some() || !references(namespace).is_empty();
+            let change = match (is_member(old), is_member(new)) {
+                _ if is_terminating(old) => {
+                    return Err("namespace tenant ownership can not change during termination".to_owned());
+                }
+                _ if is_administrator => return check_join(new, tenant.as_deref()),
+                (false, _) => "be patched into a tenant",
+                (true, false) => "remove tenant ownership",
+                (true, true) => "be migrated between tenants",
+            };
+            return Err(format!(
+                "namespace can not {change}: the tenant of a namespace is changed by administrators only"
+            ));
+        }
+        (Some(_), Some(_)) if is_confined && !owns => {
+            let why = if tenant.is_some() {
+                "denied patch request for this namespace"
+            } else {
+                "namespace is not owned by any tenant"
+            };
+            return Err(format!("{why}: you may change only the namespaces of your tenants"));
+        }
+        _ => {}
     }
-    let Some(tenant) = was.or(is).and_then(|name| shared.tenancy.tenant(name)) else { return Ok(()) };
-    let cordoned = tenant.at(&["spec", "cordoned"]).and_then(Value::as_bool) == Some(true);
-    if cordoned {
-        return Err(format!("tenant {:?} is cordoned: its namespaces are neither made nor deleted", tenant.name()));
-    }
-    if request.operation != "CREATE" {
-        return Ok(());
-    }
-    if !is_owner(&tenant, request) {
-        return Err(format!("you are not an owner of tenant {:?}", tenant.name()));
-    }
-    let quota = tenant.at(&["spec", "namespaceOptions", "quota"]).and_then(Value::as_int);
-    let count = i64::try_from(shared.tenancy.all_namespaces(tenant.name()).len()).unwrap_or(i64::MAX);
-    match quota {
-        // In the original's words.
-        Some(quota) if count >= quota => {
-            Err("Cannot exceed Namespace quota: please, reach out to the system administrators".to_owned())
+    match tenant.filter(|tenant| tenant.sub("spec").flag("cordoned") && !request.old.is_some_and(is_terminating)) {
+        Some(tenant) if is_confined || owns && !is_administrator => {
+            Err(format!("tenant {:?} is cordoned: its namespaces cannot be created, changed or deleted", tenant.name()))
         }
         _ => Ok(()),
     }
 }
 
-/// The tenant that a namespace names.
-fn tenant_of(namespace: Option<&Value>) -> Option<&str> {
-    namespace?.label(TENANT_LABEL).filter(|name| !name.is_empty())
-}
-
-/// Labels what is in a namespace of a tenant.
+/// Labels an object with the tenant of its namespace. Returns whether the object changed.
 pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) -> bool {
-    if request.namespace.is_empty() || !request.subresource.is_empty() || object.at(&["metadata"]).is_none() {
+    if request.namespace.is_empty() || !request.subresource.is_empty() || !object.has("metadata") {
         return false;
     }
     let Some(tenant) = shared.tenancy.tenant_of(request.namespace) else { return false };
     let mut changed = false;
-    for label in LABELS {
+    for label in TENANT_LABELS {
         if object.label(label) != Some(&tenant) {
             object.set_at(&["metadata", "labels", label], tenant.as_str().into());
             changed = true;
@@ -107,100 +135,93 @@ pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) 
     changed
 }
 
-fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
-    !request.subresource.is_empty()
-        || shared.is_controller(request.user)
-        || super::protection::is_part_of_the_cluster(request.user)
+/// Returns whether the manager or a component of the cluster sent the request.
+pub(super) fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
+    shared.is_controller(request.user) || is_part_of_the_cluster(request.user)
 }
 
-/// Whether whoever writes owns a tenant.
-fn is_owner(tenant: &Value, request: &Request<'_>) -> bool {
-    let owners = tenant.at(&["spec", "owners"]).and_then(Value::as_array).unwrap_or_default();
-    owners.iter().any(|owner| {
-        let name = owner.str_at(&["name"]).unwrap_or_default();
-        match owner.str_at(&["kind"]) {
-            Some("Group") => request.groups.iter().any(|group| group == name),
-            _ => request.user == name,
-        }
+/// Returns the user's only tenant, or else the one whose name is the longest prefix of the namespace's.
+fn choose_tenant(shared: &Shared, request: &Request<'_>, namespace: &Value) -> Result<Option<Arc<Value>>, String> {
+    let mut owned = shared.tenancy.tenants();
+    owned.retain(|tenant| !is_deleted(tenant) && is_owner(shared, tenant, request));
+    if owned.len() <= 1 {
+        return Ok(owned.pop());
+    }
+    let name = if namespace.name().is_empty() { namespace.meta_str("generateName") } else { namespace.name() };
+    let closest = owned.into_iter().filter(|tenant| has_prefix(tenant, name)).max_by_key(|tenant| tenant.name().len());
+    closest.map(Some).ok_or_else(|| {
+        format!("Unable to assign namespace to tenant: you own several tenants. Set the label {TENANT_LABEL}, or start the name with the tenant's")
     })
 }
 
-/// Whether a namespace belongs to a tenant.
-fn belongs(tenant: &Value, namespace: &Value) -> bool {
-    let all = namespace.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    all.iter().any(|owner| owner.str_at(&["uid"]) == Some(tenant.meta_str("uid")))
+/// Checks that the tenant that a namespace names accepts it, and that it references no other.
+fn check_join(namespace: &Value, tenant: Option<&Value>) -> Result<(), String> {
+    let uid = tenant.map(|tenant| tenant.meta_str("uid"));
+    match (tenant_label(namespace), tenant) {
+        (Some(name), None) => Err(format!("tenant {name:?} not found")),
+        (_, Some(tenant)) if is_deleted(tenant) => {
+            Err("tenant is terminating and does not accept new namespaces".to_owned())
+        }
+        _ if references(namespace).iter().any(|owner| Some(owner.text("uid")) != uid) => {
+            Err("tenant label and ownerReference must both be set consistently or both be absent".to_owned())
+        }
+        _ => Ok(()),
+    }
 }
 
-/// Lets a namespace belong to a tenant, so that it goes with it.
-fn own(tenant: &Arc<Value>, namespace: &mut Value) -> bool {
-    if belongs(tenant, namespace) {
-        return false;
+fn check_name(shared: &Shared, tenant: &Value, name: &str) -> Result<(), String> {
+    let configuration = shared.configuration();
+    // ServiceAccounts of this namespace include the manager's identity, and it holds the quota ledgers.
+    if name == crate::quota::ledger::namespace(shared) {
+        return Err(format!("namespace {name} is reserved for the manager"));
     }
-    let owner: Value = map! {
-        "apiVersion" => TENANTS.api_version(), "kind" => &*TENANTS.kind, "name" => tenant.name(),
-        "uid" => tenant.meta_str("uid"),
+    let protected = configuration.spec().text("protectedNamespaceRegex");
+    if !protected.is_empty() && regex(protected)?.is_match(name) {
+        return Err(format!(
+            "Creating namespaces with name matching {protected} regexp is not allowed; please, reach out to the system administrators"
+        ));
     }
-    .into();
-    let mut owners =
-        namespace.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default().to_vec();
-    owners.push(owner);
-    namespace.set_at(&["metadata", "ownerReferences"], Value::Array(owners));
-    true
+    let is_forced =
+        tenant.sub("spec").sub("forceTenantPrefix").as_bool().unwrap_or(configuration.spec().flag("forceTenantPrefix"));
+    if is_forced && !has_prefix(tenant, name) {
+        return Err(format!(
+            "The Namespace name must start with '{}-' when ForceTenantPrefix is enabled in the Tenant.",
+            tenant.name()
+        ));
+    }
+    Ok(())
 }
 
-/// Lets a namespace belong to a tenant no more.
-fn disown(tenant: &Value, namespace: &mut Value) -> bool {
-    if !belongs(tenant, namespace) {
-        return false;
-    }
-    let all = namespace.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    let rest = all.iter().filter(|owner| owner.str_at(&["uid"]) != Some(tenant.meta_str("uid"))).cloned();
-    let rest: Vec<Value> = rest.collect();
-    namespace.set_at(&["metadata", "ownerReferences"], Value::Array(rest));
-    true
+fn has_prefix(tenant: &Value, name: &str) -> bool {
+    name.strip_prefix(tenant.name()).is_some_and(|rest| rest.starts_with('-'))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use object::yaml;
+fn tenant_label(namespace: &Value) -> Option<&str> {
+    namespace.label(TENANT_LABEL).filter(|name| !name.is_empty())
+}
 
-    #[test]
-    fn owners_are_users_groups_and_accounts() {
-        let tenant = yaml::parse(
-            b"spec: {owners: [{kind: User, name: alice}, {kind: Group, name: ops}, {kind: ServiceAccount, name: 'system:serviceaccount:a:b'}]}",
-        )
-        .unwrap();
-        for (user, group, expected) in [
-            ("alice", "x", true),
-            ("bob", "ops", true),
-            ("system:serviceaccount:a:b", "x", true),
-            ("ops", "x", false),
-            ("bob", "alice", false),
-        ] {
-            let groups = [group.to_owned()];
-            let request = Request {
-                operation: "CREATE",
-                group: "",
-                resource: "namespaces",
-                kind: "Namespace",
-                subresource: "",
-                namespace: "",
-                name: "n",
-                user,
-                groups: &groups,
-                old: None,
-                now: jiff::Timestamp::UNIX_EPOCH,
-            };
-            assert_eq!(is_owner(&tenant, &request), expected, "{user} {group}");
+fn is_tenant_reference(owner: &Value) -> bool {
+    owner.text("kind") == TENANTS.kind && owner.text("apiVersion").split('/').next() == Some(GROUP)
+}
+
+fn references(namespace: &Value) -> Vec<&Value> {
+    namespace.sub("metadata").list("ownerReferences").iter().filter(|owner| is_tenant_reference(owner)).collect()
+}
+
+/// Makes `tenant` the only Tenant that a namespace references, and sets the label.
+fn assign(namespace: &mut Value, tenant: Option<&Value>) {
+    let is_kept = |owner: &Value| {
+        tenant.is_some_and(|t| owner.text("uid") == t.meta_str("uid") && owner.text("name") == t.name())
+    };
+    let mut owners = namespace.sub("metadata").list("ownerReferences").to_vec();
+    owners.retain(|owner| !is_tenant_reference(owner) || is_kept(owner));
+    if let Some(tenant) = tenant {
+        namespace.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
+        if !owners.iter().any(is_tenant_reference) {
+            owners.push(reference(&TENANTS, tenant));
         }
     }
-
-    #[test]
-    fn a_namespace_belongs_to_its_tenant_once() {
-        let tenant = Arc::new(yaml::parse(b"metadata: {name: t, uid: u}").unwrap());
-        let mut namespace = yaml::parse(b"metadata: {name: n}").unwrap();
-        assert!(own(&tenant, &mut namespace) && belongs(&tenant, &namespace));
-        assert!(!own(&tenant, &mut namespace));
+    if owners != namespace.sub("metadata").list("ownerReferences") {
+        namespace.set_at(&["metadata", "ownerReferences"], owners.into());
     }
 }

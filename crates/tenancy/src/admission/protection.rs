@@ -1,7 +1,6 @@
-//! Nobody but those who manage an object changes it while it is protected.
+//! Only the controller and the execution account may change a protected object.
 //!
-//! What protects an object is the inventory of a live parent. Labels alone neither protect nor authorise; they only may not
-//! be forged.
+//! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
 use crate::permit::controller::recorded_account;
 use crate::permit::record::phase;
@@ -26,8 +25,6 @@ const PENDING: &str = "pends";
 pub(super) const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
 /// What markers of single controllers begin with.
 pub(super) const MARKER: &str = "protection.projectcapsule.dev/";
-/// The label of what the tenant's controller manages.
-pub(super) const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
 
 /// The targets that a parent protects, as the index knows them: digests in base 16.
 pub(crate) fn protected(parent: &Value) -> Vec<String> {
@@ -84,14 +81,17 @@ fn digest(object: &ObjectKey) -> i64 {
 
 /// Whether somebody may write an object.
 pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
-    if !request.subresource.is_empty() || shared.is_controller(request.user) || is_part_of_the_cluster(request.user) {
+    if is_harmless(request, object) || shared.is_controller(request.user) || is_part_of_the_cluster(request.user) {
         return Ok(());
     }
     let is_account = shared.is_account(request.user);
     if let Some(object) = object.filter(|_| !is_account) {
         forged(request.old, object)?;
     }
-    let Some(old) = request.old else { return Ok(()) };
+    if request.operation == "CREATE" && request.subresource.is_empty() {
+        return Ok(());
+    }
+    let old = request.old.unwrap_or(&Value::Null);
     if request.operation == "DELETE" && !request.namespace.is_empty() {
         let namespace = shared.tenancy.namespace(request.namespace);
         if namespace.is_none_or(|n| is_terminating(&n)) {
@@ -101,9 +101,6 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if request.operation == "DELETE" && (request.group, request.resource) == ("", "serviceaccounts") {
         referenced(shared, request)?;
     }
-    if old.label(MANAGED_BY) == Some("controller") && is_of_a_tenant(old) && !shared.is_administrator(request) {
-        return Err("managed by a Tenant; only administrators and the controller may change it".to_owned());
-    }
     let target = ObjectKey {
         group: request.group.into(),
         kind: request.kind.into(),
@@ -111,7 +108,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         name: request.name.into(),
     };
     let key = format!("{:x}", digest(&target));
-    let parents: Vec<Arc<Value>> = shared.parents().iter().flat_map(|c| c.indexed(BY_PROTECTED, &key)).collect();
+    let parents = indexed(shared, BY_PROTECTED, &key);
     let Some(parent) = parents.first() else { return unrecorded(shared, request, old, &target, &key) };
     if is_account && parents.iter().any(|p| account(shared, p).as_deref() == Some(request.user)) {
         return Ok(());
@@ -132,7 +129,7 @@ fn unrecorded(
     if !labels.is_some_and(|labels| labels.keys().any(|label| label.starts_with(MARKER))) {
         return Ok(());
     }
-    let parents = shared.keeper.protectors(target);
+    let parents = most_privileged(shared.keeper.protectors(target), |parent| shared.keeper.is_restricted(parent));
     match parents.first() {
         Some(parent) if !parents.iter().any(|parent| shared.works_for(parent, request.user)) => {
             let (kind, name) = described(parent);
@@ -140,7 +137,7 @@ fn unrecorded(
         }
         Some(_) => Ok(()),
         None => {
-            let pending: Vec<_> = shared.parents().iter().flat_map(|cache| cache.indexed(BY_PENDING, key)).collect();
+            let pending = indexed(shared, BY_PENDING, key);
             match pending.first() {
                 Some(parent) if !pending.iter().any(|p| account(shared, p).as_deref() == Some(request.user)) => {
                     Err(refusal(parent.str_at(&["kind"]).unwrap_or("parent"), &client::cache::key(parent)))
@@ -149,6 +146,19 @@ fn unrecorded(
             }
         }
     }
+}
+
+fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
+    let parents = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
+    most_privileged(parents, |parent| crate::resources::boundary::is_restricted(parent))
+}
+
+/// Drops the restricted parents if there are others, so that declaring an object does not entitle an account to change it.
+fn most_privileged<T>(mut parents: Vec<T>, is_restricted: impl Fn(&T) -> bool) -> Vec<T> {
+    if !parents.iter().all(&is_restricted) {
+        parents.retain(|parent| !is_restricted(parent));
+    }
+    parents
 }
 
 /// The kind and the place of a parent that the keeper knows by this key.
@@ -162,7 +172,12 @@ fn described(key: &str) -> (&'static str, &str) {
 }
 
 fn refusal(kind: &str, name: &str) -> String {
-    format!("protected by {kind} {name}; only the controller or its service account may change it")
+    let managed = match kind {
+        "GlobalTenantResource" => " (managed by a global capsule replication)",
+        "TenantResource" => " (managed by a tenant capsule replication)",
+        _ => "",
+    };
+    format!("protected by {kind} {name}; only the controller or its service account may change it{managed}")
 }
 
 /// The controllers of the cluster itself, which do to every object what belongs to its kind: users, and what the names of
@@ -174,9 +189,18 @@ pub(super) fn is_part_of_the_cluster(user: &str) -> bool {
     CLUSTER.contains(&user) || CLUSTER_PREFIXES.iter().any(|prefix| user.starts_with(prefix))
 }
 
-fn is_of_a_tenant(object: &Value) -> bool {
-    let owners = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    owners.iter().any(|o| o.str_at(&["kind"]) == Some("Tenant"))
+/// Returns whether a request to a subresource leaves the object's desired state alone.
+fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
+    let is_workload = request.user.starts_with("system:serviceaccount:");
+    let is_unchanged =
+        |field: &&str| request.old.map(|o| o.at(&["metadata", field])) == object.map(|o| o.at(&["metadata", field]));
+    match request.subresource {
+        "token" => true,
+        // Schedulers and operators must be able to do their work. A status update can also carry metadata.
+        "binding" => is_workload,
+        "status" => is_workload && ["labels", "annotations", "ownerReferences", "finalizers"].iter().all(is_unchanged),
+        _ => request.operation == "CONNECT",
+    }
 }
 
 /// Whether somebody gives an object marks that only the manager may give, or takes them away.
@@ -202,6 +226,9 @@ fn account(shared: &Shared, parent: &Value) -> Option<String> {
 /// Whether a service account still works for somebody.
 fn referenced(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
     let user = format!("system:serviceaccount:{}:{}", request.namespace, request.name);
+    if shared.is_controller(&user) {
+        return Ok(());
+    }
     for cache in shared.parents() {
         for parent in cache.list() {
             if account(shared, &parent).as_deref() == Some(&user) && phase(&parent) != Phase::Expired {

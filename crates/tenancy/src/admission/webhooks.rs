@@ -1,92 +1,180 @@
 //! The webhooks that send writes to [`Admission`](super::Admission).
+//!
+//! Writes that concern a tenant or a protected object fail closed. Other writes fail open, so that administrators can operate
+//! the cluster while no manager runs.
 
-use super::protection::{CLUSTER, CLUSTER_PREFIXES, MANAGED_BY, MARKER, PROTECTED_BY};
-use crate::api::{
-    GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES,
-};
+use super::protection::{CLUSTER, CLUSTER_PREFIXES, MARKER, PROTECTED_BY};
+use super::specs::TRUSTED_STATUSES;
+use crate::api::GROUP;
+use crate::api::labels::{CONTROLLER, CORDONED, MANAGED_BY, ROLE_BINDING};
+use crate::api::subject::RBAC;
 use crate::tenant::index::TENANT_LABEL;
-use client::Resource;
+use crate::tenant::provisioner::PROBE;
+use kinds::read::list_mut;
+use object::go::quote;
 use object::{Value, map};
 use runtime::admission::{condition, not_the_manager, rule, webhook};
 
-const WRITES: [&str; 2] = ["CREATE", "UPDATE"];
-const ALL: [&str; 3] = ["CREATE", "UPDATE", "DELETE"];
+const WRITES: &[&str] = &["CREATE", "UPDATE"];
+const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
+const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
+const CLUSTER_ADMIN: &str = "authorizer.group('*').resource('*').check('*').allowed()";
+const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
+    && request.resource.group != 'authorization.k8s.io'";
 
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating(user: &str) -> Vec<Value> {
-    let (others, outsiders) = (not_the_manager(user), condition("not-the-cluster", outsiders()));
-    let permits = vec![PERMITS.plural.to_string(), format!("{}/status", PERMITS.plural)];
-    let namespaces = vec![others.clone(), outsiders.clone(), condition("is-of-a-tenant", of_tenants())];
-    let mut namespaced = rule("*", vec!["*".to_owned()], &WRITES);
-    namespaced.set_at(&["scope"], "Namespaced".into());
-    let mut metadata = webhook("metadata", namespaced, vec![outsiders]);
-    // A missing label is no reason to reject a write.
-    metadata.set_at(&["failurePolicy"], "Ignore".into());
-    let in_tenant = map! { "key" => TENANT_LABEL, "operator" => "Exists" };
-    metadata.set_at(&["namespaceSelector"], map! { "matchExpressions" => vec![Value::from(in_tenant)] }.into());
-    vec![
-        webhook("defaults", rule(GROUP, plurals(&[TENANT_RESOURCES, GLOBAL_TENANT_RESOURCES]), &WRITES), Vec::new()),
-        webhook("permits", rule(GROUP, permits, &WRITES), vec![others]),
-        webhook("namespaces", rule("", vec!["namespaces".to_owned()], &WRITES), namespaces),
-        metadata,
-    ]
+    let namespaces = |name| Hook::new(name, "", &["namespaces"], WRITES).for_users(user);
+    let hooks = [
+        Hook::new("defaults", GROUP, &["tenantresources", "globaltenantresources", "tenants"], WRITES).unless_cluster(),
+        Hook::new("permits", GROUP, &["resourcepermits", "resourcepermits/status"], WRITES).with(not_the_manager(user)),
+        namespaces("namespaces").when("concerns-tenants", concerns_tenants()),
+        tenant_objects("metadata", &["*"], user),
+        namespaces("other-namespaces").when("by-a-cluster-admin", by_cluster_admin()).fail_open(),
+    ];
+    hooks.map(|hook| hook.0).into()
 }
 
 /// Returns the validating webhooks of a manager that authenticates as `user`.
 pub fn validating(user: &str) -> Vec<Value> {
-    let outsiders = vec![not_the_manager(user), condition("not-the-cluster", outsiders())];
-    let and = |name, expression| [outsiders.clone(), vec![condition(name, expression)]].concat();
-    // Administrators may do everything, with or without a manager.
-    let users = and("not-an-administrator", people());
-    let kinds = plurals(&[TENANT_RESOURCES, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, GLOBAL_PERMIT_TEMPLATES]);
-    let statuses = [TENANT_RESOURCES, GLOBAL_TENANT_RESOURCES].map(|kind| format!("{}/status", kind.plural));
-    vec![
-        webhook("kinds", rule(GROUP, kinds, &WRITES), Vec::new()),
-        webhook("permits", rule(GROUP, plurals(&[PERMITS]), &ALL), outsiders.clone()),
-        webhook("statuses", rule(GROUP, statuses.to_vec(), &["UPDATE"]), users.clone()),
-        webhook("namespaces", rule("", vec!["namespaces".to_owned()], &ALL), users),
-        webhook("accounts", rule("", vec!["serviceaccounts".to_owned()], &["DELETE"]), outsiders.clone()),
-        webhook("protection", rule("*", vec!["*".to_owned()], &ALL), and("is-marked", marked())),
-    ]
+    let kinds = [
+        "tenantresources",
+        "globaltenantresources",
+        "resourcepermittemplates",
+        "globalresourcepermittemplates",
+        "tenants",
+        "tenantowners",
+        "capsuleconfigurations",
+        "globalresourcequotas",
+    ];
+    let statuses = TRUSTED_STATUSES.map(|resource| format!("{resource}/status"));
+    let namespaces = |name| Hook::new(name, "", &["namespaces", "namespaces/status", "namespaces/finalize"], ALL);
+    let is_probe = format!("object != null && object.metadata.name == {}", quote(PROBE));
+    let is_checked = format!(
+        "request.userInfo.username != {} && {} && !({SUPERUSER}) && ({})",
+        quote(user),
+        not_cluster(),
+        concerns_tenants()
+    );
+    // The bodies of these subresources do not carry the labels of their object.
+    let unlabelled = |name| Hook::new(name, "*", &["*/scale", "pods/eviction", "pods/binding"], WRITES).for_users(user);
+    let accounts = |name| Hook::new(name, "", &["serviceaccounts"], &["DELETE"]).for_users(user);
+    let hooks = [
+        Hook::new("kinds", GROUP, &kinds, WRITES).unless_cluster(),
+        Hook::new("permits", GROUP, &["resourcepermits"], ALL).for_users(user),
+        Hook::new("statuses", GROUP, &statuses.each_ref().map(String::as_str), &["UPDATE"])
+            .for_users(user)
+            .when("not-a-superuser", format!("!({SUPERUSER})")),
+        namespaces("namespaces").when("concerns-tenants", format!("{is_probe} || {is_checked}")),
+        accounts("accounts").in_namespaces(TENANT_LABEL),
+        Hook::new("protection", "*", &["*/*"], ALL).for_users(user).when("is-marked", is_marked()),
+        unlabelled("subresources").in_namespaces(TENANT_LABEL),
+        Hook::new("tenant-deletion", GROUP, &["tenants"], &["DELETE"]).when(
+            "is-protected",
+            "has(oldObject.spec) && has(oldObject.spec.preventDeletion) && oldObject.spec.preventDeletion".to_owned(),
+        ),
+        tenant_objects("rules", &["*", "pods/ephemeralcontainers", "pods/resize"], user),
+        Hook::new("cordoning", "*", &["*"], &["DELETE"]).for_users(user).in_namespaces(CORDONED),
+        Hook::new("nodes", "", &["nodes", "nodes/status"], &["UPDATE"]).for_users(user).fail_open(),
+        Hook::new("termination", RBAC, &["rolebindings"], &["DELETE"])
+            .with(not_the_manager(user))
+            .when("is-generated", has_label(ROLE_BINDING))
+            .fail_open(),
+        namespaces("other-namespaces").for_users(user).when("by-a-cluster-admin", by_cluster_admin()).fail_open(),
+        accounts("other-accounts").fail_open(),
+        unlabelled("other-subresources").fail_open(),
+    ];
+    // Validation reserves quota and records events.
+    hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
 }
 
-fn plurals(resources: &[Resource]) -> Vec<String> {
-    resources.iter().map(|resource| resource.plural.to_string()).collect()
+/// Returns a webhook for the objects that tenant rules apply to.
+fn tenant_objects(name: &str, resources: &[&str], user: &str) -> Hook {
+    let is_generated = format!(
+        "has(object.metadata.labels) && {0} in object.metadata.labels && object.metadata.labels[{0}] == '{CONTROLLER}'",
+        quote(MANAGED_BY)
+    );
+    Hook::new(name, "*", resources, WRITES)
+        .in_namespaces(TENANT_LABEL)
+        .when("not-ephemeral", NOT_EPHEMERAL.to_owned())
+        .when("not-an-update-by-the-cluster", format!("request.operation == 'CREATE' || {}", not_cluster()))
+        .when("not-generated", format!("request.userInfo.username != {} || !({is_generated})", quote(user)))
 }
 
-/// The cluster's own controllers do what belongs to a kind even while nobody answers here.
-fn outsiders() -> String {
-    let users: Vec<String> = CLUSTER.iter().map(|user| quoted(user)).collect();
-    let prefixes = CLUSTER_PREFIXES.map(|p| format!("!request.userInfo.username.startsWith({})", quoted(p)));
-    format!("!(request.userInfo.username in [{}]) && {}", users.join(", "), prefixes.join(" && "))
+struct Hook(Value);
+
+impl Hook {
+    fn new(name: &str, group: &str, resources: &[&str], operations: &[&str]) -> Self {
+        Hook(webhook(
+            name,
+            rule(group, resources.iter().map(|&resource| resource.to_owned()).collect(), operations),
+            Vec::new(),
+        ))
+    }
+
+    fn set(mut self, field: &str, value: Value) -> Self {
+        self.0.set_at(&[field], value);
+        self
+    }
+
+    fn with(self, condition: Value) -> Self {
+        let conditions =
+            [self.0.get("matchConditions").and_then(Value::as_array).unwrap_or_default(), &[condition]].concat();
+        self.set("matchConditions", conditions.into())
+    }
+
+    fn when(self, name: &str, expression: String) -> Self {
+        self.with(condition(name, expression))
+    }
+
+    fn unless_cluster(self) -> Self {
+        self.when("not-the-cluster", not_cluster())
+    }
+
+    /// Exempts the manager and the components of the cluster.
+    fn for_users(self, manager: &str) -> Self {
+        self.with(not_the_manager(manager)).unless_cluster()
+    }
+
+    fn fail_open(self) -> Self {
+        self.set("failurePolicy", "Ignore".into()).set("timeoutSeconds", 3_i64.into())
+    }
+
+    /// Limits the webhook to objects in namespaces that have a label.
+    fn in_namespaces(mut self, label: &str) -> Self {
+        list_mut(&mut self.0, "rules").iter_mut().for_each(|rule| rule.set_at(&["scope"], "Namespaced".into()));
+        self.set(
+            "namespaceSelector",
+            map! { "matchExpressions" => vec![map! { "key" => label, "operator" => "Exists" }] }.into(),
+        )
+    }
 }
 
-/// Namespaces that are of a tenant, and those that somebody makes who is no administrator of the cluster.
-fn of_tenants() -> String {
-    let label = quoted(TENANT_LABEL);
-    format!(
-        "{} || [object, oldObject].exists(o, o != null && \
-         has(o.metadata.labels) && {label} in o.metadata.labels)",
-        people()
-    )
+fn not_cluster() -> String {
+    let prefixes = CLUSTER_PREFIXES.map(|prefix| format!("!request.userInfo.username.startsWith({})", quote(prefix)));
+    format!("!(request.userInfo.username in [{}]) && {}", CLUSTER.map(quote).join(", "), prefixes.join(" && "))
 }
 
-fn people() -> String {
-    "!('system:masters' in request.userInfo.groups)".to_owned()
+fn concerns_tenants() -> String {
+    format!("{} || !({SUPERUSER} || {CLUSTER_ADMIN})", has_label(TENANT_LABEL))
 }
 
-/// What bears, or is given, a mark of the manager.
-fn marked() -> String {
-    format!(
-        "[object, oldObject].exists(o, o != null && has(o.metadata.labels) && o.metadata.labels.exists(k, \
-         k == {} || k.startsWith({}) || k == {} && o.metadata.labels[k] == 'controller'))",
-        quoted(PROTECTED_BY),
-        quoted(MARKER),
-        quoted(MANAGED_BY)
-    )
+fn by_cluster_admin() -> String {
+    format!("!({SUPERUSER}) && !({})", concerns_tenants())
 }
 
-/// A text as a literal of CEL.
-fn quoted(text: &str) -> String {
-    object::go::quote(text)
+fn any_object(test: &str) -> String {
+    format!("[object, oldObject].exists(o, o != null && has(o.metadata) && has(o.metadata.labels) && {test})")
+}
+
+fn has_label(label: &str) -> String {
+    any_object(&format!("{} in o.metadata.labels", quote(label)))
+}
+
+/// Matches objects that have or are given a protection label, or that are generated.
+fn is_marked() -> String {
+    let [protected, marker, managed] = [PROTECTED_BY, MARKER, MANAGED_BY].map(quote);
+    any_object(&format!(
+        "o.metadata.labels.exists(k, k == {protected} || k.startsWith({marker}) || k == {managed} && o.metadata.labels[k] == '{CONTROLLER}')"
+    ))
 }

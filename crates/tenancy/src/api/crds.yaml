@@ -1,4 +1,4 @@
-# The kinds of capsule.clastix.io/v1beta2. Parts that several kinds share stand first.
+# Replications and permits. Shared schemas come first.
 parts:
 - &selector
   type: object
@@ -24,7 +24,7 @@ parts:
     name: {type: string, minLength: 1, maxLength: 253}
     namespace: {type: string}
     selector: *selector
-    optional: {type: boolean, default: true}
+    optional: {type: boolean, default: true, description: "Whether the named object may be missing."}
 - &contextReference
   type: object
   required: [kind]
@@ -34,8 +34,8 @@ parts:
     name: {type: string, minLength: 1, maxLength: 253}
     namespace: {type: string}
     selector: *selector
-    optional: {type: boolean, default: true}
-    index: {type: string}
+    optional: {type: boolean, default: true, description: "Whether the named object may be missing."}
+    index: {type: string, description: "The key under which templates find the objects."}
 - &context
   type: object
   properties:
@@ -44,9 +44,9 @@ parts:
   type: object
   properties:
     creation: {type: string, enum: [Owner, Merge], default: Owner, description: "Whether an existing object may be adopted."}
-    protect: {type: boolean, description: "Whether others are kept from changing the object. True if it is left out."}
+    protect: {type: boolean, description: "Whether admission rejects changes by others. Defaults to true."}
     force: {type: boolean, default: false, description: "Whether fields are taken from other managers."}
-    deletion: {type: string, enum: [Remove, Orphan], default: Remove, description: "What becomes of the object in the end."}
+    deletion: {type: string, enum: [Remove, Orphan], default: Remove, description: "Whether the object is deleted or orphaned when it is no longer declared."}
     condition: {type: string, minLength: 1, maxLength: 4096, description: "CEL over object and now: whether a target may be applied."}
 - &storedPolicy
   type: object
@@ -61,20 +61,22 @@ parts:
 - &block
   type: object
   properties:
-    policy: *policy
-    namespaceSelector: *selector
-    namespacedItems: {type: array, items: *reference}
-    rawItems: {type: array, items: *free}
+    policy: {<<: *policy, description: "How the objects of this block are created, protected and deleted."}
+    namespaceSelector: {<<: *selector, description: "Selects the target namespaces. Defaults to all namespaces of the tenant."}
+    namespacedItems: {type: array, items: *reference, description: "Existing objects to copy."}
+    rawItems: {type: array, items: *free, description: "Objects to apply, with {{tenant.name}} and {{namespace}} substituted."}
     generators:
+      description: "Go templates that render objects."
       type: array
       items:
         type: object
         required: [template]
         properties:
           template: {type: string}
-          missingKey: {type: string, enum: [invalid, zero, error], default: zero}
-    context: *context
+          missingKey: {type: string, enum: [invalid, zero, error], default: zero, description: "The result of accessing a missing key."}
+    context: {<<: *context, description: "Objects to load for templates."}
     additionalMetadata:
+      description: "Labels and annotations for every object of this block."
       type: object
       properties:
         labels: {type: object, additionalProperties: {type: string}}
@@ -128,7 +130,7 @@ parts:
           lastApply: {type: string, format: date-time}
           created: {type: boolean}
           clusterScoped: {type: boolean}
-          policy: *storedPolicy
+          policy: {<<: *storedPolicy, description: "How the objects of this block are created, protected and deleted."}
 - &account
   type: object
   properties:
@@ -158,6 +160,7 @@ parts:
     message: targets or template must be set
   properties:
     policy:
+      description: "How the objects of this block are created, protected and deleted."
       type: object
       default: {}
       properties:
@@ -166,7 +169,7 @@ parts:
         force: {type: boolean, default: false}
         deletion: {type: string, enum: [Remove, Orphan], default: Remove}
         condition: {type: string, minLength: 1, maxLength: 4096}
-    targets: {type: array, minItems: 1, items: *free}
+    targets: {type: array, minItems: 1, items: *free, description: "The objects to apply."}
     template: {type: string, minLength: 1}
 - &extendedDuration
   {type: string, pattern: '^([0-9]+(\.[0-9]+)?(s|m|h|d|w))+$'}
@@ -183,86 +186,8 @@ parts:
     groups: {type: array, items: {type: string}}
 - &phase
   {type: string, enum: ["", Created, Requested, Pending, Denied, Approved, Active, Failed, Retrying, Expired]}
-- &subject
-  type: object
-  required: [kind, name]
-  properties:
-    kind: {type: string, enum: [User, Group, ServiceAccount]}
-    name: {type: string}
-    clusterRoles: {type: array, items: {type: string}, default: [admin, capsule-namespace-deleter]}
-    labels: {type: object, additionalProperties: {type: string}}
-    annotations: {type: object, additionalProperties: {type: string}}
-    proxySettings: {type: array, items: *free}
-- &roleBindings
-  type: array
-  items:
-    type: object
-    required: [clusterRoleName, subjects]
-    properties:
-      clusterRoleName: {type: string}
-      labels: {type: object, additionalProperties: {type: string}}
-      annotations: {type: object, additionalProperties: {type: string}}
-      subjects:
-        type: array
-        items:
-          type: object
-          required: [kind, name]
-          properties:
-            apiGroup: {type: string}
-            kind: {type: string}
-            name: {type: string}
-            namespace: {type: string}
 
 definitions:
-- apiVersion: apiextensions.k8s.io/v1
-  kind: CustomResourceDefinition
-  metadata: {name: tenants.capsule.clastix.io}
-  spec:
-    group: capsule.clastix.io
-    scope: Cluster
-    names: {kind: Tenant, listKind: TenantList, plural: tenants, singular: tenant, shortNames: [tnt]}
-    versions:
-    - name: v1beta2
-      served: true
-      storage: true
-      subresources: {status: {}}
-      additionalPrinterColumns:
-      - {name: State, type: string, jsonPath: .status.state, description: The actual state of the Tenant}
-      - {name: Namespace quota, type: integer, jsonPath: .spec.namespaceOptions.quota, description: The most Namespaces}
-      - {name: Namespace count, type: integer, jsonPath: .status.size, description: The number of Namespaces}
-      - {name: Node selector, type: string, jsonPath: .spec.nodeSelector}
-      - {name: Ready, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status'}
-      - {name: Status, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message'}
-      - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
-      schema:
-        openAPIV3Schema:
-          type: object
-          properties:
-            spec:
-              type: object
-              x-kubernetes-preserve-unknown-fields: true
-              properties:
-                owners: {type: array, items: *subject}
-                additionalRoleBindings: *roleBindings
-                cordoned: {type: boolean, default: false}
-                preventDeletion: {type: boolean, default: false}
-            status:
-              type: object
-              properties:
-                namespaces: {type: array, items: {type: string}}
-                size: {type: integer, format: int64}
-                state: {type: string, enum: [Cordoned, Active], default: Active}
-                observedGeneration: {type: integer, format: int64}
-                owners: {type: array, items: *subject}
-                conditions: *conditions
-                spaces:
-                  type: array
-                  items:
-                    type: object
-                    properties:
-                      name: {type: string}
-                      uid: {type: string}
-                      conditions: *conditions
 - apiVersion: apiextensions.k8s.io/v1
   kind: CustomResourceDefinition
   metadata: {name: tenantresources.capsule.clastix.io}
@@ -284,13 +209,14 @@ definitions:
               type: object
               required: [resources]
               properties:
-                resources: {type: array, items: *block}
-                resyncPeriod: {type: string, default: 60s}
-                cordoned: {type: boolean, default: false}
-                dependsOn: *dependencies
-                settings: *settings
-                pruningOnDelete: {type: boolean, default: true}
+                resources: {type: array, items: *block, description: "Blocks of objects, each with one policy."}
+                resyncPeriod: {type: string, default: 60s, description: "Interval between periodic resyncs."}
+                cordoned: {type: boolean, default: false, description: "Suspends reconciliation."}
+                dependsOn: {<<: *dependencies, description: "Objects of the same kind that must be Ready first."}
+                settings: {<<: *settings, description: "Defaults for blocks without a policy. Deprecated."}
+                pruningOnDelete: {type: boolean, default: true, description: "If false, blocks without a policy orphan their objects. Deprecated."}
                 serviceAccount:
+                  description: "The ServiceAccount whose permissions are used."
                   type: object
                   required: [name]
                   properties:
@@ -301,8 +227,8 @@ definitions:
                 observedGeneration: {type: integer, format: int64}
                 size: {type: integer, format: int64}
                 conditions: *conditions
-                processedItems: *items
-                serviceAccount: *account
+                processedItems: {<<: *items, description: "The managed objects and their state."}
+                serviceAccount: {<<: *account, description: "The ServiceAccount whose permissions are used."}
 - apiVersion: apiextensions.k8s.io/v1
   kind: CustomResourceDefinition
   metadata: {name: globaltenantresources.capsule.clastix.io}
@@ -324,23 +250,23 @@ definitions:
               type: object
               required: [resources]
               properties:
-                scope: {type: string, enum: [Namespace, Tenant, None], default: Namespace}
-                tenantSelector: *selector
-                resources: {type: array, items: *block}
-                resyncPeriod: {type: string, default: 60s}
-                cordoned: {type: boolean, default: false}
-                dependsOn: *dependencies
-                settings: *settings
-                pruningOnDelete: {type: boolean, default: true}
-                serviceAccount: *account
+                scope: {type: string, enum: [Namespace, Tenant, None], default: Namespace, description: "Whether blocks are rendered per namespace, per tenant or once."}
+                tenantSelector: {<<: *selector, description: "Selects the Tenants. Defaults to all."}
+                resources: {type: array, items: *block, description: "Blocks of objects, each with one policy."}
+                resyncPeriod: {type: string, default: 60s, description: "Interval between periodic resyncs."}
+                cordoned: {type: boolean, default: false, description: "Suspends reconciliation."}
+                dependsOn: {<<: *dependencies, description: "Objects of the same kind that must be Ready first."}
+                settings: {<<: *settings, description: "Defaults for blocks without a policy. Deprecated."}
+                pruningOnDelete: {type: boolean, default: true, description: "If false, blocks without a policy orphan their objects. Deprecated."}
+                serviceAccount: {<<: *account, description: "The ServiceAccount whose permissions are used."}
             status:
               type: object
               properties:
                 observedGeneration: {type: integer, format: int64}
                 size: {type: integer, format: int64}
                 conditions: *conditions
-                processedItems: *items
-                serviceAccount: *account
+                processedItems: {<<: *items, description: "The managed objects and their state."}
+                serviceAccount: {<<: *account, description: "The ServiceAccount whose permissions are used."}
                 selectedTenants: {type: array, items: {type: string}}
 - apiVersion: apiextensions.k8s.io/v1
   kind: CustomResourceDefinition
@@ -363,14 +289,14 @@ definitions:
               type: object
               required: [resources]
               properties:
-                impersonation: {type: object, properties: {name: {type: string}}}
-                resources: {type: array, minItems: 1, items: *permitBlock}
-                paramSchema: *free
-                context: *context
-                defaultDuration: {type: string}
-                maxDuration: {type: string}
-                keepFor: *extendedDuration
-                approvals: *approvals
+                impersonation: {type: object, properties: {name: {type: string}}, description: "The ServiceAccount whose permissions are used."}
+                resources: {type: array, minItems: 1, items: *permitBlock, description: "Blocks of objects, each with one policy."}
+                paramSchema: {<<: *free, description: "A JSON Schema for the parameters of a permit."}
+                context: {<<: *context, description: "Objects to load for templates."}
+                defaultDuration: {type: string, description: "The duration of a permit that specifies none."}
+                maxDuration: {type: string, description: "The longest duration of a permit."}
+                keepFor: {<<: *extendedDuration, description: "How long an expired permit is retained."}
+                approvals: {<<: *approvals, description: "Who approves a permit, and under which conditions."}
             status:
               type: object
               properties:
@@ -397,15 +323,15 @@ definitions:
               type: object
               required: [resources]
               properties:
-                impersonation: *account
-                resources: {type: array, minItems: 1, items: *permitBlock}
-                paramSchema: *free
-                context: *context
-                defaultDuration: {type: string}
-                maxDuration: {type: string}
-                keepFor: *extendedDuration
-                approvals: *approvals
-                namespaceSelectors: {type: array, items: *selector}
+                impersonation: {<<: *account, description: "The ServiceAccount whose permissions are used."}
+                resources: {type: array, minItems: 1, items: *permitBlock, description: "Blocks of objects, each with one policy."}
+                paramSchema: {<<: *free, description: "A JSON Schema for the parameters of a permit."}
+                context: {<<: *context, description: "Objects to load for templates."}
+                defaultDuration: {type: string, description: "The duration of a permit that specifies none."}
+                maxDuration: {type: string, description: "The longest duration of a permit."}
+                keepFor: {<<: *extendedDuration, description: "How long an expired permit is retained."}
+                approvals: {<<: *approvals, description: "Who approves a permit, and under which conditions."}
+                namespaceSelectors: {type: array, items: *selector, description: "The namespaces in which the template is available."}
             status:
               type: object
               properties:
@@ -451,11 +377,11 @@ definitions:
                   properties:
                     kind: {type: string, enum: [ResourcePermitTemplate, GlobalResourcePermitTemplate]}
                     name: {type: string, minLength: 1, maxLength: 253}
-                params: *free
-                requester: *actor
+                params: {<<: *free, description: "The parameters for the template."}
+                requester: {<<: *actor, description: "The user who created the permit. Set by admission."}
                 reason: {type: string}
-                duration: {type: string}
-                startTime: {type: string, format: date-time}
+                duration: {type: string, description: "How long the permit is active."}
+                startTime: {type: string, format: date-time, description: "The earliest time at which the permit becomes active."}
             status:
               type: object
               properties:
@@ -466,18 +392,18 @@ definitions:
                     template:
                       type: object
                       properties: {kind: {type: string}, name: {type: string}, resourceVersion: {type: string}}
-                    impersonation: *account
-                    approvals: *approvals
-                    duration: {type: string}
-                    keepFor: {type: string}
-                    startTime: {type: string, format: date-time}
+                    impersonation: {<<: *account, description: "The ServiceAccount whose permissions are used."}
+                    approvals: {<<: *approvals, description: "Who approves a permit, and under which conditions."}
+                    duration: {type: string, description: "How long the permit is active."}
+                    keepFor: {type: string, description: "How long an expired permit is retained."}
+                    startTime: {type: string, format: date-time, description: "The earliest time at which the permit becomes active."}
                     resources:
                       type: array
                       items:
                         type: object
                         properties:
-                          policy: *policy
-                          targets: {type: array, minItems: 1, items: *free}
+                          policy: {<<: *policy, description: "How the objects of this block are created, protected and deleted."}
+                          targets: {type: array, minItems: 1, items: *free, description: "The objects to apply."}
                 review:
                   type: object
                   properties:
@@ -509,34 +435,5 @@ definitions:
                       reason: {type: string}
                       message: {type: string}
                 conditions: *conditions
-                processedItems: *items
+                processedItems: {<<: *items, description: "The managed objects and their state."}
                 size: {type: integer, format: int64}
-- apiVersion: apiextensions.k8s.io/v1
-  kind: CustomResourceDefinition
-  metadata: {name: capsuleconfigurations.capsule.clastix.io}
-  spec:
-    group: capsule.clastix.io
-    scope: Cluster
-    names: {kind: CapsuleConfiguration, listKind: CapsuleConfigurationList, plural: capsuleconfigurations, singular: capsuleconfiguration}
-    versions:
-    - name: v1beta2
-      served: true
-      storage: true
-      subresources: {status: {}}
-      schema:
-        openAPIV3Schema:
-          type: object
-          properties:
-            spec:
-              type: object
-              x-kubernetes-preserve-unknown-fields: true
-              properties:
-                impersonation:
-                  type: object
-                  x-kubernetes-preserve-unknown-fields: true
-                  properties:
-                    globalDefaultServiceAccount: {type: string}
-                    globalDefaultServiceAccountNamespace: {type: string}
-                    tenantDefaultServiceAccount: {type: string}
-                administrators: {type: array, items: *approver}
-            status: *free

@@ -1,5 +1,13 @@
 //! The kinds of `capsule.clastix.io/v1beta2`, and the definitions that make a server serve them.
 
+pub(crate) mod configuration;
+pub(crate) mod discovery;
+pub(crate) mod labels;
+pub(crate) mod matching;
+mod migration;
+pub(crate) mod subject;
+pub(crate) mod unenforced;
+
 use client::{Client, Error, Resource};
 use object::Value;
 use runtime::crds;
@@ -23,6 +31,15 @@ pub const GLOBAL_PERMIT_TEMPLATES: Resource =
 /// The configuration, an object called `default`.
 pub const CONFIGURATIONS: Resource = known("capsuleconfigurations", "CapsuleConfiguration", false);
 
+/// TenantOwners.
+pub const TENANT_OWNERS: Resource = known("tenantowners", "TenantOwner", false);
+/// GlobalResourceQuotas.
+pub const GLOBAL_QUOTAS: Resource = known("globalresourcequotas", "GlobalResourceQuota", false);
+/// RuleStatuses.
+pub const RULE_STATUSES: Resource = known("rulestatuses", "RuleStatus", true);
+/// QuantityLedgers.
+pub const LEDGERS: Resource = known("quantityledgers", "QuantityLedger", true);
+
 const fn known(plural: &'static str, kind: &'static str, namespaced: bool) -> Resource {
     Resource::known(GROUP, "v1beta2", plural, kind, namespaced)
 }
@@ -33,7 +50,9 @@ const fn known(plural: &'static str, kind: &'static str, namespaced: bool) -> Re
 ///
 /// None, unless the file that comes with the program is broken.
 pub fn definitions() -> Result<Vec<Value>, String> {
-    crds::parse(include_bytes!("crds.yaml"))
+    let mut all = crds::parse(include_bytes!("tenant_crds.yaml"))?;
+    all.extend(crds::parse(include_bytes!("crds.yaml"))?);
+    Ok(all)
 }
 
 /// Makes the server serve the kinds, and waits until it does.
@@ -43,6 +62,7 @@ pub fn definitions() -> Result<Vec<Value>, String> {
 /// The server refuses a definition, or its names.
 pub async fn install(client: &Client) -> Result<(), Error> {
     let all = definitions().map_err(Error::Content)?;
+    migration::prepare(client, &all).await?;
     crds::install(client, &all).await
 }
 

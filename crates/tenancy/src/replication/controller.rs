@@ -2,13 +2,16 @@
 
 use super::targets::{Collected, collect};
 use super::{Account, Replication, Scope};
+use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::resources::boundary::declares;
 use crate::resources::identity::acting_as;
 use crate::resources::render::Moment;
+use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
 use client::{Api, BoxFuture, Error, ListParams, Patch, PatchParams, Resource};
 use keeper::{Desired, Extent, Family, Identity, Item, Journal, Keeper, Naming, Outcome, Parent, Run, tracking};
+use kinds::read::Read;
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use runtime::runner::Reconciler;
@@ -59,6 +62,7 @@ impl Replications {
             return Ok(None);
         };
         let record = Record::new(&api, &object);
+        self.shared.keeper.set_restricted(&format!("{PREFIX}{key}"), boundary::is_restricted(&object));
         if is_deleted(&object) {
             return self.clean_up(&record).await;
         }
@@ -82,7 +86,7 @@ impl Replications {
         let account = self.shared.defaults().resolve(parent.account.as_ref(), namespace);
         parent.account.clone_from(&account);
         // Admission lets only a recorded account write what is protected, in whichever replica it is asked.
-        record.status(map! { "serviceAccount" => account_value(account.as_ref()) }).await?;
+        record.status(map! { "serviceAccount" => account_value(&self.shared, account.as_ref()) }).await?;
         let is_current = object.annotation(REQUESTED_AT).is_none() && status::is_observed(&object);
         let only = asked.filter(|_| is_current && (!namespace.is_empty() || parent.scope == Scope::Namespace));
         let mut wanted = self.work(&parent, &object, account.as_ref(), &record, only.as_ref()).await?;
@@ -136,6 +140,7 @@ impl Replications {
             };
             for object in &page.items {
                 let items = Item::read_all(object.at(&["status", "processedItems"]));
+                self.shared.keeper.set_restricted(&parent(object).key, boundary::is_restricted(object));
                 self.shared.keeper.load(&parent(object), &items);
             }
             if page.continue_token.is_empty() {
@@ -163,7 +168,7 @@ impl Replications {
         record: &Record<'_>,
         only: Option<&BTreeSet<String>>,
     ) -> Result<Work, Error> {
-        let inventory = Item::read_all(object.at(&["status", "processedItems"]));
+        let inventory = inventory::read(&self.shared, object).await?;
         let is_empty = inventory.is_empty();
         let failed = |message: &str| Work { status: self.failure(object, message), retry_after: None, is_empty };
         if let Some(problem) = self.dependency(declared) {
@@ -210,15 +215,16 @@ impl Replications {
     /// Lets go of everything, and then of the object.
     async fn clean_up(&self, record: &Record<'_>) -> Result<Option<Duration>, Error> {
         let object = record.object;
-        let inventory = Item::read_all(object.at(&["status", "processedItems"]));
+        let mut inventory = inventory::read(&self.shared, object).await?;
+        inventory::honor_orphans(object.sub("spec"), &mut inventory);
         let parent = parent(object);
         if inventory.is_empty() {
             record.finalizers(false).await?;
             self.forget(&parent.key);
             return Ok(None);
         }
-        // The identity that worked before cleans up, whatever the specification says now.
-        let account = recorded_account(object);
+        // The account that applied the objects is tried first.
+        let account = recorded_account(object).filter(|account| !self.shared.is_controller(&account.user()));
         self.shared.acts_as(&parent.key, account.as_ref());
         let client = acting_as(&self.shared.client, account.as_ref());
         let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
@@ -231,7 +237,20 @@ impl Replications {
             self.forget(&parent.key);
             return Ok(None);
         }
-        Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(60))))
+        // If it lacks permissions, the user can unblock the deletion by specifying another account.
+        if outcome.release_failures > 0
+            && let Ok(declared) = Replication::read(object)
+        {
+            let current = account_value(
+                &self.shared,
+                self.shared.defaults().resolve(declared.account.as_ref(), object.namespace()).as_ref(),
+            );
+            if current != account_value(&self.shared, account.as_ref()) {
+                record.status(map! { "serviceAccount" => current }).await?;
+                return Ok(Some(Duration::ZERO));
+            }
+        }
+        Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(10))))
     }
 
     /// What a dependency still lacks.
@@ -317,11 +336,10 @@ pub(crate) fn items(items: &[Item]) -> Map {
     map! { "processedItems" => all, "size" => size }
 }
 
-fn account_value(account: Option<&Account>) -> Value {
-    match account {
-        Some(a) => map! { "name" => a.name.as_str(), "namespace" => a.namespace.as_str() }.into(),
-        None => Value::Null,
-    }
+/// Returns `status.serviceAccount`: the execution account, or else the manager's own if it is a ServiceAccount.
+fn account_value(shared: &Shared, account: Option<&Account>) -> Value {
+    let account = account.map(|a| (a.namespace.as_str(), a.name.as_str())).or(split_account(&shared.user));
+    account.map(|(namespace, name)| map! { "name" => name, "namespace" => namespace }).into()
 }
 
 /// How the keeper knows an object.

@@ -6,6 +6,7 @@ use crate::resources::boundary;
 use crate::resources::load::Loader;
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::tenant::index::Tenancy;
+use crate::tenant::rules::template_data;
 use client::{Client, Clock};
 use keeper::Desired;
 use object::selector::Labels;
@@ -80,7 +81,7 @@ pub async fn collect(
         }
         Scope::Tenant => {
             for tenant in &tenants {
-                let clean = sanitised(tenant);
+                let clean = template_data(tenant);
                 let turn = Turn { tenant: Some(&clean), tenant_name: tenant.name(), namespace: None };
                 collector.turn(&turn, |_| true).await?;
             }
@@ -117,7 +118,7 @@ struct Collector<'a> {
 impl Collector<'_> {
     /// Renders for every namespace of a tenant.
     async fn tenant(&mut self, tenant: &Arc<Value>) -> Result<(), String> {
-        let clean = sanitised(tenant);
+        let clean = template_data(tenant);
         for namespace in self.tenancy.namespaces(tenant.name()) {
             if self.only.is_some_and(|only| !only.contains(namespace.name())) {
                 continue;
@@ -162,15 +163,18 @@ impl Collector<'_> {
         let mut rendered = render::raw_items(number, block, &names);
         if !block.generators.is_empty() {
             let context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
-            let data = self.data(turn, &context);
             for (i, generator) in block.generators.iter().enumerate() {
+                // Each rendering gets its own seed. Otherwise all tenants would receive the same generated keys.
+                getrandom::fill(&mut self.moment.seed).map_err(|error| format!("failed to get random data: {error}"))?;
+                let data = self.data(turn, &context);
                 let made = compute(|| render::generator((number, i), generator, &data, &self.moment))?;
                 rendered.extend(made);
             }
         }
         if turn.namespace.is_some() {
             for reference in &block.namespaced_items {
-                for source in self.loader.load(reference, &names, namespace, &may_read).await?.iter() {
+                // Without a namespace, a TenantResource copies from its own and a GlobalTenantResource from all.
+                for source in self.loader.load(reference, &names, &parent.namespace, &may_read).await?.iter() {
                     let key = (reference.kind.clone(), source.name().to_owned());
                     let is_copy = source.label(CREATED_BY) == Some(keeper::Family::Replications.label());
                     if is_copy || source.namespace() == namespace || !copied.insert(key) {
@@ -231,9 +235,10 @@ impl Collector<'_> {
         let kind = object.str_at(&["kind"]).unwrap_or_default().to_owned();
         let namespaced = self.loader.is_namespaced(object).await?;
         match (namespaced, turn.namespace) {
-            (Some(false), _) if !self.parent.namespace.is_empty() => {
-                Err(format!("{origin}: cluster-scoped kind {kind} is not allowed"))
-            }
+            (Some(false), _) if !self.parent.namespace.is_empty() => Err(format!(
+                "{origin}: cluster-scoped kind {}/{kind} is not allowed",
+                object.str_at(&["apiVersion"]).unwrap_or_default()
+            )),
             (Some(false), _) => {
                 object.remove_at(&["metadata", "namespace"]);
                 Ok(())

@@ -2,7 +2,7 @@
 //! by the manager's own rights. They are not its author's: what is in other tenants' namespaces or in none is out of reach,
 //! and so is what would carry the manager's rights on to others.
 
-use crate::api::{GLOBAL_TENANT_RESOURCES, GROUP, PERMITS, TENANT_RESOURCES};
+use crate::api::{GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMITS, TENANT_RESOURCES, labels};
 use crate::tenant::index::Tenancy;
 use keeper::{Creation, Policy};
 use object::Value;
@@ -52,6 +52,11 @@ pub(crate) fn within_rights(object: &Value, policy: &Policy) -> Result<(), Strin
             "kind {kind} of {group} is not allowed without a service account: it would give its rights"
         ));
     }
+    if kind == "ServiceAccount"
+        && [labels::PROMOTE, labels::PROMOTE_OWNER].iter().any(|key| object.label(key).is_some())
+    {
+        return Err("promoting a ServiceAccount is not allowed without a service account".to_owned());
+    }
     if group.is_empty() && LIMITING.contains(&kind) && policy.creation == Creation::Merge {
         return Err(format!("kind {kind} is not taken over (creation: Merge) without a service account"));
     }
@@ -67,6 +72,12 @@ pub(crate) fn declares(object: &Value) -> bool {
 fn kind_of(object: &Value) -> (&str, &str) {
     let text = |key| object.str_at(&[key]).unwrap_or_default();
     (text("apiVersion").split_once('/').map_or("", |(group, _)| group), text("kind"))
+}
+
+/// Returns whether a parent's content is written in a namespace, rather than by an administrator.
+pub(crate) fn is_restricted(parent: &Value) -> bool {
+    !parent.namespace().is_empty()
+        && parent.str_at(&["spec", "template", "kind"]) != Some(&GLOBAL_PERMIT_TEMPLATES.kind)
 }
 
 #[cfg(test)]

@@ -43,8 +43,8 @@ impl Defaults {
 /// A client that acts as an account, or as itself.
 pub fn acting_as(client: &Client, account: Option<&Account>) -> Client {
     let Some(account) = account else { return client.clone() };
-    let namespace = format!("system:serviceaccounts:{}", account.namespace);
-    client.acting_as(&account.user(), &["system:serviceaccounts", &namespace, "system:authenticated"])
+    // The server adds the groups of a ServiceAccount, so the manager needs no permission to impersonate groups.
+    client.acting_as(&account.user(), &[])
 }
 
 #[cfg(test)]

@@ -62,11 +62,17 @@ impl Loader {
             if !may_read("") {
                 let kind = &reference.kind;
                 return Err(format!(
-                    "reading {kind}, which is in no namespace, is not allowed without a service account"
+                    "reading cluster-scoped kind {}/{kind} is not allowed without a service account",
+                    reference.api_version
                 ));
             }
         } else if !may_read(&place) {
-            return Err(format!("reading {} from namespace {place:?} is not allowed", reference.kind));
+            return Err(format!(
+                "reading {} from namespace {place:?} is not allowed: cross-namespace selection is not allowed outside the tenant",
+                reference.kind
+            ));
+        } else if place.is_empty() && render(&reference.name).is_some() {
+            return Err(format!("a reference to a {} by name must specify a namespace", reference.kind));
         }
         let selector = match &reference.selector {
             Some(selector) => selector_text(&Labels::from_object(&fast::tree(selector, names))?),

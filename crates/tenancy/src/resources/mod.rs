@@ -4,5 +4,6 @@ pub mod block;
 pub(crate) mod boundary;
 pub mod condition;
 pub mod identity;
+pub(crate) mod inventory;
 pub mod load;
 pub mod render;

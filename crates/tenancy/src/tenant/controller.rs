@@ -1,36 +1,34 @@
-//! The controller of Tenant: its namespaces, its state, its role bindings.
+//! The Tenant controller.
 
-use super::index::TENANT_LABEL;
-use crate::api::{GROUP, MANAGER, TENANTS};
-use crate::replication::controller::Record;
+use super::generated::{Generated, delete_unchanged, ignore_gone};
+use super::index::{TENANT_LABEL, is_owned_by, is_terminating};
+use super::summaries::{ready_status, write_status};
+use super::{bindings, is_declared_anew, metadata, owners, rule_status, rules};
+use crate::api::{GLOBAL_QUOTAS, RULE_STATUSES, TENANTS, discovery, labels, unenforced};
+use crate::quota::{self, projection};
+use crate::replication::controller::FINALIZER;
 use crate::shared::Shared;
-use client::cache::Selection;
-use client::{Cache, DeleteParams, Error, Patch, PatchParams, Resource};
+use client::resources::{LIMIT_RANGES, NAMESPACES, RESOURCE_QUOTAS, ROLE_BINDINGS};
+use client::{Cache, Error, ListParams, Patch, PatchParams, Queue, Resource};
+use kinds::read::Read;
 use object::{Map, Value, map};
 use runtime::runner::Reconciler;
 use runtime::status::{self, Condition, is_deleted};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// Role bindings.
-pub(crate) const ROLE_BINDINGS: Resource =
-    Resource::known("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", true);
-/// The label of a tenant's role bindings: a hash of what they bind.
-const BINDING_LABEL: &str = "capsule.clastix.io/role-binding";
-/// The label of what the tenant's controller manages.
-const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
-/// What owners are, if their tenant does not say.
-const OWNER_ROLES: [&str; 2] = ["admin", "capsule-namespace-deleter"];
-
-/// The role bindings that belong to tenants.
-pub(crate) fn role_bindings_selection() -> Selection {
-    Selection { label_selector: format!("{TENANT_LABEL},{BINDING_LABEL}"), ..Selection::default() }
-}
+const NETWORK_POLICIES: Resource = Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true);
+const NO_ADMISSION: &str = "restrictions are not enforced and owners cannot create namespaces, because the API server \
+    does not call the manager; start it with --webhook-service or --webhook-url";
 
 pub(crate) struct Tenants {
     shared: Arc<Shared>,
-    bindings: Arc<Cache>,
+    bindings: Generated,
+    limit_ranges: Generated,
+    network_policies: Generated,
+    resource_quotas: Generated,
+    global_quotas: Generated,
+    rule_statuses: Generated,
 }
 
 impl Reconciler for Tenants {
@@ -41,229 +39,269 @@ impl Reconciler for Tenants {
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
-        let api = self.shared.client.api(&TENANTS);
-        let Some(tenant) = api.find("", key).await? else { return Ok(None) };
-        if is_deleted(&tenant) {
-            return Ok(None);
+        let shared = &self.shared;
+        let Some(tenant) = shared.tenancy.tenants.get("", key) else { return Ok(None) };
+        let namespaces = shared.tenancy.all_namespaces(key);
+        let (owners, promotions) = (owners::owners(shared, &tenant), owners::promotions(shared, &tenant));
+        let (mut errors, mut spaces, mut again) = (Vec::new(), Vec::new(), None);
+        for namespace in &namespaces {
+            let previous =
+                tenant.sub("status").list("spaces").iter().find(|space| space.text("uid") == namespace.meta_str("uid"));
+            let previous = previous.unwrap_or(&Value::Null);
+            let mut space = map! { "name" => namespace.name(), "uid" => namespace.meta_str("uid"), "metadata" => previous.members("metadata").clone() };
+            let mut result = Ok(());
+            if !is_terminating(namespace) && !is_deleted(&tenant) {
+                result = ignore_gone(self.reconcile_namespace(&tenant, namespace, previous, &mut space).await);
+            }
+            let conditions = namespace_conditions(namespace, &result);
+            space.insert(
+                "conditions",
+                status::with_conditions(previous.get("conditions"), &conditions, 0, shared.now()),
+            );
+            spaces.push(space);
+            errors.extend(result.err());
         }
-        let problem = self.bind(&tenant).await;
-        let condition = match &problem {
-            Ok(()) => Condition::ready(),
-            Err(error) => Condition::failed(error.to_string()),
-        };
-        let record = Record::new(&api, &tenant);
-        record.status(self.status(&tenant, condition)).await?;
-        problem.map(|()| None)
+        let desired: Vec<Value> = namespaces
+            .iter()
+            .flat_map(|n| bindings::desired(&self.bindings, &tenant, n, &owners, &promotions))
+            .collect();
+        if is_deleted(&tenant) {
+            errors.extend(self.bindings.prune(key, &desired.iter().map(client::cache::key).collect()).await);
+            errors.extend(self.finalize(&tenant).await.err());
+        } else {
+            // Limits come first, so that owners never have access to a namespace without them.
+            again = self.reconcile_limits(&tenant, &namespaces, &mut errors).await;
+            errors.extend(self.bindings.sync(&shared.tenancy, key, &desired).await);
+            let statuses =
+                namespaces.iter().map(|namespace| format!("{}/{}", namespace.name(), rule_status::NAME)).collect();
+            errors.extend(self.rule_statuses.prune(key, &statuses).await);
+            let needs_finalizer = !namespaces.is_empty() || !quota::of_rules(&tenant).is_empty();
+            errors.extend(self.update_metadata(&tenant, needs_finalizer).await.err());
+        }
+        // A conflict means that a cache was behind, which is not worth reporting.
+        if errors.iter().any(Error::is_conflict) {
+            return Ok(Some(Duration::from_millis(20)));
+        }
+        let mut status = self.status(&tenant, &namespaces, &errors);
+        status.insert("spaces", spaces);
+        status.insert("owners", owners::to_status(&owners));
+        let promotions = promotions.into_iter().map(|((account, targets), roles)| {
+            map! { "kind" => account.kind, "name" => account.name, "clusterRoles" => Vec::from_iter(roles), "targets" => targets }
+        });
+        status.insert("promotions", promotions.collect::<Vec<_>>());
+        write_status(&shared.client.api(&TENANTS), &tenant, status).await?;
+        errors.into_iter().next().map_or(Ok(again), Err)
     }
 }
 
 impl Tenants {
-    pub fn new(shared: Arc<Shared>, bindings: Arc<Cache>) -> Self {
-        Tenants { shared, bindings }
-    }
-
-    fn status(&self, tenant: &Value, condition: Condition) -> Map {
-        let namespaces = self.shared.tenancy.all_namespaces(tenant.name());
-        let cordoned = tenant.at(&["spec", "cordoned"]).and_then(Value::as_bool).unwrap_or(false);
-        let now = self.shared.now();
-        let generation = status::generation(tenant);
-        let old = tenant.at(&["status", "conditions"]);
-        let conditions = [condition, Condition::cordoned(cordoned)];
-        let names: Vec<&str> = namespaces.iter().map(|n| n.name()).collect();
-        let size = i64::try_from(names.len()).unwrap_or(i64::MAX);
-        let spaces = |name: &str| {
-            let all = tenant.at(&["status", "spaces"]).and_then(Value::as_array).unwrap_or_default();
-            all.iter().find(|s| s.str_at(&["name"]) == Some(name)).and_then(|s| s.get("conditions")).cloned()
-        };
-        let spaces: Vec<Value> = namespaces
-            .iter()
-            .map(|n| {
-                let ready = if is_deleted(n) { Condition::failed("terminating") } else { Condition::ready() };
-                let all = [ready, Condition::cordoned(cordoned)];
-                let conditions = status::with_conditions(spaces(n.name()).as_ref(), &all, 0, now);
-                map! { "name" => n.name(), "uid" => n.meta_str("uid"), "conditions" => conditions }.into()
-            })
-            .collect();
-        map! {
-            "namespaces" => names,
-            "size" => size,
-            "spaces" => spaces,
-            "state" => if cordoned { "Cordoned" } else { "Active" },
-            "observedGeneration" => generation,
-            "conditions" => status::with_conditions(old, &conditions, generation, now),
+    /// Creates the controller and connects it to `queue`.
+    pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
+        subscribe(&shared, queue);
+        let open = |resource: &Resource, marker| Generated::open(&shared.client, resource, marker, queue);
+        Tenants {
+            bindings: open(&ROLE_BINDINGS, labels::ROLE_BINDING),
+            limit_ranges: open(&LIMIT_RANGES, labels::LIMIT_RANGE),
+            network_policies: open(&NETWORK_POLICIES, labels::NETWORK_POLICY),
+            resource_quotas: open(&RESOURCE_QUOTAS, labels::RESOURCE_QUOTA),
+            global_quotas: open(&GLOBAL_QUOTAS, labels::RULE_QUOTA),
+            rule_statuses: open(&RULE_STATUSES, labels::RULE_STATUS),
+            shared,
         }
     }
 
-    /// Gives owners and others their roles in every namespace, and takes away what is no longer given.
-    async fn bind(&self, tenant: &Value) -> Result<(), Error> {
-        let api = self.shared.client.api(&ROLE_BINDINGS);
-        let wanted = role_bindings(tenant);
-        let namespaces = self.shared.tenancy.namespaces(tenant.name());
-        for namespace in &namespaces {
-            for (name, binding) in &wanted {
-                let known = self.bindings.get(namespace.name(), name);
-                if known.is_some_and(|known| is_as_wanted(&known, binding)) {
-                    continue;
+    /// Applies metadata and rules to a namespace. `previous` and `space` are its old and new entries in `status.spaces`.
+    async fn reconcile_namespace(
+        &self,
+        tenant: &Value,
+        namespace: &Value,
+        previous: &Value,
+        space: &mut Map,
+    ) -> Result<(), Error> {
+        let declared = metadata::of_namespace(tenant, namespace).map_err(Error::Content)?;
+        let rules = rules::render(tenant, namespace).map_err(Error::Content)?;
+        self.rule_statuses.cache.synced().await;
+        let applied = self.rule_statuses.cache.get(namespace.name(), rule_status::NAME).unwrap_or_default();
+        let managed = |rules: &[Value]| metadata::of_rules(&rule_status::bodies(rules), metadata::NAMESPACE, "managed");
+        let mut desired = namespace.clone();
+        metadata::remove(&mut desired, previous.sub("metadata"));
+        metadata::remove(&mut desired, &managed(applied.sub("status").list("rules")));
+        metadata::apply_to_namespace(tenant, &rule_status::bodies(&rules), &declared, &mut desired);
+        metadata::set(&mut desired, &managed(&rules));
+        desired.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
+        if let Some(patch) = metadata::patch(namespace, &desired) {
+            self.shared.client.api(&NAMESPACES).patch("", namespace.name(), &patch, &PatchParams::default()).await?;
+        }
+        space.insert("metadata", declared);
+        let is_stale = previous.is_null() || !status::is_observed(tenant) || !status::is_ready(tenant);
+        rule_status::reconcile(&self.shared, &self.rule_statuses, tenant, namespace.name(), rules, is_stale).await
+    }
+
+    /// Reconciles LimitRanges, NetworkPolicies and quotas. Returns when usage should be counted again.
+    async fn reconcile_limits(
+        &self,
+        tenant: &Value,
+        namespaces: &[Arc<Value>],
+        errors: &mut Vec<Error>,
+    ) -> Option<Duration> {
+        let (tenancy, name) = (&self.shared.tenancy, tenant.name());
+        let items = |generated: &Generated, field: &str| {
+            let mut desired = Vec::new();
+            for (i, spec) in tenant.sub("spec").sub(field).list("items").iter().enumerate() {
+                for namespace in namespaces {
+                    let mut object = generated.object(
+                        (&TENANTS, tenant),
+                        namespace.name(),
+                        &format!("capsule-{name}-{i}"),
+                        &i.to_string(),
+                    );
+                    object.set_at(&["spec"], spec.clone());
+                    desired.push(object);
                 }
-                let mut object = binding.clone();
-                object.set_at(&["metadata", "namespace"], namespace.name().into());
-                let apply = Patch::Apply { object, manager: MANAGER.to_owned(), force: true };
-                match api.patch(namespace.name(), name, &apply, &PatchParams::default()).await {
-                    Err(error) if error.is_invalid() => self.replace(namespace.name(), name, &apply).await?,
-                    Err(error) if error.is_namespace_terminating() => {}
-                    other => drop(other?),
-                }
             }
-        }
-        let label = format!("{TENANT_LABEL}={}", tenant.name());
-        let selector = object::selector::Labels::parse(&label).map_err(Error::Content)?;
-        for old in self.bindings.select("", &selector) {
-            if wanted.contains_key(old.name()) && namespaces.iter().any(|n| n.name() == old.namespace()) {
-                continue;
-            }
-            let params = DeleteParams::background().with_uid(old.meta_str("uid"));
-            match api.delete(old.namespace(), old.name(), &params).await {
-                Err(error) if error.is_not_found() => {}
-                other => drop(other?),
-            }
-        }
-        Ok(())
-    }
-
-    /// Makes a role binding anew, since its role cannot be changed.
-    async fn replace(&self, namespace: &str, name: &str, apply: &Patch) -> Result<(), Error> {
-        let api = self.shared.client.api(&ROLE_BINDINGS);
-        api.delete(namespace, name, &DeleteParams::background()).await?;
-        api.patch(namespace, name, apply, &PatchParams::default()).await.map(drop)
-    }
-}
-
-/// Whether a live role binding says what it should.
-fn is_as_wanted(live: &Value, wanted: &Value) -> bool {
-    let within = |path: &[&str]| {
-        let members = wanted.at(path).and_then(Value::as_object);
-        members.is_none_or(|m| m.iter().all(|(k, v)| live.at(path).and_then(|l| l.get(k)) == Some(v)))
-    };
-    live.get("roleRef") == wanted.get("roleRef")
-        && live.get("subjects") == wanted.get("subjects")
-        && live.at(&["metadata", "ownerReferences"]) == wanted.at(&["metadata", "ownerReferences"])
-        && within(&["metadata", "labels"])
-        && within(&["metadata", "annotations"])
-}
-
-/// The role bindings that every namespace of a tenant gets, by name.
-pub(crate) fn role_bindings(tenant: &Value) -> BTreeMap<String, Value> {
-    let list = |path: &[&str]| tenant.at(path).and_then(Value::as_array).unwrap_or_default();
-    let mut out = BTreeMap::new();
-    let mut roles: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
-    for owner in list(&["spec", "owners"]) {
-        let own: Vec<&str> = match owner.get("clusterRoles").and_then(Value::as_array) {
-            Some(roles) => roles.iter().filter_map(Value::as_str).collect(),
-            None => OWNER_ROLES.to_vec(),
+            desired
         };
-        for role in own {
-            roles.entry(role).or_default().extend(subject(owner));
+        for (generated, field) in [(&self.limit_ranges, "limitRanges"), (&self.network_policies, "networkPolicies")] {
+            errors.extend(generated.sync(tenancy, name, &items(generated, field)).await);
         }
+        let global = quota::of_rules(tenant).into_iter().map(|rule| {
+            let mut object = self.global_quotas.object((&TENANTS, tenant), "", &rule.object_name, rule.name);
+            object.set_at(&["spec"], rule.spec);
+            object
+        });
+        let global: Vec<Value> = global.collect();
+        errors.extend(self.global_quotas.sync(tenancy, name, &global).await);
+        let mut quotas = items(&self.resource_quotas, "resourceQuotas");
+        let again = projection::reconcile_tenant(&self.shared, tenant, &mut quotas).await;
+        errors.extend(self.resource_quotas.sync(tenancy, name, &quotas).await);
+        again.map_err(|error| errors.push(error)).unwrap_or_default()
     }
-    for (role, subjects) in roles {
-        let (name, binding) = role_binding(tenant, role, subjects, &Value::Null);
-        out.insert(name, binding);
+
+    /// Deletes the namespaces that the Tenant owns, and removes the finalizer once they are gone.
+    async fn finalize(&self, tenant: &Value) -> Result<(), Error> {
+        let client = &self.shared.client;
+        // The garbage collector is still removing the owner references for `--cascade=orphan`.
+        if tenant.meta_list("finalizers").contains(&"orphan") {
+            return Ok(());
+        }
+        let params =
+            ListParams { label_selector: format!("{TENANT_LABEL}={}", tenant.name()), ..ListParams::default() };
+        let mut owned = discovery::list(client, &NAMESPACES, "", params).await?;
+        owned.retain(|namespace| is_owned_by(namespace, tenant));
+        let mut result = Ok(());
+        for namespace in owned.iter().filter(|namespace| !is_deleted(namespace)) {
+            result = result.and(delete_unchanged(&client.api(&NAMESPACES), namespace).await);
+        }
+        if !owned.is_empty() {
+            return result;
+        }
+        for quota in self.global_quotas.cache.owned_by(tenant.meta_str("uid")) {
+            delete_unchanged(&client.api(&GLOBAL_QUOTAS), &quota).await?;
+        }
+        self.update_metadata(tenant, false).await
     }
-    for more in list(&["spec", "additionalRoleBindings"]) {
-        let role = more.str_at(&["clusterRoleName"]).unwrap_or_default();
-        let subjects = more.get("subjects").and_then(Value::as_array).unwrap_or_default();
-        let subjects = subjects.iter().map(|s| with_group(s.clone())).collect();
-        let (name, binding) = role_binding(tenant, role, subjects, more);
-        out.insert(name, binding);
+
+    async fn update_metadata(&self, tenant: &Value, needs_finalizer: bool) -> Result<(), Error> {
+        let mut finalizers = tenant.meta_list("finalizers");
+        if finalizers.contains(&FINALIZER) == needs_finalizer && tenant.label(labels::NAME) == Some(tenant.name()) {
+            return Ok(());
+        }
+        finalizers.retain(|finalizer| *finalizer != FINALIZER);
+        finalizers.extend(needs_finalizer.then_some(FINALIZER));
+        let metadata = map! {
+            "finalizers" => finalizers, "labels" => map! { labels::NAME => tenant.name() },
+            "resourceVersion" => tenant.meta_str("resourceVersion"),
+        };
+        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+        ignore_gone(self.shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await)
     }
-    out
+
+    fn status(&self, tenant: &Value, namespaces: &[Arc<Value>], errors: &[Error]) -> Map {
+        let mut unenforced = unenforced::of_tenant(tenant);
+        unenforced.extend(self.shared.lacks_admission().then(|| NO_ADMISSION.to_owned()));
+        let mut status = ready_status(&self.shared, tenant, errors, &unenforced);
+        let cordoned = Condition::cordoned(tenant.sub("spec").flag("cordoned"));
+        status.insert("state", if is_deleted(tenant) { "Terminating" } else { cordoned.reason });
+        let conditions = status::with_conditions(
+            status.get("conditions"),
+            &[cordoned],
+            status::generation(tenant),
+            self.shared.now(),
+        );
+        status.insert("conditions", conditions);
+        status.insert("namespaces", namespaces.iter().map(|namespace| namespace.name()).collect::<Vec<_>>());
+        status.insert("size", i64::try_from(namespaces.len()).unwrap_or(i64::MAX));
+        status.insert("classes", self.shared.classes.status(tenant));
+        status
+    }
 }
 
-/// An owner as the subject of a role binding. A service account is written as the user that it is.
-fn subject(owner: &Value) -> Option<Value> {
-    let (kind, name) = (owner.str_at(&["kind"])?, owner.str_at(&["name"])?);
-    let subject = match (kind, name.strip_prefix("system:serviceaccount:").and_then(|n| n.split_once(':'))) {
-        ("ServiceAccount", Some((namespace, name))) => {
-            map! { "kind" => kind, "name" => name, "namespace" => namespace }
+fn namespace_conditions(namespace: &Value, result: &Result<(), Error>) -> [Condition; 2] {
+    let ready = match result {
+        _ if is_terminating(namespace) => {
+            Condition { reason: "Terminating", ..Condition::failed("Namespace is terminating") }
         }
-        _ => map! { "kind" => kind, "name" => name },
+        Ok(()) => Condition::ready(),
+        Err(error) => Condition::failed(error.to_string()),
     };
-    Some(with_group(subject.into()))
+    [ready, Condition::cordoned(namespace.label(labels::CORDONED) == Some("true"))]
 }
 
-/// A subject with the group that the server gives it by default.
-fn with_group(mut subject: Value) -> Value {
-    if subject.str_at(&["kind"]) != Some("ServiceAccount") && subject.get("apiGroup").is_none() {
-        subject.set_at(&["apiGroup"], "rbac.authorization.k8s.io".into());
-    }
-    subject
-}
-
-fn role_binding(tenant: &Value, role: &str, subjects: Vec<Value>, more: &Value) -> (String, Value) {
-    let text = |v: &Value, key| v.str_at(&[key]).unwrap_or_default().to_owned();
-    let parts = std::iter::once(role.to_owned())
-        .chain(subjects.iter().flat_map(|s| [text(s, "kind"), text(s, "namespace"), text(s, "name")]));
-    let hash = parts.fold(0xcbf2_9ce4_8422_2325_u64, |hash, part| {
-        let bytes = part.bytes().chain([0]);
-        bytes.fold(hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3))
+fn subscribe(shared: &Arc<Shared>, queue: &Queue) {
+    // Status changes count too: the controller reads from the cache, and may have compared with an outdated status.
+    let own = queue.clone();
+    shared.tenancy.tenants.subscribe(move |change| own.add(change.key()));
+    let on = |cache: &Cache, affected: fn(&Shared, &Value) -> Vec<String>| {
+        let (shared, queue) = (Arc::downgrade(shared), queue.clone());
+        cache.subscribe(move |change| {
+            let Some(shared) = shared.upgrade().filter(|_| is_declared_anew(change)) else { return };
+            [&change.old, &change.new]
+                .into_iter()
+                .flatten()
+                .flat_map(|object| affected(&shared, object))
+                .for_each(|name| queue.add(name));
+        });
+    };
+    let own = queue.clone();
+    shared.tenancy.namespaces.subscribe(move |change| {
+        let tenants =
+            [&change.old, &change.new].into_iter().flatten().filter_map(|namespace| namespace.label(TENANT_LABEL));
+        tenants.for_each(|name| own.add(name.to_owned()));
     });
-    let hash = format!("{hash:x}");
-    let name = format!("capsule-{}-{hash}", tenant.name());
-    let part = |key| more.get(key).and_then(Value::as_object).cloned().unwrap_or_default();
-    let mut labels: Map = part("labels");
-    labels.insert(TENANT_LABEL, tenant.name());
-    labels.insert(BINDING_LABEL, hash);
-    labels.insert(MANAGED_BY, "controller");
-    let owner = map! {
-        "apiVersion" => format!("{GROUP}/v1beta2"), "kind" => "Tenant", "name" => tenant.name(),
-        "uid" => tenant.meta_str("uid"), "controller" => true, "blockOwnerDeletion" => true,
-    };
-    let mut metadata = map! {
-        "name" => name.as_str(), "labels" => labels, "ownerReferences" => vec![Value::from(owner)],
-    };
-    let annotations = part("annotations");
-    if !annotations.is_empty() {
-        metadata.insert("annotations", annotations);
+    for accounts in [&shared.promoted_owners, &shared.promoted_accounts] {
+        on(accounts, |shared, account| shared.tenancy.tenant_of(account.namespace()).into_iter().collect());
     }
-    let binding = map! {
-        "apiVersion" => ROLE_BINDINGS.api_version(), "kind" => "RoleBinding", "metadata" => metadata,
-        "subjects" => subjects,
-        "roleRef" => map! { "apiGroup" => "rbac.authorization.k8s.io", "kind" => "ClusterRole", "name" => role },
-    };
-    (name, binding.into())
+    on(&shared.configurations, |shared, _| {
+        shared.tenancy.tenants().iter().map(|tenant| tenant.name().to_owned()).collect()
+    });
+    on(&shared.tenant_owners, |shared, owner| {
+        let tenants = shared.tenancy.tenants();
+        tenants
+            .iter()
+            .filter(|tenant| owners::is_matched(tenant, owner))
+            .map(|tenant| tenant.name().to_owned())
+            .collect()
+    });
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use object::{json, yaml};
-
-    #[test]
-    fn owners_of_one_role_share_a_binding() {
-        let tenant = yaml::parse(
-            b"{metadata: {name: solar, uid: u}, spec: {owners: [{kind: User, name: alice}, {kind: ServiceAccount, name: 'system:serviceaccount:ns:sa', clusterRoles: [admin]}], additionalRoleBindings: [{clusterRoleName: view, labels: {x: y}, subjects: [{kind: Group, name: g}]}]}}",
-        )
-        .unwrap();
-        let all = role_bindings(&tenant);
-        let shown: Vec<String> = all
-            .values()
-            .map(|b| {
-                format!("{} {}", b.str_at(&["roleRef", "name"]).unwrap(), json::to_string(b.get("subjects").unwrap()))
-            })
-            .collect();
-        let mut shown = shown;
-        shown.sort();
-        assert_eq!(
-            shown,
-            [
-                r#"admin [{"apiGroup":"rbac.authorization.k8s.io","kind":"User","name":"alice"},{"kind":"ServiceAccount","name":"sa","namespace":"ns"}]"#,
-                r#"capsule-namespace-deleter [{"apiGroup":"rbac.authorization.k8s.io","kind":"User","name":"alice"}]"#,
-                r#"view [{"apiGroup":"rbac.authorization.k8s.io","kind":"Group","name":"g"}]"#,
-            ]
-        );
-        assert!(
-            all.iter().all(|(name, b)| name.starts_with("capsule-solar-") && b.label(MANAGED_BY) == Some("controller"))
-        );
-        assert_eq!(all, role_bindings(&tenant));
+/// Enqueues all tenants when a class changes, and periodically looks for kinds of classes that were installed since.
+pub(crate) async fn watch_classes(shared: Arc<Shared>, queue: Queue) {
+    let mut subscribed: Vec<Weak<Cache>> = Vec::new();
+    loop {
+        match shared.classes.refresh(&shared.client).await {
+            Ok(caches) => {
+                for cache in
+                    caches.iter().filter(|cache| !subscribed.iter().any(|known| known.as_ptr() == Arc::as_ptr(cache)))
+                {
+                    let (tenancy, queue) = (shared.tenancy.clone(), queue.clone());
+                    cache.subscribe(move |_| {
+                        tenancy.tenants().iter().for_each(|tenant| queue.add(tenant.name().to_owned()))
+                    });
+                }
+                subscribed = caches.iter().map(Arc::downgrade).collect();
+            }
+            Err(error) => tracing::warn!(%error, "failed to discover the kinds of classes"),
+        }
+        tokio::time::sleep(Duration::from_secs(30)).await;
     }
 }

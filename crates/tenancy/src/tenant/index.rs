@@ -15,7 +15,7 @@ const BY_TENANT: &str = "tenant";
 #[derive(Clone, Debug)]
 pub struct Tenancy {
     pub(crate) tenants: Arc<Cache>,
-    namespaces: Arc<Cache>,
+    pub(crate) namespaces: Arc<Cache>,
 }
 
 impl Tenancy {
@@ -73,6 +73,12 @@ impl Tenancy {
 /// Whether a namespace is being deleted.
 pub fn is_terminating(namespace: &Value) -> bool {
     is_deleted(namespace) || namespace.str_at(&["status", "phase"]) == Some("Terminating")
+}
+
+/// Returns whether an object has an owner reference to `owner`.
+pub(crate) fn is_owned_by(object: &Value, owner: &Value) -> bool {
+    let references = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
+    references.iter().any(|reference| reference.str_at(&["uid"]) == Some(owner.meta_str("uid")))
 }
 
 #[cfg(test)]

@@ -1,23 +1,50 @@
-//! What owners of tenants may do with namespaces.
+//! The ClusterRoles with which owners create and delete namespaces.
 
 use crate::api::MANAGER;
-use client::{Client, Patch, PatchParams, Resource};
+use crate::api::configuration::Configuration;
+use client::resources::{CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES};
+use client::{Client, Error, Patch, PatchParams};
+use kinds::read::Read;
+use object::{Value, map};
 
-const ROLES: Resource = Resource::known("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", false);
-const ROLE_BINDINGS: Resource =
-    Resource::known("rbac.authorization.k8s.io", "v1", "clusterrolebindings", "ClusterRoleBinding", false);
+/// The value of the `created-by` label on the roles and the binding.
+pub(crate) const CREATOR: &str = "rbac-controller";
 
-/// Gives owners of tenants the rights that they are to have. A manager that may not give rights leaves that to an
-/// administrator.
+/// Creates the default ClusterRoles. The controller binds the provisioner role once it has verified that admission is active.
 pub async fn grant(client: &Client) {
-    let all = runtime::crds::parse(include_bytes!("roles.yaml"))
-        .inspect_err(|error| tracing::error!(error, "the roles of owners"));
-    for role in all.unwrap_or_default() {
-        let api = client.api(&if role.str_at(&["kind"]) == Some("ClusterRole") { ROLES } else { ROLE_BINDINGS });
-        let name = role.name().to_owned();
-        let apply = Patch::Apply { object: role, manager: MANAGER.to_owned(), force: true };
-        if let Err(error) = api.patch("", &name, &apply, &PatchParams::default()).await {
-            tracing::warn!(%error, name, "what owners of tenants may do cannot be written");
+    if let Err(error) = apply(client, &Configuration::default()).await {
+        tracing::warn!(%error, "failed to apply RBAC roles for tenant owners");
+    }
+}
+
+/// Removes all subjects from the provisioner binding that an in-process manager left, for a server that starts without one.
+///
+/// # Errors
+///
+/// A request fails.
+pub async fn revoke(client: &Client) -> Result<(), Error> {
+    let api = client.api(&CLUSTER_ROLE_BINDINGS);
+    for mut binding in api.list("", &client::ListParams::default()).await?.items {
+        let is_ours =
+            binding.sub("metadata").list("managedFields").iter().any(|entry| entry.text("manager") == MANAGER);
+        // The binding of an external manager is owned by its webhook configuration.
+        if is_ours && !binding.sub("metadata").has("ownerReferences") && binding.remove_at(&["subjects"]).is_some() {
+            api.update(&binding).await?;
         }
     }
+    Ok(())
+}
+
+/// Applies the ClusterRoles under their configured names.
+pub(crate) async fn apply(client: &Client, configuration: &Configuration) -> Result<(), Error> {
+    for (name, verbs) in
+        [(configuration.provisioner(), vec!["create", "patch"]), (configuration.deleter(), vec!["delete"])]
+    {
+        let rule: Value = map! { "apiGroups" => vec![""], "resources" => vec!["namespaces"], "verbs" => verbs }.into();
+        let metadata = map! { "name" => name, "labels" => map! { keeper::tracking::CREATED_BY => CREATOR } };
+        let role = map! { "apiVersion" => CLUSTER_ROLES.api_version(), "kind" => "ClusterRole", "metadata" => metadata, "rules" => vec![rule] };
+        let apply = Patch::Apply { object: role.into(), manager: MANAGER.to_owned(), force: true };
+        client.api(&CLUSTER_ROLES).patch("", name, &apply, &PatchParams::default()).await?;
+    }
+    Ok(())
 }

@@ -10,6 +10,7 @@ use crate::replication::controller::{FINALIZER, Record, is_global, items, spare}
 use crate::resources::block;
 use crate::resources::condition::{ApplyCondition, Mode};
 use crate::resources::identity::acting_as;
+use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
 use crate::tenant::index::is_terminating;
 use client::events::{EventType, Marks};
@@ -97,6 +98,7 @@ impl Permits {
     /// Makes known what a permit managed before.
     pub fn load(&self, permit: &Value) {
         let inventory = Item::read_all(permit.at(&["status", "processedItems"]));
+        self.shared.keeper.set_restricted(&parent(permit).key, boundary::is_restricted(permit));
         self.shared.keeper.load(&parent(permit), &inventory);
     }
 }
@@ -380,9 +382,10 @@ impl Step<'_> {
     }
 
     async fn run(&self, mut desired: Vec<Desired>, extent: Extent) -> Result<Outcome, Error> {
-        let inventory = Item::read_all(self.permit.at(&["status", "processedItems"]));
+        let inventory = inventory::read(self.shared, self.permit).await?;
         let account = recorded_account(self.permit);
         let parent = parent(self.permit);
+        self.shared.keeper.set_restricted(&parent.key, boundary::is_restricted(self.permit));
         self.shared.acts_as(&parent.key, account.as_ref());
         let is_of_a_namespace = self.permit.str_at(&["spec", "template", "kind"]) == Some(&*PERMIT_TEMPLATES.kind);
         if is_of_a_namespace && account.is_none() {

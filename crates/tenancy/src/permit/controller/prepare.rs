@@ -186,6 +186,7 @@ impl Step<'_> {
             desired.iter_mut().for_each(|desired| spare(&self.shared.keeper, desired, is_global));
         }
         let parent = parent(self.permit);
+        self.shared.keeper.set_restricted(&parent.key, crate::resources::boundary::is_restricted(self.permit));
         let run = Run { parent: &parent, inventory: Vec::new(), desired, extent: Extent::DryRun, verify: true };
         let outcome = self.shared.keeper.reconcile(client, run, self.record as &dyn Journal).await?;
         Ok(problems(&outcome))

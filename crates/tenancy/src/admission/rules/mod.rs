@@ -1,0 +1,199 @@
+//! The restrictions that a Tenant places on its namespaces and the objects in them.
+
+mod classes;
+pub(super) mod cordoning;
+mod evaluation;
+mod hostnames;
+mod ingress_options;
+mod metadata;
+mod namespace_options;
+mod node_selector;
+mod promotion;
+mod qos;
+mod registries;
+pub(super) mod resources;
+mod schedulers;
+mod service_options;
+pub(super) mod services;
+mod volumes;
+
+use super::protection::is_part_of_the_cluster;
+use super::{Context, is};
+use crate::api::labels::{CONTROLLER, MANAGED_BY};
+use crate::api::subject::{Subject, is_superuser};
+use crate::shared::Shared;
+use crate::tenant::index::{TENANT_LABEL, is_terminating};
+use crate::tenant::{owners, rules};
+use client::events::EventType;
+use client::resources::NAMESPACES;
+use kinds::read::Read;
+use object::Value;
+use parking_lot::Mutex;
+use runtime::admission::Request;
+use std::sync::Arc;
+
+/// Why a write is rejected.
+struct Denial {
+    /// The reason of the event.
+    reason: &'static str,
+    message: String,
+}
+
+impl From<String> for Denial {
+    fn from(message: String) -> Self {
+        Denial { reason: "AdmissionFailed", message }
+    }
+}
+
+impl From<client::Error> for Denial {
+    fn from(error: client::Error) -> Self {
+        format!("failed to check the tenant's restrictions: {error}").into()
+    }
+}
+
+type Check<T = ()> = Result<T, Denial>;
+
+fn deny<T>(reason: &'static str, message: impl Into<String>) -> Check<T> {
+    Err(Denial { reason, message: message.into() })
+}
+
+/// A write within a tenant.
+struct Write<'a> {
+    shared: &'a Shared,
+    request: &'a Request<'a>,
+    tenant: &'a Value,
+    /// The Tenant's `spec`.
+    spec: &'a Value,
+    /// The `enforce` bodies of the rules that apply to this namespace and user, in order.
+    rules: Vec<&'a Value>,
+    /// The messages of the audit rules that matched.
+    audits: Mutex<Vec<String>>,
+}
+
+/// Applies the tenant's defaults to an object. Returns whether it changed.
+pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+    let Some(scope) = Scope::of(shared, request, object)?.filter(|_| request.subresource.is_empty()) else {
+        return Ok(false);
+    };
+    let write = scope.write(shared, request);
+    let changed = match (request.group, request.resource, request.old) {
+        ("", "namespaces", _) => namespace_options::mutate(&write, object)?,
+        ("", "pods", None) => resources::mutate(&write, object) | node_selector::mutate(&write, object),
+        ("", "persistentvolumeclaims", None) => volumes::mutate(&write, object),
+        _ => false,
+    };
+    Ok(changed
+        | metadata::mutate(&write, object)
+        | classes::mutate(&write, object).await.map_err(|denial| denial.message)?)
+}
+
+/// Checks an object against the tenant's restrictions, and records events for audit rules and denials.
+pub(super) async fn validate(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    context: &mut Context<'_>,
+) -> Result<(), String> {
+    let Some(scope) = Scope::of(shared, request, object)? else { return Ok(()) };
+    let write = scope.write(shared, request);
+    let result = check(&write, object).await;
+    let audits = write.audits.into_inner();
+    if !context.dry_run {
+        audits.iter().for_each(|audit| shared.event(object, EventType::Normal, "NamespaceRuleAudit", audit));
+        result.as_ref().err().into_iter().for_each(|denial| shared.warn(object, denial.reason, &denial.message));
+    }
+    context.warnings.extend(audits);
+    result.map_err(|denial| denial.message)
+}
+
+async fn check(write: &Write<'_>, object: &Value) -> Check {
+    let request = write.request;
+    if request.subresource.is_empty() || is(request, &NAMESPACES) {
+        metadata::validate(write, object)?;
+    }
+    match (request.group, request.resource) {
+        ("", "namespaces") => namespace_options::validate(write, object)?,
+        ("", "pods") => {
+            resources::validate(write, object)?;
+            schedulers::validate(write, object)?;
+            qos::validate(write, object)?;
+            registries::validate(write, object)?;
+            node_selector::validate(write, object)?;
+        }
+        ("", "services") => {
+            services::validate(write, object)?;
+            service_options::validate(write, object)?;
+        }
+        ("", "serviceaccounts") => promotion::validate(write, object)?,
+        ("", "persistentvolumeclaims") => Box::pin(volumes::validate(write, object)).await?,
+        ("networking.k8s.io", "ingresses") => {
+            hostnames::validate(write, object)?;
+            Box::pin(ingress_options::validate(write, object)).await?;
+        }
+        ("gateway.networking.k8s.io" | "route.openshift.io", _) => hostnames::validate(write, object)?,
+        _ => {}
+    }
+    classes::validate(write, object).await
+}
+
+/// The Tenant and the rendered rules that govern a request.
+struct Scope {
+    tenant: Arc<Value>,
+    rules: Arc<[Value]>,
+}
+
+impl Scope {
+    fn of(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<Option<Self>, String> {
+        let tenant_of = |namespace: &Value| shared.tenancy.tenants.get("", namespace.label(TENANT_LABEL)?);
+        if is(request, &NAMESPACES) {
+            let is_exempt = super::namespaces::is_exempt(shared, request) || request.old.is_some_and(is_terminating);
+            let Some(tenant) = tenant_of(object).filter(|_| !is_exempt) else { return Ok(None) };
+            // Moving a namespace into a tenant is not subject to that tenant's rules.
+            let is_moved = request.old.is_some_and(|old| old.label(TENANT_LABEL) != Some(tenant.name()));
+            let rules =
+                if is_moved || is_superuser(request) { Arc::default() } else { rules::render(&tenant, object)?.into() };
+            return Ok(Some(Scope { tenant, rules }));
+        }
+        let Some(namespace) = shared.tenancy.namespace(request.namespace) else { return Ok(None) };
+        let Some(tenant) = tenant_of(&namespace).filter(|_| !is_exempt(shared, request, object)) else {
+            return Ok(None);
+        };
+        Ok(Some(Scope { rules: shared.rules.get(&tenant, &namespace)?, tenant }))
+    }
+
+    fn write<'a>(&'a self, shared: &'a Shared, request: &'a Request<'a>) -> Write<'a> {
+        let includes = |entry: &Value| match (entry.text("kind"), entry.text("name")) {
+            ("Custom", "CapsuleUser") => !shared.is_administrator(request) && owners::is_tenant_user(shared, request),
+            ("Custom", "Administrator") => shared.is_administrator(request),
+            ("Custom", "TenantOwner") => owners::is_owner(shared, &self.tenant, request),
+            ("Custom", "Controller") => shared.is_controller(request.user),
+            _ => Subject::read(entry).includes(request),
+        };
+        let rules = self
+            .rules
+            .iter()
+            .filter(|rule| rule.list("audience").is_empty() || rule.list("audience").iter().any(includes));
+        let rules = rules.map(|rule| rule.sub("enforce")).collect();
+        Write { shared, request, tenant: &self.tenant, spec: self.tenant.sub("spec"), rules, audits: Mutex::default() }
+    }
+}
+
+/// Returns whether a write to a namespaced object is outside the rules. Objects that the cluster's controllers create are
+/// subject to them, because users write their templates.
+fn is_exempt(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
+    let is_controller = shared.is_controller(request.user);
+    // A rule that is newer than an object must not block its finalization.
+    let is_finalizing = |old: &Value| {
+        let paths: [&[&str]; 3] = [&["spec"], &["metadata", "labels"], &["metadata", "annotations"]];
+        runtime::status::is_deleted(old) && paths.iter().all(|path| old.at(path) == object.at(path))
+    };
+    is_ephemeral(request)
+        || !matches!(request.subresource, "" | "ephemeralcontainers" | "resize")
+        || is_controller && object.label(MANAGED_BY) == Some(CONTROLLER)
+        || request.old.is_some_and(|old| is_part_of_the_cluster(request.user) || is_finalizing(old))
+}
+
+/// Returns whether a request creates an event or an access review.
+fn is_ephemeral(request: &Request<'_>) -> bool {
+    matches!((request.group, request.resource), ("" | "events.k8s.io", "events") | ("authorization.k8s.io", _))
+}

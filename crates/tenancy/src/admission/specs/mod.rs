@@ -1,0 +1,152 @@
+//! Defaults and validation of Capsule's own kinds, beyond their schemas.
+
+mod quotas;
+mod replications;
+mod rules;
+mod tenants;
+
+use super::Context;
+use crate::api::matching::regex;
+use crate::api::subject::split_account;
+use crate::api::{labels, unenforced};
+use crate::permit::template::PermitTemplate;
+use crate::shared::Shared;
+use kinds::read::Read;
+use object::selector::Labels;
+use object::{Value, names};
+use runtime::admission::Request;
+
+/// The resources whose status only the controllers and administrators write, because decisions depend on it.
+pub(super) const TRUSTED_STATUSES: [&str; 5] =
+    ["tenantresources", "globaltenantresources", "tenants", "globalresourcequotas", "quantityledgers"];
+
+/// Applies defaults. Returns whether the object changed.
+pub(super) fn mutate(request: &Request<'_>, object: &mut Value) -> bool {
+    match request.resource {
+        "tenantresources" | "globaltenantresources" => replications::add_policies(object, request.old),
+        "tenants" if object.label(labels::NAME).unwrap_or_default() != object.name() => {
+            object.set_at(&["metadata", "labels", labels::NAME], object.name().into());
+            true
+        }
+        _ => false,
+    }
+}
+
+pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
+    if !request.subresource.is_empty() {
+        let is_trusted = shared.is_controller(request.user) || shared.is_administrator(request);
+        return if TRUSTED_STATUSES.contains(&request.resource) && !is_trusted {
+            Err("only the controller writes this status".to_owned())
+        } else {
+            Ok(())
+        };
+    }
+    let Some(object) = object else {
+        let is_protected =
+            request.resource == "tenants" && request.old.is_some_and(|old| old.sub("spec").flag("preventDeletion"));
+        return if is_protected { Err("tenant is protected and cannot be deleted".to_owned()) } else { Ok(()) };
+    };
+    if request.resource == "tenants" {
+        tenants::validate_annotations(object, request.old)?;
+    }
+    match request.resource {
+        _ if is_spec_unchanged(request, object) => Ok(()),
+        "tenantresources" | "globaltenantresources" => replications::validate(object),
+        "resourcepermittemplates" | "globalresourcepermittemplates" => {
+            replications::validate(object).and_then(|()| PermitTemplate::read(object).map(drop))
+        }
+        "tenants" => tenants::validate(object)
+            .and_then(|()| rules::validate(object))
+            .and_then(|()| quotas::validate_rules(shared, object)),
+        "tenantowners" => check_subject("spec", object.sub("spec")),
+        "capsuleconfigurations" => validate_configuration(object.sub("spec")),
+        "globalresourcequotas" => quotas::validate("spec.quota", object.sub("spec"), request.old),
+        _ => Ok(()),
+    }
+}
+
+/// Runs the checks that need discovery, and warns about fields without effect.
+pub(super) async fn review(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    context: &mut Context<'_>,
+) -> Result<(), String> {
+    match request.resource {
+        _ if shared.is_controller(request.user) => {}
+        "tenants" => {
+            context.warnings.extend(unenforced::of_tenant(object));
+            if !is_spec_unchanged(request, object) {
+                rules::validate_kinds(shared, object).await?;
+            }
+        }
+        "capsuleconfigurations" => context.warnings.extend(unenforced::of_configuration(object)),
+        "rulestatuses" => context
+            .warnings
+            .push("a RuleStatus only reports rules and has no effect; set spec.rules of the Tenant".to_owned()),
+        _ => {}
+    }
+    Ok(())
+}
+
+/// A stored object that is no longer valid can still have its labels and finalizers changed.
+fn is_spec_unchanged(request: &Request<'_>, object: &Value) -> bool {
+    request.old.is_some_and(|old| old.get("spec") == object.get("spec"))
+}
+
+fn validate_configuration(spec: &Value) -> Result<(), String> {
+    let nodes = spec.sub("nodeMetadata");
+    for (path, pattern) in [
+        ("protectedNamespaceRegex", spec.text("protectedNamespaceRegex")),
+        ("nodeMetadata.forbiddenAnnotations.regex", nodes.sub("forbiddenAnnotations").text("deniedRegex")),
+        ("nodeMetadata.forbiddenLabels.regex", nodes.sub("forbiddenLabels").text("deniedRegex")),
+    ] {
+        regex(pattern)
+            .map_err(|error| format!("spec.{path} {pattern:?} is not a valid regular expression: {error}"))?;
+    }
+    let is_set = |field| !spec.sub("impersonation").text(field).is_empty();
+    if is_set("globalDefaultServiceAccount") != is_set("globalDefaultServiceAccountNamespace") {
+        return Err(
+            "both globalDefaultServiceAccount and globalDefaultServiceAccountNamespace must be set together".to_owned()
+        );
+    }
+    each("spec", spec, "users", check_subject)?;
+    each("spec", spec, "administrators", check_subject)
+}
+
+/// Checks each item of the list at the dotted path `field`, passing its full path.
+fn each(
+    path: &str,
+    parent: &Value,
+    field: &str,
+    check: impl Fn(&str, &Value) -> Result<(), String>,
+) -> Result<(), String> {
+    let items = field.split('.').fold(parent, Value::sub).as_array().unwrap_or_default();
+    items.iter().enumerate().try_for_each(|(i, item)| check(&format!("{path}.{field}[{i}]"), item))
+}
+
+/// Fails with `PATH is invalid: WHY` unless the condition holds.
+fn require(condition: bool, path: &str, why: &str) -> Result<(), String> {
+    if condition { Ok(()) } else { Err(format!("{path} is invalid: {why}")) }
+}
+
+fn require_none(path: &str, problems: Vec<String>) -> Result<(), String> {
+    require(problems.is_empty(), path, &problems.join("; "))
+}
+
+fn check_subject(path: &str, subject: &Value) -> Result<(), String> {
+    let account = split_account(subject.text("name"));
+    let is_account = account.is_some_and(|(namespace, name)| {
+        names::dns1123_label(namespace).is_empty() && names::dns1123_subdomain(name).is_empty()
+    });
+    require(!subject.text("name").is_empty(), path, "name is empty")?;
+    require(
+        subject.text("kind") != "ServiceAccount" || is_account,
+        path,
+        "Username must be in the form system:serviceaccount:namespace:name",
+    )
+}
+
+fn check_selector(path: &str, selector: &Value) -> Result<(), String> {
+    require_none(path, Labels::from_object(selector).err().into_iter().collect())
+}

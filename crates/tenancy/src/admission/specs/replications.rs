@@ -1,0 +1,56 @@
+//! Defaults and validation of `resources` blocks.
+
+use crate::resources::block::{legacy_policy, policy};
+use crate::resources::condition::{ApplyCondition, Mode};
+use kinds::read::{Read, list_mut};
+use object::Value;
+
+/// Derives the policy of each block that has none from `settings` and `pruningOnDelete`. A policy that was derived earlier
+/// follows an edit of those fields, as long as the same write leaves the blocks alone.
+pub(super) fn add_policies(object: &mut Value, old: Option<&Value>) -> bool {
+    let Some(spec) = object.get_mut("spec") else { return false };
+    let derived = legacy_policy(spec).to_value();
+    let old = old.map(|old| old.sub("spec")).filter(|old| old.get("resources") == spec.get("resources"));
+    // An Orphan policy may have been written explicitly, so it is never replaced with Remove.
+    let outdated = old.map(|old| legacy_policy(old).to_value()).filter(|outdated| {
+        *outdated != derived && (outdated.text("deletion"), derived.text("deletion")) != ("Orphan", "Remove")
+    });
+    let mut changed = false;
+    for block in list_mut(spec, "resources") {
+        if !block.has("policy") || block.get("policy") == outdated.as_ref() {
+            block.set_at(&["policy"], derived.clone());
+            changed = true;
+        }
+    }
+    changed
+}
+
+/// Checks the policies and compiles the conditions.
+pub(super) fn validate(object: &Value) -> Result<(), String> {
+    for (i, block) in object.sub("spec").list("resources").iter().enumerate() {
+        let place = |e: String| format!("spec.resources[{i}].{e}");
+        policy(block).map_err(place)?;
+        if let Some(text) = block.str_at(&["policy", "condition"]) {
+            ApplyCondition::new(text, Mode::New).map_err(|e| place(format!("policy.condition: Invalid value: {e}")))?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn derived_policies_follow_the_deprecated_fields() {
+        let mut old = object::yaml::parse(b"spec: {resources: [{}, {policy: {creation: Merge}}]}").unwrap();
+        assert!(add_policies(&mut old, None));
+        assert!(!add_policies(&mut old, None));
+        let mut new = old.clone();
+        new.set_at(&["spec", "pruningOnDelete"], false.into());
+        assert!(add_policies(&mut new, Some(&old)));
+        let blocks = new.sub("spec").list("resources");
+        assert_eq!(blocks[0].str_at(&["policy", "deletion"]), Some("Orphan"));
+        assert_eq!(object::json::to_string(blocks[1].sub("policy")), r#"{"creation":"Merge"}"#);
+    }
+}

@@ -1,0 +1,61 @@
+//! Lookups of resources whose version or kind is not known in advance.
+
+use client::{Client, Error, ListParams, Resource};
+use kinds::read::Read;
+use object::Value;
+
+/// Returns the resource of a group that has `name` as its plural or its kind, in the most preferred version.
+pub async fn find(client: &Client, group: &str, name: &str) -> Result<Option<Resource>, Error> {
+    let (root, versions) = match group {
+        "" => ("/api".to_owned(), vec!["v1".to_owned()]),
+        _ if !object::names::dns1123_subdomain(group).is_empty() => return Ok(None),
+        _ => match client.get_path(&format!("/apis/{group}")).await {
+            Ok(found) => (
+                format!("/apis/{group}"),
+                found.list("versions").iter().map(|v| v.text("version").to_owned()).collect(),
+            ),
+            Err(error) if error.code() == 404 => return Ok(None),
+            Err(error) => return Err(error),
+        },
+    };
+    for version in versions {
+        let list = client.get_path(&format!("{root}/{version}")).await?;
+        let mut resources = list.list("resources").iter().filter(|resource| !resource.text("name").contains('/'));
+        if let Some(found) = resources.find(|resource| resource.text("name") == name || resource.text("kind") == name) {
+            return Ok(Some(Resource {
+                group: group.to_owned().into(),
+                version: version.into(),
+                plural: found.text("name").to_owned().into(),
+                kind: found.text("kind").to_owned().into(),
+                namespaced: found.flag("namespaced"),
+            }));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the resource for an entry of a metadata rule's `apiGroups`: `v1`, `GROUP` or `GROUP/VERSION`.
+pub async fn find_kind(client: &Client, api_group: &str, kind: &str) -> Result<Option<Resource>, Error> {
+    match api_group == "v1" || api_group.contains('/') {
+        true => client.resource_of(api_group, kind).await,
+        false => Ok(find(client, api_group, kind).await?.filter(|resource| resource.kind == kind)),
+    }
+}
+
+/// Lists objects with a consistent read, page by page.
+pub async fn list(
+    client: &Client,
+    resource: &Resource,
+    namespace: &str,
+    params: ListParams,
+) -> Result<Vec<Value>, Error> {
+    let (api, mut params, mut items) = (client.api(resource), ListParams { limit: 500, ..params }, Vec::new());
+    loop {
+        let page = api.list(namespace, &params).await?;
+        items.extend(page.items);
+        if page.continue_token.is_empty() {
+            return Ok(items);
+        }
+        params.continue_token = page.continue_token;
+    }
+}

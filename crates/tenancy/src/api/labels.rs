@@ -1,0 +1,64 @@
+//! Well-known labels, annotations and finalizers.
+
+/// Names the tenant of an object in a tenant namespace, or of a TenantOwner.
+pub const TENANT: &str = "projectcapsule.dev/tenant";
+/// The labels that name the tenant on every object in its namespaces.
+pub const TENANT_LABELS: [&str; 3] = ["capsule.clastix.io/tenant", TENANT, "capsule.clastix.io/managed-by"];
+/// Holds the object's own name, for selectors.
+pub const NAME: &str = "kubernetes.io/metadata.name";
+/// Has the value [`CONTROLLER`] on objects that are generated from a Tenant or a quota.
+pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
+/// See [`MANAGED_BY`].
+pub const CONTROLLER: &str = "controller";
+/// Is `true` on a cordoned namespace.
+pub const CORDONED: &str = "projectcapsule.dev/cordoned";
+/// Promotes a ServiceAccount to an owner.
+pub const PROMOTE_OWNER: &str = "owner.projectcapsule.dev/promote";
+/// Subjects a ServiceAccount to `rules[].permissions.promotions`.
+pub const PROMOTE: &str = "projectcapsule.dev/promote";
+/// Holds the hash of a generated RoleBinding.
+pub const ROLE_BINDING: &str = "capsule.clastix.io/role-binding";
+/// Holds the index of a generated LimitRange.
+pub const LIMIT_RANGE: &str = "capsule.clastix.io/limit-range";
+/// Holds the index of a generated NetworkPolicy.
+pub const NETWORK_POLICY: &str = "capsule.clastix.io/network-policy";
+/// Holds the index of a generated ResourceQuota.
+pub const RESOURCE_QUOTA: &str = "capsule.clastix.io/resource-quota";
+/// Names the GlobalResourceQuota from which a ResourceQuota is generated.
+pub const GLOBAL_QUOTA: &str = "projectcapsule.dev/global-resource-quota";
+/// Names the `rules[].quota` entry from which a GlobalResourceQuota is generated.
+pub const RULE_QUOTA: &str = "projectcapsule.dev/rule-quota";
+/// Holds the name of a generated RuleStatus.
+pub const RULE_STATUS: &str = "projectcapsule.dev/name";
+/// The namespace annotation that the PodNodeSelector admission plugin reads.
+pub const NODE_SELECTOR: &str = "scheduler.alpha.kubernetes.io/node-selector";
+/// Prefix of the Tenant annotations that limit the number of objects of a resource.
+pub const COUNT_QUOTA: &str = "quota.resources.capsule.clastix.io/";
+/// Prefix of the Tenant annotations that report the usage of [`COUNT_QUOTA`].
+pub const COUNT_USED: &str = "used.resources.capsule.clastix.io/";
+/// The two metadata maps.
+pub const METADATA: [&str; 2] = ["labels", "annotations"];
+
+/// Returns whether Capsule defines a label or annotation. Metadata rules skip these keys.
+pub fn is_reserved(key: &str) -> bool {
+    match key.split_once('/') {
+        Some(("projectcapsule.dev", name)) => matches!(
+            name,
+            "tenant"
+                | "pool"
+                | "global-resource-quota"
+                | "freeze"
+                | "promote"
+                | "cordoned"
+                | "name"
+                | "created-by"
+                | "custom-resources"
+                | "managed-by"
+                | "protected-by"
+                | "rule-quota"
+                | "release"
+        ),
+        Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
+        _ => key == NAME || key == PROMOTE_OWNER || key.starts_with(COUNT_QUOTA) || key.starts_with(COUNT_USED),
+    }
+}

@@ -1,0 +1,39 @@
+//! Fields that are accepted for compatibility and have no effect.
+
+use super::configuration;
+use kinds::read::Read;
+use object::Value;
+
+/// Returns a message for each field of a Tenant that has no effect.
+pub fn of_tenant(tenant: &Value) -> Vec<String> {
+    let owners = tenant.sub("spec").list("owners").iter().enumerate();
+    let owners = owners.filter(|(_, owner)| !owner.list("proxySettings").is_empty());
+    owners.map(|(i, _)| format!("spec.owners[{i}].proxySettings has no effect without capsule-proxy")).collect()
+}
+
+/// Returns a message for each field of a CapsuleConfiguration that has no effect.
+pub fn of_configuration(object: &Value) -> Vec<String> {
+    const WEBHOOKS: &str = "the manager's --webhook flags configure its webhooks and certificate";
+    const CONNECTION: &str = "impersonated requests use the manager's own connection";
+    if object.name() != configuration::NAME {
+        return vec![format!("only the CapsuleConfiguration named {:?} takes effect", configuration::NAME)];
+    }
+    let fields = [
+        ("admission", WEBHOOKS),
+        ("overrides", WEBHOOKS),
+        ("enableTLSReconciler", WEBHOOKS),
+        ("cacheInvalidation", "watches keep the caches current"),
+        ("impersonation.endpoint", CONNECTION),
+        ("impersonation.caSecretName", CONNECTION),
+        ("impersonation.caSecretNamespace", CONNECTION),
+        ("impersonation.caSecretKey", CONNECTION),
+        ("impersonation.skipTlsVerify", CONNECTION),
+    ];
+    let is_set =
+        |path: &str| !matches!(path.split('.').fold(object.sub("spec"), Value::sub), Value::Null | Value::Bool(false));
+    fields
+        .iter()
+        .filter(|(path, _)| is_set(path))
+        .map(|(path, why)| format!("spec.{path} has no effect: {why}"))
+        .collect()
+}

@@ -1,0 +1,160 @@
+//! Limits that several namespaces share.
+//!
+//! Every such limit is a [`Budget`]. Admission reserves usage in the budget's [`ledger`] with a conditional write, so a limit
+//! holds under parallel requests and across replicas. [`projection`] shows each namespace its share as a ResourceQuota.
+
+pub mod ledger;
+pub mod projection;
+pub mod usage;
+
+use crate::api::matching::selects;
+use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
+use crate::tenant::index::{TENANT_LABEL, Tenancy, is_terminating};
+use client::Resource;
+use kinds::read::Read;
+use object::{Value, map};
+use usage::Amounts;
+
+/// The index of GlobalResourceQuotas by the tenant that they are confined to, or the empty string.
+pub const BY_TENANT: &str = "tenant";
+
+/// The field that declares a budget.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// A GlobalResourceQuota.
+    Global,
+    /// An item of a Tenant's `resourceQuotas` with scope `Tenant`.
+    Item(usize),
+    /// A Tenant's annotation for `PLURAL.GROUP_VERSION`.
+    Count(String),
+    /// A Tenant's `namespaceOptions.quota`.
+    Namespaces,
+}
+
+/// A shared limit.
+pub struct Budget<'a> {
+    pub source: Source,
+    /// The GlobalResourceQuota or Tenant.
+    pub owner: &'a Value,
+    /// The limits and scopes, in the form of a ResourceQuota.
+    quota: Value,
+    pub hard: Amounts,
+}
+
+impl<'a> Budget<'a> {
+    fn new(source: Source, owner: &'a Value, spec: Value) -> Self {
+        Budget { source, owner, hard: usage::amounts(spec.members("hard")), quota: map! { "spec" => spec }.into() }
+    }
+
+    /// Returns the budget of a GlobalResourceQuota.
+    pub fn global(quota: &'a Value) -> Self {
+        Budget::new(Source::Global, quota, quota.sub("spec").sub("quota").clone())
+    }
+
+    /// Returns the budgets that a Tenant declares directly.
+    pub fn of_tenant(tenant: &'a Value) -> Vec<Self> {
+        let count = |source, resource: &str, limit: &Value| {
+            Budget::new(source, tenant, map! { "hard" => map! { format!("count/{resource}") => limit.clone() } }.into())
+        };
+        let quotas = tenant.sub("spec").sub("resourceQuotas");
+        let items = quotas.list("items").iter().enumerate().filter(|_| quotas.text("scope") != "Namespace");
+        let mut budgets: Vec<Self> =
+            items.map(|(i, spec)| Budget::new(Source::Item(i), tenant, spec.clone())).collect();
+        for (key, limit) in tenant.sub("metadata").members("annotations").iter() {
+            if let Some((name, (resource, _))) =
+                key.strip_prefix(labels::COUNT_QUOTA).and_then(|name| Some((name, name.split_once('_')?)))
+            {
+                budgets.push(count(Source::Count(name.to_owned()), resource.trim_end_matches('.'), limit));
+            }
+        }
+        budgets.extend(
+            tenant
+                .at(&["spec", "namespaceOptions", "quota"])
+                .map(|limit| count(Source::Namespaces, "namespaces", limit)),
+        );
+        budgets
+    }
+
+    /// Returns the names of the namespaces that share the budget.
+    pub fn namespaces(&self, tenancy: &Tenancy) -> Vec<String> {
+        let namespaces = match &self.source {
+            Source::Global => {
+                let mut all = confined_to(self.owner)
+                    .map_or_else(|| tenancy.every_namespace(), |tenant| tenancy.all_namespaces(tenant));
+                all.retain(|namespace| covers(self.owner, namespace) && !is_terminating(namespace));
+                all
+            }
+            _ => tenancy.all_namespaces(self.owner.name()),
+        };
+        namespaces.iter().map(|namespace| namespace.name().to_owned()).collect()
+    }
+
+    fn owner_resource(&self) -> Resource {
+        if self.source == Source::Global { GLOBAL_QUOTAS } else { TENANTS }
+    }
+
+    fn ledger_name(&self) -> String {
+        let (prefix, part) = match &self.source {
+            Source::Global => ("global-resource-quota", String::new()),
+            Source::Item(i) => ("tenant-resource-quota", format!("/{i}")),
+            Source::Count(resource) => ("tenant-object-count", format!("/{resource}")),
+            Source::Namespaces => ("tenant-namespaces", String::new()),
+        };
+        format!("{prefix}-{}", digest(&format!("{}/{}{part}", self.owner.name(), self.owner.meta_str("uid")), 16))
+    }
+}
+
+/// Returns the GlobalResourceQuotas that may select a namespace.
+pub fn candidates(quotas: &client::Cache, namespace: &Value) -> Vec<std::sync::Arc<Value>> {
+    let tenant = namespace.label(TENANT_LABEL).filter(|tenant| !tenant.is_empty());
+    tenant.into_iter().chain([""]).flat_map(|tenant| quotas.indexed(BY_TENANT, tenant)).collect()
+}
+
+/// Returns whether a GlobalResourceQuota selects a namespace.
+pub fn covers(quota: &Value, namespace: &Value) -> bool {
+    quota.sub("spec").list("namespaceSelectors").iter().any(|selector| selects(selector, namespace) == Ok(true))
+}
+
+/// Returns the tenant whose namespaces are the only ones that a GlobalResourceQuota can select.
+pub fn confined_to(quota: &Value) -> Option<&str> {
+    let [selector] = quota.sub("spec").list("namespaceSelectors") else { return None };
+    selector.str_at(&["matchLabels", TENANT_LABEL])
+}
+
+/// An entry of a Tenant's `rules[].quota`.
+pub struct RuleQuota<'a> {
+    pub name: &'a str,
+    /// The entry's path, for messages.
+    pub path: String,
+    /// The name of the generated GlobalResourceQuota.
+    pub object_name: String,
+    /// The `spec` of the generated GlobalResourceQuota.
+    pub spec: Value,
+}
+
+/// Returns the quotas in a Tenant's rules.
+pub fn of_rules(tenant: &Value) -> Vec<RuleQuota<'_>> {
+    let mut quotas = Vec::new();
+    for (i, rule) in tenant.sub("spec").list("rules").iter().enumerate() {
+        for (j, entry) in rule.list("quota").iter().enumerate() {
+            let (mut selector, mut quota, name) =
+                (rule.members("namespaceSelector").clone(), entry.clone(), entry.text("name"));
+            selector.object_entry("matchLabels").insert(TENANT_LABEL, tenant.name());
+            quota.remove_at(&["name"]);
+            let spec = map! { "namespaceSelectors" => vec![selector], "quota" => quota }.into();
+            quotas.push(RuleQuota {
+                name,
+                path: format!("rules[{i}].quota[{j}]"),
+                object_name: format!("{}-{name}", tenant.name()),
+                spec,
+            });
+        }
+    }
+    quotas
+}
+
+/// Returns the first bytes of a SHA-256 digest in hexadecimal.
+fn digest(text: &str, bytes: usize) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
+    digest.as_ref().iter().take(bytes).map(|byte| format!("{byte:02x}")).collect()
+}

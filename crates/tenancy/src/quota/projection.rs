@@ -1,0 +1,138 @@
+//! Projects shared budgets onto ResourceQuotas: each namespace is limited to its own usage plus what is still available.
+
+use super::usage::{Amounts, Usage, add, excess, get, to_map};
+use super::{Budget, Source, covers, digest, ledger};
+use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
+use crate::shared::Shared;
+use crate::tenant::generated::{Generated, QUOTA_ANNOTATIONS};
+use crate::tenant::summaries::{ready_status, write_status};
+use client::resources::RESOURCE_QUOTAS;
+use client::{Cache, Error, Patch, PatchParams, Queue};
+use kinds::read::Read;
+use object::{Map, Value, map};
+use runtime::runner::Reconciler;
+use runtime::status::is_deleted;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The GlobalResourceQuota controller.
+pub struct GlobalQuotas {
+    shared: Arc<Shared>,
+    projections: Generated,
+}
+
+impl GlobalQuotas {
+    /// Creates the controller and connects it to `queue`.
+    pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
+        let own = queue.clone();
+        shared.global_quotas.subscribe(move |change| own.add(change.key()));
+        let (own, quotas) = (queue.clone(), shared.global_quotas.clone());
+        shared.tenancy.namespaces.subscribe(move |change| {
+            for namespace in [&change.old, &change.new].into_iter().flatten() {
+                let candidates = super::candidates(&quotas, namespace);
+                candidates
+                    .iter()
+                    .filter(|quota| covers(quota, namespace))
+                    .for_each(|quota| own.add(quota.name().to_owned()));
+            }
+        });
+        GlobalQuotas {
+            projections: Generated::open(&shared.client, &RESOURCE_QUOTAS, labels::GLOBAL_QUOTA, queue),
+            shared,
+        }
+    }
+}
+
+impl Reconciler for GlobalQuotas {
+    const NAME: &'static str = "globalresourcequotas";
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.shared.global_quotas]
+    }
+
+    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+        let shared = &self.shared;
+        let Some(quota) = shared.global_quotas.get("", key).filter(|quota| !is_deleted(quota)) else { return Ok(None) };
+        let budget = Budget::global(&quota);
+        let (usage, again) = ledger::settle(shared, &budget).await?;
+        let name = format!("capsule-global-quota-{}", digest(key, 10));
+        let mark = if object::names::label_value(key).is_empty() { key } else { &name };
+        let project = |namespace: &String| {
+            let mut object = self.projections.object((&GLOBAL_QUOTAS, &quota), namespace, &name, mark);
+            object.set_at(&["spec"], quota.sub("spec").sub("quota").clone());
+            object.set_at(&["spec", "hard"], share(&budget, &usage, namespace).into());
+            object
+        };
+        let desired: Vec<Value> = usage.by_namespace.keys().map(project).collect();
+        let errors = self.projections.sync(&shared.tenancy, key, &desired).await;
+        if errors.iter().any(Error::is_conflict) {
+            return Ok(Some(Duration::from_millis(20)));
+        }
+        let mut status = ready_status(shared, &quota, &errors, &[]);
+        let total = map! { "hard" => to_map(&budget.hard), "used" => to_map(&usage.total), "available" => to_map(&available(&budget, &usage)) };
+        let by_namespace =
+            usage.by_namespace.iter().map(|(namespace, used)| (namespace.as_str(), map! { "used" => to_map(used) }));
+        status.insert("total", total);
+        status.insert("namespaceUsage", by_namespace.collect::<Map>());
+        status.insert("namespaces", usage.by_namespace.keys().cloned().collect::<Vec<_>>());
+        status.insert("namespaceCount", i64::try_from(desired.len()).unwrap_or(i64::MAX));
+        write_status(&shared.client.api(&GLOBAL_QUOTAS), &quota, status).await?;
+        errors.into_iter().next().map_or(Ok(again), Err)
+    }
+}
+
+/// Settles a Tenant's budgets and writes each namespace's share into `quotas`. Returns when to do so again.
+pub async fn reconcile_tenant(
+    shared: &Shared,
+    tenant: &Value,
+    quotas: &mut [Value],
+) -> Result<Option<Duration>, Error> {
+    let mut next = None;
+    for budget in Budget::of_tenant(tenant) {
+        let (usage, again) = ledger::settle(shared, &budget).await?;
+        next = again.or(next);
+        match &budget.source {
+            Source::Item(i) => {
+                for quota in
+                    quotas.iter_mut().filter(|quota| quota.label(labels::RESOURCE_QUOTA) == Some(&i.to_string()))
+                {
+                    quota.set_at(&["spec", "hard"], share(&budget, &usage, quota.namespace()).into());
+                    annotate(quota, "hard", &budget.hard);
+                    annotate(quota, "used", &usage.total);
+                }
+            }
+            Source::Count(resource) => {
+                let (key, used) = (format!("{}{resource}", labels::COUNT_USED), usage.by_object.len().to_string());
+                if tenant.annotation(&key) != Some(&used) {
+                    let patch =
+                        Patch::Merge(map! { "metadata" => map! { "annotations" => map! { key => used } } }.into());
+                    shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
+                }
+                // Nothing watches the counted resource for deletions.
+                next = next.or(Some(Duration::from_secs(30)));
+            }
+            Source::Global | Source::Namespaces => {}
+        }
+    }
+    Ok(next)
+}
+
+fn available(budget: &Budget<'_>, usage: &Usage) -> Amounts {
+    let left = excess(&budget.hard, &usage.total);
+    budget.hard.keys().map(|name| (name.clone(), get(&left, name))).collect()
+}
+
+fn share(budget: &Budget<'_>, usage: &Usage, namespace: &str) -> Map {
+    let mut share = available(budget, usage);
+    add(&mut share, usage.by_namespace.get(namespace).unwrap_or(&Amounts::new()));
+    to_map(&share)
+}
+
+fn annotate(quota: &mut Value, part: &str, amounts: &Amounts) {
+    for (name, amount) in amounts {
+        let key = format!("{QUOTA_ANNOTATIONS}{part}-{}", name.replace('/', "_"));
+        if object::names::qualified_name(&key).is_empty() {
+            quota.set_at(&["metadata", "annotations", &key], amount.to_string().into());
+        }
+    }
+}

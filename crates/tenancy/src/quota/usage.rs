@@ -1,0 +1,144 @@
+//! Measures how much of a budget objects use.
+
+use super::{Budget, Source};
+use crate::api::discovery;
+use crate::shared::Shared;
+use crate::tenant::index::TENANT_LABEL;
+use client::resources::{
+    CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICATION_CONTROLLERS, RESOURCE_QUOTAS, SECRETS,
+    SERVICES,
+};
+use client::{Error, ListParams, Resource};
+use jiff::Timestamp;
+use kinds::admission::quota;
+use kinds::quantity::Quantity;
+use kinds::read::Read;
+use object::{Map, Value};
+use std::collections::{BTreeMap, HashMap};
+
+/// Quantities by the resource names of a ResourceQuota.
+pub type Amounts = BTreeMap<String, Quantity>;
+
+/// The usage of the objects that exist.
+#[derive(Default)]
+pub struct Usage {
+    pub total: Amounts,
+    pub by_namespace: BTreeMap<String, Amounts>,
+    /// By [`object_id`].
+    pub by_object: HashMap<String, Amounts>,
+}
+
+impl Budget<'_> {
+    /// Returns how much of the budget one object uses.
+    pub fn usage_of(&self, group: &str, plural: &str, object: &Value, now: Timestamp) -> Amounts {
+        if !self.limits(group, plural) || !quota::within_scopes(&self.quota, group, plural, object) {
+            return Amounts::new();
+        }
+        let mut usage = quota::usage(group, plural, object, now);
+        // Pod-level resources replace the sum over the containers of a Pod that has not finished.
+        if usage.contains_key("pods") {
+            for part in ["requests", "limits"] {
+                for (name, amount) in amounts(object.sub("spec").sub("resources").members(part)) {
+                    usage.insert(format!("{part}.{name}"), amount);
+                    usage.extend((part == "requests").then_some((name, amount)));
+                }
+            }
+        }
+        usage.retain(|name, _| self.hard.contains_key(name));
+        usage
+    }
+
+    /// Lists the objects in `namespaces` with consistent reads and adds up their usage.
+    pub async fn measure(&self, shared: &Shared, namespaces: &[String]) -> Result<Usage, Error> {
+        let zero: Amounts = self.hard.keys().map(|name| (name.clone(), Quantity::of_integer(0))).collect();
+        let by_namespace = namespaces.iter().map(|name| (name.clone(), zero.clone())).collect();
+        let mut usage = Usage { total: zero, by_namespace, ..Usage::default() };
+        let (namespaces, label_selector) = match self.source {
+            Source::Namespaces => (vec![String::new()], format!("{TENANT_LABEL}={}", self.owner.name())),
+            _ => (namespaces.to_vec(), String::new()),
+        };
+        for resource in self.resources(shared).await? {
+            let metadata_only = ![PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(&resource);
+            for namespace in &namespaces {
+                let params =
+                    ListParams { metadata_only, label_selector: label_selector.clone(), ..ListParams::default() };
+                for object in discovery::list(&shared.client, &resource, namespace, params).await? {
+                    let used = self.usage_of(&resource.group, &resource.plural, &object, shared.now());
+                    add(&mut usage.total, &used);
+                    add(usage.by_namespace.entry(namespace.clone()).or_default(), &used);
+                    usage
+                        .by_object
+                        .insert(object_id(&resource.group, &resource.plural, namespace, object.name()), used);
+                }
+            }
+        }
+        Ok(usage)
+    }
+
+    fn limits(&self, group: &str, plural: &str) -> bool {
+        self.hard.keys().any(|name| quota::is_about(group, plural, name))
+    }
+
+    async fn resources(&self, shared: &Shared) -> Result<Vec<Resource>, Error> {
+        if self.source == Source::Namespaces {
+            return Ok(vec![NAMESPACES]);
+        }
+        let mut resources = vec![
+            PODS,
+            SERVICES,
+            PERSISTENT_VOLUME_CLAIMS,
+            CONFIG_MAPS,
+            SECRETS,
+            REPLICATION_CONTROLLERS,
+            RESOURCE_QUOTAS,
+        ];
+        resources.retain(|resource| self.limits("", &resource.plural));
+        for name in self.hard.keys() {
+            let Some(counted) = name.strip_prefix("count/") else { continue };
+            let (plural, group) = counted.split_once('.').unwrap_or((counted, ""));
+            if !resources.iter().any(|known| known.group == group && known.plural == plural) {
+                resources
+                    .extend(discovery::find(&shared.client, group, plural).await?.filter(|found| found.namespaced));
+            }
+        }
+        Ok(resources)
+    }
+}
+
+/// Returns the identifier of an object in a ledger.
+pub fn object_id(group: &str, plural: &str, namespace: &str, name: &str) -> String {
+    format!("{group}/{plural}/{namespace}/{name}")
+}
+
+/// Reads a quantity from a string or an integer.
+pub fn quantity(value: &Value) -> Option<Quantity> {
+    value.as_int().map(Quantity::of_integer).or_else(|| Quantity::parse(value.as_str()?).ok())
+}
+
+/// Reads a resource list.
+pub fn amounts(list: &Map) -> Amounts {
+    list.iter().filter_map(|(name, value)| Some((name.to_owned(), quantity(value)?))).collect()
+}
+
+/// Formats a resource list.
+pub fn to_map(amounts: &Amounts) -> Map {
+    amounts.iter().map(|(name, amount)| (name.as_str(), amount.to_string())).collect()
+}
+
+/// Returns an amount, or zero.
+pub fn get(amounts: &Amounts, name: &str) -> Quantity {
+    amounts.get(name).copied().unwrap_or(Quantity::of_integer(0))
+}
+
+/// Adds `more` to `total`.
+pub fn add(total: &mut Amounts, more: &Amounts) {
+    for (name, amount) in more.iter().filter(|(_, amount)| amount.sign().is_ne()) {
+        total.insert(name.clone(), amount.plus(get(total, name)));
+    }
+}
+
+/// Returns the amounts by which `left` exceeds `right`.
+pub fn excess(left: &Amounts, right: &Amounts) -> Amounts {
+    let differences = left.iter().map(|(name, amount)| (name.clone(), amount.minus(get(right, name))));
+    differences.filter(|(_, difference)| difference.sign().is_gt()).collect()
+}

@@ -1,0 +1,54 @@
+//! Reads the inventory in a parent's status.
+
+use crate::shared::Shared;
+use crate::tenant::index::is_terminating;
+use client::Error;
+use client::resources::NAMESPACES;
+use keeper::{Deletion, Item, Policy};
+use kinds::read::Read;
+use object::Value;
+use std::collections::BTreeSet;
+
+/// Returns a parent's items, except those in a namespace that is terminating or gone. These count as deleted, because the
+/// execution account loses its permissions there.
+pub async fn read(shared: &Shared, parent: &Value) -> Result<Vec<Item>, Error> {
+    let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
+    let mut suspects: BTreeSet<_> = items.iter().map(|item| item.identity.namespace.clone()).collect();
+    suspects.retain(|name| {
+        object::names::dns1123_label(name).is_empty()
+            && shared.tenancy.namespace(name).is_none_or(|n| is_terminating(&n))
+    });
+    for name in suspects {
+        // The cache may be behind.
+        if shared.client.api(&NAMESPACES).find("", &name).await?.is_none_or(|namespace| is_terminating(&namespace)) {
+            items.retain(|item| item.identity.namespace != name);
+        }
+    }
+    Ok(items)
+}
+
+/// Marks the items of blocks that now specify `Orphan`, even if that edit was never reconciled.
+pub fn honor_orphans(spec: &Value, items: &mut [Item]) {
+    let blocks = spec.list("resources");
+    let orphans = |block: &Value| {
+        block.get("policy").map_or_else(|| super::block::legacy_policy(spec), Policy::read).deletion == Deletion::Orphan
+    };
+    for item in items {
+        let index = item.origin.split('/').next().and_then(|index| index.parse::<usize>().ok());
+        // The origin of a copy does not name its block.
+        let copies = |block: &Value| {
+            block.list("namespacedItems").iter().any(|source| {
+                let name = source.text("name");
+                source.text("kind") == item.identity.kind.kind
+                    && (name.is_empty() || name.contains("{{") || name == item.identity.name)
+            })
+        };
+        let is_orphan = match index {
+            Some(index) => blocks.get(index).is_some_and(orphans),
+            None => blocks.iter().any(|block| orphans(block) && copies(block)),
+        };
+        if is_orphan {
+            item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
+        }
+    }
+}

@@ -1,0 +1,76 @@
+//! The RoleBindings in a tenant's namespaces. They have the same names as Capsule's, so a migration recreates none.
+
+use super::generated::Generated;
+use super::owners::{Owners, Promotions};
+use crate::api::TENANTS;
+use crate::api::labels::METADATA;
+use crate::api::matching::selects;
+use crate::api::subject::{RBAC, Subject};
+use kinds::read::Read;
+use object::{Value, map};
+use std::collections::BTreeMap;
+
+/// Returns the RoleBindings of one namespace.
+pub fn desired(
+    generated: &Generated,
+    tenant: &Value,
+    namespace: &Value,
+    owners: &Owners,
+    promotions: &Promotions,
+) -> Vec<Value> {
+    let spec = tenant.sub("spec");
+    let mut bindings = BTreeMap::new();
+    let mut add = |role: &str, subjects: &[Value], metadata: &Value| {
+        let hash = hash(role, subjects);
+        let mut binding =
+            generated.object((&TENANTS, tenant), namespace.name(), &format!("capsule:managed:{hash}"), &hash);
+        for field in METADATA {
+            for (key, value) in metadata.members(field).iter() {
+                binding.metadata_mut().object_entry(field).get_or_insert(key, || value.clone());
+            }
+        }
+        binding.set_at(&["roleRef"], map! { "apiGroup" => RBAC, "kind" => "ClusterRole", "name" => role }.into());
+        binding.set_at(&["subjects"], subjects.iter().map(with_defaults).collect::<Vec<_>>().into());
+        bindings.insert(hash, binding);
+    };
+    for (owner, roles) in owners {
+        let declared = spec.list("owners").iter().find(|declared| Subject::read(declared) == *owner);
+        roles.iter().for_each(|role| add(role, &[owner.to_rbac()], declared.unwrap_or(&Value::Null)));
+    }
+    let rules = spec.list("rules").iter().filter(|rule| selects(rule.sub("namespaceSelector"), namespace) == Ok(true));
+    for binding in spec
+        .list("additionalRoleBindings")
+        .iter()
+        .chain(rules.flat_map(|rule| rule.sub("permissions").list("bindings")))
+    {
+        add(binding.text("clusterRoleName"), binding.list("subjects"), binding);
+    }
+    for ((account, targets), roles) in promotions {
+        if targets.iter().any(|target| target == namespace.name()) {
+            roles.iter().for_each(|role| add(role, &[account.to_rbac()], &Value::Null));
+        }
+    }
+    bindings.into_values().collect()
+}
+
+/// Computes FNV-1a over the role and the subjects' fields, each prefixed with its length.
+fn hash(role: &str, subjects: &[Value]) -> String {
+    let fields =
+        subjects.iter().flat_map(|subject| ["apiGroup", "kind", "namespace", "name"].map(|field| subject.text(field)));
+    let bytes = [role]
+        .into_iter()
+        .chain(fields)
+        .flat_map(|text| (text.len() as u64).to_le_bytes().into_iter().chain(text.bytes()));
+    format!(
+        "{:x}",
+        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    )
+}
+
+fn with_defaults(subject: &Value) -> Value {
+    let mut subject = subject.clone();
+    if subject.text("kind") != "ServiceAccount" {
+        kinds::read::default_text(&mut subject, "apiGroup", RBAC);
+    }
+    subject
+}

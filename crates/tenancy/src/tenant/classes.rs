@@ -1,0 +1,100 @@
+//! The storage, priority, runtime, ingress, gateway and device classes that a tenant may use.
+
+use crate::api::discovery;
+use crate::api::matching::{has_selector, is_allowed, selects};
+use client::cache::Selection;
+use client::{Cache, Client, Error};
+use kinds::read::Read;
+use object::{Map, Value};
+use parking_lot::RwLock;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// A kind of class.
+pub struct Class {
+    /// The kind without `Class`.
+    pub name: &'static str,
+    group: &'static str,
+    /// Where a Tenant's `spec` restricts it.
+    path: &'static [&'static str],
+}
+
+pub const STORAGE: Class = Class { name: "Storage", group: "storage.k8s.io", path: &["storageClasses"] };
+pub const PRIORITY: Class = Class { name: "Priority", group: "scheduling.k8s.io", path: &["priorityClasses"] };
+pub const RUNTIME: Class = Class { name: "Runtime", group: "node.k8s.io", path: &["runtimeClasses"] };
+pub const INGRESS: Class =
+    Class { name: "Ingress", group: "networking.k8s.io", path: &["ingressOptions", "allowedClasses"] };
+pub const GATEWAY: Class =
+    Class { name: "Gateway", group: "gateway.networking.k8s.io", path: &["gatewayOptions", "allowedClasses"] };
+pub const DEVICE: Class = Class { name: "Device", group: "resource.k8s.io", path: &["deviceClasses"] };
+/// The classes in `status.classes`.
+const REPORTED: [&Class; 5] = [&STORAGE, &PRIORITY, &RUNTIME, &GATEWAY, &DEVICE];
+
+impl Class {
+    /// Returns a tenant's restriction, if it has one.
+    pub fn restriction<'a>(&self, tenant: &'a Value) -> Option<&'a Value> {
+        tenant.sub("spec").at(self.path)
+    }
+
+    /// Returns whether a restriction allows the class `name`, whose object is `class` if it exists.
+    pub fn allows(&self, restriction: &Value, name: &str, class: Option<&Value>) -> Result<bool, String> {
+        if !name.is_empty() && restriction.text("default") == name || is_allowed(restriction, name)? {
+            return Ok(true);
+        }
+        // For these two kinds, a restriction without a list, a pattern or a selector allows every class.
+        let is_open = [RUNTIME.name, DEVICE.name].contains(&self.name)
+            && !restriction.has("allowed")
+            && !restriction.has("allowedRegex");
+        class.filter(|_| is_open || has_selector(restriction)).map_or(Ok(false), |class| selects(restriction, class))
+    }
+
+    async fn resource(&self, client: &Client) -> Result<Option<client::Resource>, Error> {
+        discovery::find(client, self.group, &format!("{}Class", self.name)).await
+    }
+}
+
+/// Caches of the kinds of classes that the server serves.
+#[derive(Default)]
+pub struct Classes(RwLock<HashMap<&'static str, Arc<Cache>>>);
+
+impl Classes {
+    /// Opens a cache for each kind that is now served, and closes the others. Returns the open caches by kind.
+    pub async fn refresh(&self, client: &Client) -> Result<Vec<Arc<Cache>>, Error> {
+        for class in REPORTED {
+            match class.resource(client).await? {
+                Some(resource) => {
+                    self.0
+                        .write()
+                        .entry(class.name)
+                        .or_insert_with(|| Cache::open(client.api(&resource), Selection::default()));
+                }
+                None => _ = self.0.write().remove(class.name),
+            }
+        }
+        Ok(self.0.read().values().cloned().collect())
+    }
+
+    /// Returns a class from the cache, or else from the server.
+    pub async fn get(&self, client: &Client, class: &Class, name: &str) -> Result<Option<Arc<Value>>, Error> {
+        let cached = self.0.read().get(class.name).and_then(|cache| cache.get("", name));
+        if cached.is_some() || !object::names::dns1123_subdomain(name).is_empty() {
+            return Ok(cached);
+        }
+        let Some(resource) = class.resource(client).await? else { return Ok(None) };
+        Ok(client.api(&resource).find("", name).await?.map(Arc::new))
+    }
+
+    /// Returns `status.classes` of a tenant.
+    pub fn status(&self, tenant: &Value) -> Map {
+        let caches = self.0.read();
+        let usable = |class: &Class| {
+            let is_usable = |object: &Value| {
+                class.restriction(tenant).is_none_or(|r| class.allows(r, object.name(), Some(object)) == Ok(true))
+            };
+            let all = caches.get(class.name)?.list();
+            let names: Vec<&str> = all.iter().filter(|object| is_usable(object)).map(|object| object.name()).collect();
+            (!names.is_empty()).then(|| (class.name.to_lowercase(), Value::from(names)))
+        };
+        REPORTED.into_iter().filter_map(usable).collect()
+    }
+}

@@ -1,0 +1,167 @@
+//! Grants tenant users the permission to create and patch namespaces, but only while admission narrows it.
+//!
+//! RBAC cannot limit that permission to a tenant. The controller therefore sends a dry-run request that admission always
+//! rejects, and binds the role only if it was rejected.
+
+use super::{owners, roles};
+use crate::api::MANAGER;
+use crate::api::subject::{RBAC, Subject};
+use crate::shared::Shared;
+use client::cache::Selection;
+use client::resources::{CLUSTER_ROLE_BINDINGS, NAMESPACES};
+use client::{Cache, DeleteParams, Error, Patch, PatchParams, Queue, Resource, WriteParams};
+use keeper::tracking::CREATED_BY;
+use kinds::read::Read;
+use object::{Value, map};
+use runtime::runner::Reconciler;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+/// The name of the namespace in the probe.
+pub const PROBE: &str = "stanchion-admission-probe";
+/// The message that rejects the probe.
+pub const PROBE_REJECTED: &str = "this name is reserved for the check that tenant admission is active";
+const WEBHOOKS: Resource = Resource::known(
+    "admissionregistration.k8s.io",
+    "v1",
+    "validatingwebhookconfigurations",
+    "ValidatingWebhookConfiguration",
+    false,
+);
+const WEBHOOKS_NAME: &str = "stanchion-manager";
+/// How long a starting manager may take to register its webhooks before Tenants report them as missing.
+const GRACE: Duration = Duration::from_secs(5);
+const KEY: &str = "provisioner";
+
+/// The controller of the provisioner binding.
+pub struct Provisioner {
+    shared: Arc<Shared>,
+    webhooks: Arc<Cache>,
+    tenants: Queue,
+    started: Instant,
+}
+
+impl Provisioner {
+    /// Creates the controller and connects it to `queue`. `tenants` is the queue of the Tenant controller.
+    pub fn new(shared: Arc<Shared>, queue: &Queue, tenants: Queue) -> Self {
+        let selection = Selection {
+            field_selector: format!("metadata.name={WEBHOOKS_NAME}"),
+            metadata_only: true,
+            ..Selection::default()
+        };
+        let webhooks = Cache::open(shared.client.api(&WEBHOOKS), selection);
+        for cache in [&shared.configurations, &shared.tenant_owners, &shared.promoted_owners] {
+            let queue = queue.clone();
+            cache.subscribe(move |change| {
+                if super::is_declared_anew(change) {
+                    queue.add(KEY.to_owned());
+                }
+            });
+        }
+        let own = queue.clone();
+        // API servers take a moment to load a webhook configuration.
+        webhooks.subscribe(move |_| own.after(KEY.to_owned(), Duration::from_millis(100)));
+        let own = queue.clone();
+        shared.cluster_role_bindings.subscribe(move |change| {
+            if change.old.as_ref().is_some_and(|old| old.label(CREATED_BY) == Some(roles::CREATOR)) {
+                own.add(KEY.to_owned());
+            }
+        });
+        let (own, promoted) = (queue.clone(), shared.promoted_owners.clone());
+        shared.tenancy.tenants.subscribe(move |change| {
+            if !promoted.is_empty() && super::is_declared_anew(change) {
+                own.add(KEY.to_owned());
+            }
+        });
+        queue.add(KEY.to_owned());
+        Provisioner { shared, webhooks, tenants, started: Instant::now() }
+    }
+
+    async fn is_admission_active(&self) -> Result<bool, Error> {
+        let probe = map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => PROBE } }.into();
+        let params = WriteParams { dry_run: true, ..WriteParams::default() };
+        let Err(error) = self.shared.client.api(&NAMESPACES).create_with("", &probe, &params).await else {
+            return Ok(false);
+        };
+        let message = error.to_string();
+        // An unreachable webhook fails closed, so it is a guard too.
+        if message.contains(PROBE_REJECTED) || message.contains(&format!("webhook \"namespaces.{WEBHOOKS_NAME}")) {
+            Ok(true)
+        } else if error.is_already_exists() {
+            Ok(false)
+        } else if message.contains("projectcapsule.dev\"") {
+            Err(Error::Content(format!("Capsule's webhook configurations are still installed; delete them: {message}")))
+        } else {
+            Err(error)
+        }
+    }
+
+    fn subjects(&self) -> Vec<Value> {
+        let shared = &self.shared;
+        let mut subjects = owners::users(shared);
+        subjects.extend(shared.configuration().spec().list("administrators").iter().map(Subject::read));
+        subjects.extend(shared.tenancy.tenants().iter().flat_map(|tenant| owners::promoted_owners(shared, tenant)));
+        // One malformed ServiceAccount name must not block the others.
+        subjects
+            .iter()
+            .map(Subject::to_rbac)
+            .filter(|subject| subject.has("apiGroup") || subject.has("namespace"))
+            .collect()
+    }
+
+    async fn bind(&self, name: &str, subjects: Vec<Value>) -> Result<(), Error> {
+        let api = self.shared.client.api(&CLUSTER_ROLE_BINDINGS);
+        let mut metadata = map! { "name" => name, "labels" => map! { CREATED_BY => roles::CREATOR } };
+        if let Some(webhooks) = self.webhooks.get("", WEBHOOKS_NAME) {
+            // Uninstalling the webhooks then revokes the permission, even if no manager runs.
+            metadata.insert("ownerReferences", vec![super::generated::reference(&WEBHOOKS, &webhooks)]);
+        }
+        let binding = map! {
+            "apiVersion" => CLUSTER_ROLE_BINDINGS.api_version(), "kind" => "ClusterRoleBinding", "metadata" => metadata,
+            "roleRef" => map! { "apiGroup" => RBAC, "kind" => "ClusterRole", "name" => name }, "subjects" => subjects,
+        };
+        let live = self.shared.cluster_role_bindings.get("", name);
+        let binding = Value::from(binding);
+        let is_current = live.is_some_and(|live| {
+            live.list("subjects") == binding.list("subjects")
+                && live.label(CREATED_BY) == Some(roles::CREATOR)
+                && live.sub("metadata").list("ownerReferences") == binding.sub("metadata").list("ownerReferences")
+        });
+        if !is_current {
+            let apply = Patch::Apply { object: binding, manager: MANAGER.to_owned(), force: true };
+            api.patch("", name, &apply, &PatchParams::default()).await?;
+        }
+        for old in self.shared.cluster_role_bindings.list() {
+            if old.label(CREATED_BY) == Some(roles::CREATOR) && old.name() != name {
+                super::generated::ignore_gone(api.delete("", old.name(), &DeleteParams::background()).await)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Reconciler for Provisioner {
+    const NAME: &'static str = "rbac";
+
+    async fn sync(&self, _: &str) -> Result<Option<Duration>, Error> {
+        let probed = self.is_admission_active().await;
+        let is_registered = !self.webhooks.is_empty();
+        let is_active = match &probed {
+            Ok(is_active) => *is_active,
+            // Another admission policy may reject the probe first.
+            Err(error) if error.is_forbidden() || error.is_invalid() || error.code() == 400 => is_registered,
+            Err(_) => return probed.map(|_| None),
+        };
+        let is_starting = self.started.elapsed() < GRACE;
+        let is_lacking = !is_active && !is_starting;
+        if self.shared.lacks_admission.swap(is_lacking, Ordering::Relaxed) != is_lacking {
+            self.shared.tenancy.tenants().iter().for_each(|tenant| self.tenants.add(tenant.name().to_owned()));
+        }
+        let configuration = self.shared.configuration();
+        let applied = roles::apply(&self.shared.client, &configuration).await;
+        self.bind(configuration.provisioner(), if is_active { self.subjects() } else { Vec::new() }).await?;
+        let is_expected = !is_active && (is_starting || is_registered);
+        applied.map(|()| Some(Duration::from_secs(if is_expected { 1 } else { 60 })))
+    }
+}
