@@ -20,6 +20,7 @@ mod reflect;
 mod regex;
 mod resources;
 pub(crate) mod semver;
+mod sprout;
 mod strings;
 pub(crate) mod time;
 mod toml;
@@ -35,7 +36,7 @@ use std::sync::LazyLock;
 pub enum Set {
     /// Those of Go's `text/template`.
     Go,
-    /// Those of Go, and those of Sprig with conversions from and to YAML and TOML, and what Capsule adds for resources. None
+    /// Those of Go, and those of Sprig and Sprout with conversions from and to YAML and TOML, and what Capsule adds for resources. None
     /// reads the environment, the network or files.
     Sprig,
 }
@@ -56,6 +57,7 @@ struct Entry {
 pub(crate) struct Function(&'static Entry);
 
 /// What a function takes.
+#[derive(Clone)]
 pub(crate) struct Signature {
     pub fixed: Vec<Param>,
     /// Any number of these after the fixed ones.
@@ -162,7 +164,7 @@ static GO: LazyLock<Index> = LazyLock::new(|| index(&[go::TABLE]));
 
 static SPRIG: LazyLock<Index> = LazyLock::new(|| {
     // Of functions with one name the last one counts: Sprig's `slice` takes the place of Go's.
-    index(&[
+    sprout::extend(index(&[
         go::TABLE,
         certificates::TABLE,
         convert::TABLE,
@@ -181,7 +183,7 @@ static SPRIG: LazyLock<Index> = LazyLock::new(|| {
         time::TABLE,
         toml::TABLE,
         words::TABLE,
-    ])
+    ]))
 });
 
 static TIME_METHODS: LazyLock<Index> = LazyLock::new(|| index(&[time::TIME_METHODS]));
