@@ -65,7 +65,7 @@ impl Manager {
         let options = tenancy::Options { clock, user: user.clone(), admission: admission.tenancy.clone(), metrics };
         let tenancy =
             if families.tenancy { Some(tenancy::Controllers::open(client.clone(), options).await) } else { None };
-        admission.set_ready(user);
+        admission.set_ready(client.clone(), user);
         Ok(Manager { client, tenancy, applications: families.applications.then_some(applications) })
     }
 

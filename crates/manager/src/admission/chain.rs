@@ -2,6 +2,7 @@
 
 use crate::families::Families;
 use application::admission::{identity, is_application};
+use client::Client;
 use client::cache::Monitor;
 use object::Value;
 use parking_lot::Mutex;
@@ -15,6 +16,7 @@ pub struct Admission {
     pub(crate) tenancy: tenancy::admission::Admission,
     /// The manager's user name, set once the caches have synced.
     user: Arc<OnceLock<String>>,
+    client: Arc<OnceLock<Client>>,
     authenticates: bool,
     pub(crate) families: Families,
     /// Supervises the caches, once the manager is opening.
@@ -72,10 +74,14 @@ impl Admission {
             mutating.extend(tenancy::admission::webhooks::mutating(user));
             validating.extend(tenancy::admission::webhooks::validating(user));
         }
+        if self.families.applications {
+            validating.extend(application::admission::validating_webhooks(user));
+        }
         (mutating, validating)
     }
 
-    pub(crate) fn set_ready(&self, user: String) {
+    pub(crate) fn set_ready(&self, client: Client, user: String) {
+        self.client.get_or_init(|| client);
         self.user.get_or_init(|| user);
     }
 
@@ -102,6 +108,9 @@ impl Admission {
     ) -> Result<(), String> {
         if self.families.tenancy {
             self.tenancy.validate_request(request, object, context).await?;
+        }
+        if let Some(object) = object.filter(|_| self.families.applications && is_application(request)) {
+            application::admission::validate(self.client.get().ok_or(STARTING)?, request, object).await?;
         }
         Ok(())
     }

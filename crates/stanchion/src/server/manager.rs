@@ -26,6 +26,14 @@ pub(super) async fn install(server: &Arc<Server>) {
     }
 }
 
+/// Revokes the namespace permissions that an earlier run with `--manager` granted. Only its admission makes them safe.
+pub(super) async fn revoke(server: &Arc<Server>) {
+    let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
+    if let Err(error) = manager::roles::revoke(&client).await {
+        tracing::error!(%error, "failed to revoke the namespace permissions of tenant owners");
+    }
+}
+
 /// What the manager works with.
 #[derive(Clone)]
 pub(super) struct Setup {

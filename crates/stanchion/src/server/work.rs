@@ -78,6 +78,9 @@ impl Work {
     }
 
     async fn open(&self) -> Option<Manager> {
+        if self.managed.is_none() {
+            manager::revoke(&self.server).await;
+        }
         manager::open(&self.server, self.managed.clone()?).await
     }
 

@@ -54,7 +54,11 @@ impl<'a> Budget<'a> {
     /// Returns the budgets that a Tenant declares directly.
     pub fn of_tenant(tenant: &'a Value) -> Vec<Self> {
         let count = |source, resource: &str, limit: &Value| {
-            Budget::new(source, tenant, map! { "hard" => map! { format!("count/{resource}").as_str() => limit.clone() } }.into())
+            Budget::new(
+                source,
+                tenant,
+                map! { "hard" => map! { format!("count/{resource}").as_str() => limit.clone() } }.into(),
+            )
         };
         let quotas = tenant.sub("spec").sub("resourceQuotas");
         let items = quotas.list("items").iter().enumerate().filter(|_| quotas.text("scope") != "Namespace");

@@ -104,8 +104,9 @@ pub async fn reconcile_tenant(
             Source::Count(resource) => {
                 let (key, used) = (format!("{}{resource}", labels::COUNT_USED), usage.by_object.len().to_string());
                 if tenant.annotation(&key) != Some(&used) {
-                    let patch =
-                        Patch::Merge(map! { "metadata" => map! { "annotations" => map! { key.as_str() => used } } }.into());
+                    let patch = Patch::Merge(
+                        map! { "metadata" => map! { "annotations" => map! { key.as_str() => used } } }.into(),
+                    );
                     shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
                 }
                 // Nothing watches the counted resource for deletions.

@@ -165,7 +165,8 @@ impl Collector<'_> {
             let context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
             for (i, generator) in block.generators.iter().enumerate() {
                 // Each rendering gets its own seed. Otherwise all tenants would receive the same generated keys.
-                getrandom::fill(&mut self.moment.seed).map_err(|error| format!("failed to get random data: {error}"))?;
+                getrandom::fill(&mut self.moment.seed)
+                    .map_err(|error| format!("failed to get random data: {error}"))?;
                 let data = self.data(turn, &context);
                 let made = compute(|| render::generator((number, i), generator, &data, &self.moment))?;
                 rendered.extend(made);
