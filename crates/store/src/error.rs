@@ -46,13 +46,13 @@ pub enum WriteError {
     #[error("another server decided about the same at the same time")]
     Overtaken,
     /// Key or value is larger than the store takes.
-    #[error("{what} of {size} bytes is over the limit of {limit}")]
+    #[error("{what} of {size} bytes is over the limit of {}", limit_text(*limit))]
     TooLarge {
         /// `key` or `value`.
         what: &'static str,
         /// The size of it in bytes.
         size: usize,
-        /// The most the store takes in bytes.
+        /// The most the store takes in bytes; 0 if etcd rejected the write, because etcd does not report its limit.
         limit: usize,
     },
     /// The disk (or the quota) is full. Writes work again once there is space.
@@ -129,7 +129,7 @@ pub enum OpenError {
         what: String,
     },
     /// A file is gone that data was written to.
-    #[error("{} is missing, and with it what was written last: put it back, or delete {} to start without any data", path.display(), dir.display())]
+    #[error("{} is missing, and with it the latest writes: restore it, or delete {} to start without any data", path.display(), dir.display())]
     Missing {
         /// The file.
         path: PathBuf,
@@ -137,7 +137,7 @@ pub enum OpenError {
         dir: PathBuf,
     },
     /// A file has lost its end.
-    #[error("{} is cut off: {bytes} bytes are left of at least {before}. Put it back as it was, or delete {} to start without any data", path.display(), dir.display())]
+    #[error("{} is truncated: {bytes} of at least {before} bytes are left. Restore it, or delete {} to start without any data", path.display(), dir.display())]
     Cut {
         /// The file.
         path: PathBuf,
@@ -148,6 +148,15 @@ pub enum OpenError {
         /// The store's directory.
         dir: PathBuf,
     },
+    /// An import into the directory was interrupted.
+    #[error("{} contains an incomplete import: run the import again", dir.display())]
+    PartialImport {
+        /// The store's directory.
+        dir: PathBuf,
+    },
+    /// A stored value cannot be decoded.
+    #[error("failed to read {0}")]
+    Transform(#[from] crate::TransformError),
     /// The operating system refused something.
     #[error("cannot {action} {}: {error}", path.display())]
     Io {
@@ -158,6 +167,10 @@ pub enum OpenError {
         /// The operating system's error.
         error: io::Error,
     },
+}
+
+fn limit_text(limit: usize) -> String {
+    if limit == 0 { "etcd (--max-request-bytes)".to_owned() } else { limit.to_string() }
 }
 
 fn owner_text(owner: Option<u32>) -> String {

@@ -29,19 +29,22 @@
 //! ```
 
 mod clock;
+pub mod durable;
 mod embedded;
 mod error;
 mod replica;
 mod stats;
 mod store;
+mod transform;
 mod types;
 
 pub use clock::{Clock, ManualClock, SystemClock};
-pub use embedded::{Embedded, Options};
+pub use embedded::{Doubt, Embedded, Finding, Inspection, Options, Severity, inspect};
 pub use error::{OpenError, ReadError, WatchError, WriteError};
 pub use replica::{Applied, Replica};
 pub use stats::{Histogram, Stats};
 pub use store::{Batch, BoxFuture, Store, Watch, WatchSource};
+pub use transform::{Decoded, Identity, TransformError, Transformer};
 pub use types::{
     Change, Claim, Entry, Event, EventKind, Expect, FIRST_REVISION, Key, ListOptions, Page, Range, Revision, Write,
 };

@@ -73,6 +73,16 @@ pub trait Store: Send + Sync + 'static {
         None
     }
 
+    /// Returns the cause while writes are rejected for lack of space. Reads and deletes still work in that state.
+    fn out_of_space(&self) -> Option<String> {
+        None
+    }
+
+    /// Rewrites stored values in the form that the store's [`Transformer`](crate::Transformer) produces now.
+    fn reencode(&self) -> BoxFuture<'_, Result<(), WriteError>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Finishes the writes that wait, flushes, ends all watches. Later writes and watches answer `Closed`. May be
     /// called twice.
     fn close(&self) -> BoxFuture<'_, ()>;

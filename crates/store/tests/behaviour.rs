@@ -19,11 +19,14 @@ fn memory() -> Embedded {
 }
 
 /// For the cases that hold for every backend.
-async fn fresh() -> Option<(suite::Shared, ())> {
-    Some((Arc::new(memory()), ()))
+async fn fresh() -> (suite::Shared, ()) {
+    (Arc::new(memory()), ())
 }
 
-suite!(fresh);
+suite!(
+    #[cfg(test)]
+    fresh
+);
 
 async fn put(store: &Embedded, key: &str, value: &str) -> u64 {
     store.write(Write::put(key, Expect::Any, value.to_owned())).await.unwrap()

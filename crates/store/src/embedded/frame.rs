@@ -161,6 +161,25 @@ pub(super) fn read_body(bytes: &[u8]) -> Option<Body> {
     reader.0.is_empty().then_some(body)
 }
 
+/// Returns the length field and the checksum at the start of a frame.
+pub(super) fn split_head(head: &[u8]) -> Option<([u8; 4], u32)> {
+    let (length, rest) = head.split_first_chunk()?;
+    Some((*length, u32::from_le_bytes(*rest.first_chunk()?)))
+}
+
+/// Returns the body of the frame that `bytes` starts with, if its checksum matches.
+pub(super) fn intact_body(bytes: &[u8]) -> Option<&[u8]> {
+    let (length, crc) = split_head(bytes)?;
+    let body = bytes.get(FRAME_HEAD as usize..)?.get(..u32::from_le_bytes(length) as usize)?;
+    // Checking the kind first avoids most checksums during a search.
+    ((COMMIT..=CLOSED).contains(body.first()?) && checksum(length, body) == crc).then_some(body)
+}
+
+/// Returns the offset of the first intact frame.
+pub(super) fn find(bytes: &[u8]) -> Option<usize> {
+    (0..bytes.len()).find(|at| intact_body(&bytes[*at..]).is_some())
+}
+
 fn begin(frame: &mut Vec<u8>, kind: u8) {
     frame.clear();
     frame.extend([0; FRAME_HEAD as usize]);
@@ -184,7 +203,8 @@ fn write_bytes(frame: &mut Vec<u8>, bytes: &[u8]) {
     frame.extend(bytes);
 }
 
-struct Reader<'a>(&'a [u8]);
+/// A cursor over encoded fields.
+pub(super) struct Reader<'a>(pub &'a [u8]);
 
 impl<'a> Reader<'a> {
     fn take(&mut self, len: usize) -> Option<&'a [u8]> {
@@ -205,7 +225,7 @@ impl<'a> Reader<'a> {
         Some(u64::from_le_bytes(self.take(8)?.try_into().ok()?))
     }
 
-    fn bytes(&mut self) -> Option<&'a [u8]> {
+    pub fn bytes(&mut self) -> Option<&'a [u8]> {
         let len = self.u32()?;
         self.take(len as usize)
     }
@@ -219,7 +239,7 @@ impl<'a> Reader<'a> {
         Some(Bytes::copy_from_slice(self.bytes()?))
     }
 
-    fn record(&mut self, revision: Revision) -> Option<Record> {
+    pub fn record(&mut self, revision: Revision) -> Option<Record> {
         let flags = self.u8()?;
         let key = self.key()?;
         let expires = if flags & EXPIRES != 0 { NonZeroU64::new(self.u64()?) } else { None };
@@ -227,7 +247,7 @@ impl<'a> Reader<'a> {
         Some(Record { revision, key, put })
     }
 
-    fn version(&mut self) -> Option<(Key, Version)> {
+    pub fn version(&mut self) -> Option<(Key, Version)> {
         let key = self.key()?;
         let (create_revision, mod_revision, version) = (self.u64()?, self.u64()?, self.u64()?);
         let expires = NonZeroU64::new(self.u64()?);

@@ -5,16 +5,21 @@
 //! history since the snapshot, and do not grow without bound.
 
 use std::collections::VecDeque;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
-use super::disk::{Disk, DiskFile, sync_dir};
+use parking_lot::RwLock;
+
+use super::directory::Lock;
+use super::disk::{Disk, DiskFile};
 use super::frame::{self, HEADER_LEN, LOG_MAGIC};
 use super::mark::Mark;
-use crate::replica::Record;
-use crate::{Revision, WriteError};
+use super::snapshot;
+use crate::durable::is_full;
+use crate::replica::{Keyspace, Record};
+use crate::{Revision, Transformer, WriteError};
 
 /// The files, open for writing.
 pub(super) struct Journal {
@@ -26,8 +31,11 @@ pub(super) struct Journal {
     pub closed: VecDeque<Segment>,
     pub active: Active,
     pub snapshot: Snapshot,
-    /// The file whose lock keeps other processes out.
-    pub _lock: fs::File,
+    pub transformer: Arc<dyn Transformer>,
+    /// A segment whose creation failed. Its name claims the next revision, so it must be durably gone before the active
+    /// segment grows.
+    pub abandoned: Option<PathBuf>,
+    pub _lock: Lock,
 }
 
 /// A segment nothing is appended to any more.
@@ -70,7 +78,7 @@ impl Journal {
             && let Err(error) = self.rotate()
         {
             // The old segment still takes the write, if anything can be written at all.
-            tracing::warn!(%error, "cannot start a new log segment");
+            tracing::warn!(%error, "failed to start a new log segment");
         }
         self.repair().map_err(|error| self.error(error))?;
         self.active.dirty = true;
@@ -86,7 +94,7 @@ impl Journal {
                 // The writers are told that nothing was stored: nothing of it may be found after a restart. If the
                 // file cannot be cut back now, that is tried again before the next write.
                 if let Err(error) = self.repair() {
-                    tracing::error!(%error, path = %self.active.path.display(), "cannot cut back the log");
+                    tracing::error!(%error, path = %self.active.path.display(), "failed to truncate the log");
                     return Err(WriteError::Uncertain(format!("{}: {error}", self.active.path.display())));
                 }
                 Err(self.error(error))
@@ -96,6 +104,11 @@ impl Journal {
 
     /// Cuts off what a failed write left.
     fn repair(&mut self) -> io::Result<()> {
+        if let Some(path) = &self.abandoned {
+            self.disk.remove(path)?;
+            self.disk.sync_dir(&self.dir)?;
+            self.abandoned = None;
+        }
         if self.active.dirty {
             self.active.file.truncate(self.active.bytes)?;
             self.active.file.sync()?;
@@ -105,17 +118,20 @@ impl Journal {
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        if self.active.dirty {
+        self.repair()?;
+        if self.active.last < self.active.first {
             return Ok(());
         }
+        self.abandoned = Some(segment_path(&self.dir, self.active.last + 1));
         let fresh = create_segment(&*self.disk, &self.dir, self.active.last)?;
+        self.abandoned = None;
         Mark::of(&fresh).write(&self.dir);
         let full = std::mem::replace(&mut self.active, fresh);
         self.closed.push_back(Segment { path: full.path, last: full.last, bytes: full.bytes });
         Ok(())
     }
 
-    fn error(&self, error: io::Error) -> WriteError {
+    pub fn error(&self, error: io::Error) -> WriteError {
         if is_full(&error) {
             WriteError::NoSpace { dir: self.dir.clone() }
         } else {
@@ -126,8 +142,24 @@ impl Journal {
     /// Appends a commit.
     pub fn commit(&mut self, buffer: &mut Vec<u8>, millis: u64, records: &[Record]) -> Result<(), WriteError> {
         let Some(last) = records.last() else { return Ok(()) };
-        frame::write_commit(buffer, millis, records);
+        let mut encoded = records.to_vec();
+        for Record { key, put, .. } in &mut encoded {
+            if let Some((value, _)) = put {
+                *value =
+                    self.transformer.encode(key, value.clone()).map_err(|error| self.error(io::Error::other(error)))?;
+            }
+        }
+        frame::write_commit(buffer, millis, &encoded);
         self.append(buffer, last.revision)
+    }
+
+    /// Replaces all files with a snapshot of the current state and an empty log. No other snapshot may be in progress.
+    pub fn checkpoint(&mut self, space: &RwLock<Keyspace>) -> io::Result<()> {
+        self.rotate()?;
+        let never = AtomicBool::new(false);
+        let snapshot = snapshot::write(&*self.disk, &self.dir, &*self.transformer, space, self.active.last, &never)?;
+        self.adopt(snapshot);
+        self.disk.sync_dir(&self.dir)
     }
 
     /// Marks the end of the log as complete: damage to it will not be taken for an unfinished write.
@@ -135,7 +167,7 @@ impl Journal {
         let mut buffer = Vec::new();
         frame::write_closed(&mut buffer);
         if let Err(error) = self.append(&buffer, self.active.last) {
-            tracing::warn!(%error, "cannot mark the log as closed");
+            tracing::warn!(%error, "failed to mark the log as closed");
         }
         Mark::of(&self.active).write(&self.dir);
     }
@@ -158,22 +190,22 @@ impl Journal {
     /// Takes over a snapshot that was written, and deletes what it replaces.
     pub fn adopt(&mut self, snapshot: Snapshot) {
         let old = std::mem::replace(&mut self.snapshot, snapshot);
-        if let Some(path) = old.path {
-            remove(&path);
+        if let Some(path) = old.path.filter(|path| self.snapshot.path.as_ref() != Some(path)) {
+            remove(&*self.disk, &path);
         }
         while let Some(first) = self.closed.front()
             && first.last <= self.snapshot.revision
         {
-            remove(&first.path);
+            remove(&*self.disk, &first.path);
             self.closed.pop_front();
         }
     }
 }
 
 /// Deletes a file that is no longer needed. That it stays is no harm: it is deleted at the next start.
-pub(super) fn remove(path: &Path) {
-    if let Err(error) = fs::remove_file(path) {
-        tracing::warn!(%error, path = %path.display(), "cannot delete an old file");
+pub(super) fn remove(disk: &dyn Disk, path: &Path) {
+    if let Err(error) = disk.remove(path) {
+        tracing::warn!(%error, path = %path.display(), "failed to delete an obsolete file");
     }
 }
 
@@ -182,18 +214,12 @@ pub(super) fn create_segment(disk: &dyn Disk, dir: &Path, last: Revision) -> io:
     let path = segment_path(dir, last + 1);
     let mut file = disk.create(&path)?;
     let header = frame::header(LOG_MAGIC, last + 1);
-    let written = file.append(&header).and_then(|()| file.sync()).and_then(|()| sync_dir(dir));
+    let written = file.append(&header).and_then(|()| file.sync()).and_then(|()| disk.sync_dir(dir));
     if let Err(error) = written {
-        remove(&path);
+        remove(disk, &path);
         return Err(error);
     }
     Ok(Active { path, first: last + 1, file, bytes: HEADER_LEN, last, dirty: false })
-}
-
-/// Whether a disk or a quota is full.
-pub(super) fn is_full(error: &io::Error) -> bool {
-    use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
-    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
 }
 
 /// The name of the segment that starts with a revision.

@@ -42,7 +42,7 @@ impl Mark {
             fs::rename(&new, dir.join(NAME))
         };
         if let Err(error) = replace() {
-            tracing::warn!(%error, dir = %dir.display(), "cannot note which log is the newest");
+            tracing::warn!(%error, dir = %dir.display(), "failed to record the newest log segment");
         }
     }
 

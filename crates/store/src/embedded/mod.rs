@@ -1,10 +1,14 @@
 //! The embedded store: everything in memory, every write in a log on disk before it is acknowledged.
 
+mod directory;
 mod disk;
 mod frame;
+mod inspect;
 mod journal;
 mod mark;
 mod recover;
+mod reserve;
+mod scavenge;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -21,13 +25,14 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-use self::disk::{Disk, OsDisk};
+use self::disk::{Disk, OsDisk, UnsyncedDisk};
+pub use self::inspect::{Doubt, Finding, Inspection, Severity, inspect};
 use self::journal::Journal;
 use self::writer::{Message, Writer};
 use crate::replica::{Keyspace, Replica, Version};
 use crate::{
-    BoxFuture, Change, Clock, Entry, FIRST_REVISION, Histogram, Key, ListOptions, OpenError, Page, Range, ReadError,
-    Revision, Stats, Store, SystemClock, Watch, WatchError, Write, WriteError,
+    BoxFuture, Change, Clock, Entry, FIRST_REVISION, Histogram, Identity, Key, ListOptions, OpenError, Page, Range,
+    ReadError, Revision, Stats, Store, SystemClock, Transformer, Watch, WatchError, Write, WriteError,
 };
 
 /// What `Options::max_value` can be at most: lengths in the files have 32 bits.
@@ -89,6 +94,7 @@ struct Shared {
     disk_bytes: AtomicU64,
     writes: AtomicU64,
     sync: Mutex<Histogram>,
+    out_of_space: Mutex<Option<String>>,
 }
 
 impl Embedded {
@@ -97,7 +103,26 @@ impl Embedded {
     ///
     /// Fails if another process has it open, or if a file is damaged.
     pub fn open(dir: impl AsRef<Path>, options: Options) -> Result<Self, OpenError> {
-        Self::open_on(Arc::new(OsDisk), dir.as_ref(), options)
+        Self::open_with(dir, options, Arc::new(Identity))
+    }
+
+    /// Like [`Embedded::open`], with values stored as `transformer` encodes them. If any stored value is stale, all files are
+    /// rewritten.
+    pub fn open_with(
+        dir: impl AsRef<Path>,
+        options: Options,
+        transformer: Arc<dyn Transformer>,
+    ) -> Result<Self, OpenError> {
+        Self::open_on(Arc::new(OsDisk), dir.as_ref(), options, transformer)
+    }
+
+    /// Like [`Embedded::open_with`], but writes survive only a crash of the process, not of the machine. For tests.
+    pub fn open_unsynced(
+        dir: impl AsRef<Path>,
+        options: Options,
+        transformer: Arc<dyn Transformer>,
+    ) -> Result<Self, OpenError> {
+        Self::open_on(Arc::new(UnsyncedDisk), dir.as_ref(), options, transformer)
     }
 
     /// Makes the store in `dir`, which must have none, with these entries as they were at a revision, each with the time
@@ -109,23 +134,39 @@ impl Embedded {
         revision: Revision,
         entries: Vec<(Entry, Option<SystemTime>)>,
     ) -> Result<(), OpenError> {
+        Self::restore_with(dir, revision, entries, &Identity)
+    }
+
+    /// Like [`Embedded::restore`], with values stored as `transformer` encodes them.
+    pub fn restore_with(
+        dir: impl AsRef<Path>,
+        revision: Revision,
+        entries: Vec<(Entry, Option<SystemTime>)>,
+        transformer: &dyn Transformer,
+    ) -> Result<(), OpenError> {
         let mut versions: Vec<(Key, Version)> =
             entries.into_iter().map(|(entry, expires)| Version::of(entry, expires)).collect();
         versions.sort_by(|a, b| a.0.cmp(&b.0));
-        recover::make(&OsDisk, dir.as_ref(), Keyspace::new(revision.max(FIRST_REVISION), versions))
+        recover::make(&OsDisk, dir.as_ref(), Keyspace::new(revision.max(FIRST_REVISION), versions), transformer)
     }
 
     /// A store that is gone with the process.
     pub fn in_memory(options: Options) -> Self {
-        Self::start(options, None, Keyspace::empty())
+        Self::start(options, None, Keyspace::empty(), false)
     }
 
-    fn open_on(disk: Arc<dyn Disk>, dir: &Path, options: Options) -> Result<Self, OpenError> {
-        let (journal, space) = recover::open(disk, dir, options.segment_bytes)?;
-        Ok(Self::start(options, Some(journal), space))
+    fn open_on(
+        disk: Arc<dyn Disk>,
+        dir: &Path,
+        options: Options,
+        transformer: Arc<dyn Transformer>,
+    ) -> Result<Self, OpenError> {
+        let recover::Recovered { journal, space, stale } =
+            recover::open(disk, dir, options.segment_bytes, transformer)?;
+        Ok(Self::start(options, Some(journal), space, stale))
     }
 
-    fn start(mut options: Options, journal: Option<Journal>, space: Keyspace) -> Self {
+    fn start(mut options: Options, journal: Option<Journal>, space: Keyspace, stale: bool) -> Self {
         options.max_value = options.max_value.min(LARGEST_VALUE);
         let (sender, receiver) = channel();
         let shared = Arc::new(Shared {
@@ -134,8 +175,10 @@ impl Embedded {
             disk_bytes: AtomicU64::new(journal.as_ref().map_or(0, Journal::bytes)),
             writes: AtomicU64::new(0),
             sync: Mutex::default(),
+            out_of_space: Mutex::default(),
         });
-        let writer = Writer::new(shared.clone(), journal, sender.clone(), receiver);
+        let mut writer = Writer::new(shared.clone(), journal, sender.clone(), receiver);
+        writer.prepare(stale);
         let thread = thread::spawn(move || writer.run());
         Self { shared, sender, thread: Mutex::new(Some(thread)) }
     }
@@ -256,6 +299,16 @@ impl Store for Embedded {
             sync,
             ..self.shared.replica.stats()
         }
+    }
+
+    fn out_of_space(&self) -> Option<String> {
+        self.shared.out_of_space.lock().clone()
+    }
+
+    fn reencode(&self) -> BoxFuture<'_, Result<(), WriteError>> {
+        let (reply, result) = oneshot::channel();
+        let _ = self.sender.send(Message::Checkpoint(reply));
+        Box::pin(async { result.await.unwrap_or(Err(WriteError::Closed)) })
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {

@@ -5,155 +5,171 @@
 //! unfinished frame that others follow, in an older segment, in a snapshot, or before the mark of an orderly close.
 
 use std::collections::VecDeque;
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, BufReader, Read, Seek, SeekFrom, Write as _};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use bytes::Bytes;
 use parking_lot::RwLock;
 
+use super::directory::{Files, IMPORTING, Lock, MAX_REVISION, failed};
 use super::disk::Disk;
-use super::frame::{self, Body, FRAME_HEAD, HEADER_LEN, LOG_MAGIC, SNAPSHOT_MAGIC};
+use super::frame::{self, Body, FRAME_HEAD, HEADER_LEN, LOG_MAGIC, SNAPSHOT_MAGIC, split_head};
 use super::journal::{Active, Journal, Segment, Snapshot, create_segment, remove};
 use super::mark::Mark;
-use super::snapshot;
+use super::{reserve, snapshot};
 use crate::replica::Keyspace;
-use crate::{FIRST_REVISION, OpenError, Revision};
+use crate::{FIRST_REVISION, OpenError, Revision, Transformer};
 
-/// Opens or creates the store in `dir`.
-pub(super) fn open(disk: Arc<dyn Disk>, dir: &Path, segment_bytes: u64) -> Result<(Journal, Keyspace), OpenError> {
-    make_folder(dir)?;
-    let lock = lock(dir)?;
-    let Files { mut snapshots, segments } = Files::find(dir)?;
+/// An opened directory.
+pub(super) struct Recovered {
+    pub journal: Journal,
+    pub space: Keyspace,
+    /// Whether the files hold values in an outdated encoding.
+    pub stale: bool,
+}
+
+/// Opens or creates the store in `dir`. Nothing is deleted unless all current files are readable.
+pub(super) fn open(
+    disk: Arc<dyn Disk>,
+    dir: &Path,
+    segment_bytes: u64,
+    transformer: Arc<dyn Transformer>,
+) -> Result<Recovered, OpenError> {
+    let lock = Lock::for_writing(dir)?;
+    let Files { mut snapshots, segments, obsolete, importing } = Files::find(dir)?;
+    if importing {
+        return Err(OpenError::PartialImport { dir: dir.to_owned() });
+    }
     let mark = Mark::read(dir);
     if let Some(mark) = mark {
         mark.check(dir, segments.last())?;
     }
-    let newest = snapshots.pop();
-    for (_, path) in snapshots {
-        remove(&path);
-    }
-    let (snapshot, mut space) = match newest {
-        Some((revision, path)) => read_snapshot(path, revision)?,
+    let mut decoder = Decoder { transformer: &*transformer, stale: false };
+    let (snapshot, mut space) = match snapshots.pop() {
+        Some((revision, path)) => read_snapshot(path, revision, &mut decoder)?,
         None => (Snapshot { path: None, revision: FIRST_REVISION, bytes: 0 }, Keyspace::empty()),
     };
     let mut closed = VecDeque::new();
     let mut active = None;
     let mut segments = segments.into_iter().peekable();
     while let Some((first, path)) = segments.next() {
-        let next = segments.peek().map(|(first, _)| *first);
-        if next.is_some_and(|next| next <= snapshot.revision + 1) {
-            remove(&path);
-            continue;
-        }
         if first > space.current() + 1 {
             let what = format!("it starts at revision {first}, but the files before it end at {}", space.current());
             return Err(OpenError::Damaged { path, offset: 0, what });
         }
-        let is_last = next.is_none();
+        let is_last = segments.peek().is_none();
         if is_last && cut_short_at_birth(&path)? {
-            remove(&path);
+            remove(&*disk, &path);
             break;
         }
-        let bytes = replay(&path, first, is_last, &mut space)?;
+        let bytes = replay(&path, first, is_last, &mut space, &mut decoder)?;
         let last = space.current();
         if is_last {
             if let Some(mark) = mark.filter(|mark| mark.first == first) {
                 mark.check_length(&path, bytes)?;
             }
-            let file = disk.open(&path).map_err(failed("open", &path))?;
-            let on_disk = fs::metadata(&path).map_err(failed("read", &path))?.len();
-            active = Some(Active { path, first, file, bytes, last, dirty: on_disk != bytes });
+            let mut file = disk.open(&path).map_err(failed("open", &path))?;
+            // A killed process may have left writes that are readable but not yet durable.
+            file.sync().and_then(|()| disk.sync_dir(dir)).map_err(failed("sync", &path))?;
+            let dirty = fs::metadata(&path).map_err(failed("read", &path))?.len() != bytes;
+            if dirty {
+                save_tail(&*disk, dir, &path, bytes, last);
+            }
+            active = Some(Active { path, first, file, bytes, last, dirty });
         } else {
             closed.push_back(Segment { path, last, bytes });
         }
     }
     let active = match active {
         Some(active) => active,
-        None => create_segment(&*disk, dir, space.current()).map_err(failed("create a log in", dir))?,
+        None => {
+            // The disk may be full. The writer allocates the reserve again.
+            remove(&*disk, &dir.join(reserve::NAME));
+            create_segment(&*disk, dir, space.current()).map_err(failed("create a log in", dir))?
+        }
     };
+    obsolete.iter().for_each(|path| remove(&*disk, path));
     if mark.is_none_or(|mark| mark.first != active.first) {
         Mark::of(&active).write(dir);
     }
-    let journal = Journal { disk, dir: dir.to_owned(), segment_bytes, closed, active, snapshot, _lock: lock };
-    Ok((journal, space))
+    let (stale, dir) = (decoder.stale, dir.to_owned());
+    let journal =
+        Journal { disk, dir, segment_bytes, closed, active, snapshot, transformer, abandoned: None, _lock: lock };
+    Ok(Recovered { journal, space, stale })
 }
 
-/// Makes the store in `dir`, which must have none, with this content.
-pub(super) fn make(disk: &dyn Disk, dir: &Path, space: Keyspace) -> Result<(), OpenError> {
-    make_folder(dir)?;
-    let _lock = lock(dir)?;
-    let Files { snapshots, segments } = Files::find(dir)?;
-    if let Some((_, path)) = snapshots.into_iter().chain(segments).next() {
-        return Err(failed("overwrite", &path)(io::Error::from(io::ErrorKind::AlreadyExists)));
-    }
+/// Creates a store with this content in `dir`, which must hold no store or an incomplete import.
+pub(super) fn make(
+    disk: &dyn Disk,
+    dir: &Path,
+    space: Keyspace,
+    transformer: &dyn Transformer,
+) -> Result<(), OpenError> {
     let revision = space.current();
-    let written = snapshot::write(disk, dir, &RwLock::new(space), revision, &AtomicBool::new(false));
-    written.map(drop).map_err(failed("write a snapshot in", dir))
-}
-
-/// Makes the folder, for nobody else to look into.
-fn make_folder(dir: &Path) -> Result<(), OpenError> {
-    fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(failed("create", dir))
-}
-
-fn failed<'a>(action: &'static str, path: &'a Path) -> impl FnOnce(io::Error) -> OpenError + 'a {
-    move |error| OpenError::Io { action, path: path.to_owned(), error }
-}
-
-fn lock(dir: &Path) -> Result<File, OpenError> {
-    let path = dir.join("lock");
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false);
-    let mut file = options.open(&path).map_err(failed("open", &path))?;
-    match file.try_lock() {
-        Ok(()) => {}
-        Err(TryLockError::WouldBlock) => {
-            let mut text = String::new();
-            let owner = file.take(20).read_to_string(&mut text).ok().and_then(|_| text.trim().parse().ok());
-            return Err(OpenError::Locked { dir: dir.to_owned(), owner });
-        }
-        Err(TryLockError::Error(error)) => return Err(OpenError::Io { action: "lock", path, error }),
+    if revision > MAX_REVISION / 2 {
+        return Err(failed("import into", dir)(io::Error::other(format!("revision {revision} is too large"))));
     }
-    // Only for the message above. That a full disk does not take it must not keep the store from being read.
-    let noted = file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id()));
-    if let Err(error) = noted {
-        tracing::warn!(%error, "cannot note the process id in the lock file");
+    let _lock = Lock::for_writing(dir)?;
+    let Files { snapshots, segments, obsolete, importing } = Files::find(dir)?;
+    if !segments.is_empty() || Mark::read(dir).is_some() || !importing && !snapshots.is_empty() {
+        let error = io::Error::new(io::ErrorKind::AlreadyExists, "there is data already");
+        return Err(failed("import into", dir)(error));
     }
-    Ok(file)
-}
-
-/// The files of a directory by their revision, oldest first.
-struct Files {
-    snapshots: Vec<(Revision, PathBuf)>,
-    segments: Vec<(Revision, PathBuf)>,
-}
-
-impl Files {
-    fn find(dir: &Path) -> Result<Self, OpenError> {
-        let mut files = Self { snapshots: Vec::new(), segments: Vec::new() };
-        for entry in fs::read_dir(dir).map_err(failed("read", dir))? {
-            let path = entry.map_err(failed("read", dir))?.path();
-            let Some(name) = path.file_name().and_then(|name| name.to_str()) else { continue };
-            let revision = |prefix: &str| name.strip_prefix(prefix)?.parse().ok();
-            if name.starts_with("snapshot-") && name.ends_with(".tmp") {
-                remove(&path);
-            } else if let Some(revision) = revision("snapshot-") {
-                files.snapshots.push((revision, path));
-            } else if let Some(revision) = revision("log-") {
-                files.segments.push((revision, path));
-            }
+    let import = || {
+        let marker = dir.join(IMPORTING);
+        if !importing {
+            disk.create(&marker)?;
         }
-        files.snapshots.sort();
-        files.segments.sort();
-        Ok(files)
+        snapshots.iter().map(|(_, path)| path).chain(&obsolete).try_for_each(|path| disk.remove(path))?;
+        disk.sync_dir(dir)?;
+        snapshot::write(disk, dir, transformer, &RwLock::new(space), revision, &AtomicBool::new(false))?;
+        disk.remove(&marker)?;
+        disk.sync_dir(dir)
+    };
+    import().map_err(failed("import into", dir))
+}
+
+/// Copies the unreadable end of the log to a file of its own before the next write truncates it.
+fn save_tail(disk: &dyn Disk, dir: &Path, log: &Path, offset: u64, revision: Revision) {
+    let save = || -> io::Result<PathBuf> {
+        let bytes = fs::read(log)?;
+        let tail = bytes.get(offset as usize..).unwrap_or_default();
+        let path = dir.join(format!("dropped-{revision:020}-{:08x}", crc32fast::hash(tail)));
+        let mut file = disk.create(&path)?;
+        file.append(tail)
+            .and_then(|()| file.sync())
+            .and_then(|()| disk.sync_dir(dir))
+            .inspect_err(|_| remove(disk, &path))?;
+        Ok(path)
+    };
+    let copy = save().map_or_else(|error| format!("none ({error})"), |path| path.display().to_string());
+    tracing::warn!(
+        path = %log.display(), offset, revision, copy,
+        "dropping the unreadable end of the log; this is normal after a crash during a write, \
+         but if the disk was damaged, acknowledged writes after this revision may be lost"
+    );
+}
+
+/// Decodes values and remembers whether any was stale.
+struct Decoder<'a> {
+    transformer: &'a dyn Transformer,
+    stale: bool,
+}
+
+impl Decoder<'_> {
+    fn decode(&mut self, key: &str, value: &mut Bytes) -> Result<(), OpenError> {
+        let decoded = self.transformer.decode(key, std::mem::take(value))?;
+        self.stale |= decoded.stale;
+        *value = decoded.value;
+        Ok(())
     }
 }
 
 /// Whether a segment is empty because the process stopped while making it: nothing was ever acknowledged in it.
-fn cut_short_at_birth(path: &Path) -> Result<bool, OpenError> {
+pub(super) fn cut_short_at_birth(path: &Path) -> Result<bool, OpenError> {
     let bytes = fs::metadata(path).map_err(failed("read", path))?.len();
     if bytes < HEADER_LEN {
         return Ok(true);
@@ -162,36 +178,56 @@ fn cut_short_at_birth(path: &Path) -> Result<bool, OpenError> {
     Ok(bytes == HEADER_LEN && fs::read(path).map_err(failed("read", path))?.iter().all(|byte| *byte == 0))
 }
 
-fn read_snapshot(path: PathBuf, revision: Revision) -> Result<(Snapshot, Keyspace), OpenError> {
+fn read_snapshot(
+    path: PathBuf,
+    revision: Revision,
+    decoder: &mut Decoder<'_>,
+) -> Result<(Snapshot, Keyspace), OpenError> {
     let mut frames = Frames::open(&path, SNAPSHOT_MAGIC, revision)?;
     let mut versions = Vec::new();
     loop {
         let offset = frames.offset;
         match frames.next()? {
-            Next::Body(Body::Versions(more)) => versions.extend(more),
+            Next::Body(Body::Versions(more)) if more.iter().all(|(_, version)| version.exists_at(revision)) => {
+                versions.extend(more)
+            }
             Next::Body(Body::End { count }) if count == versions.len() as u64 => break,
             Next::Body(_) => return Err(frames.damaged(offset, "the snapshot's parts do not fit together")),
             Next::Bad(what) => return Err(frames.damaged(offset, what)),
             Next::End => return Err(frames.damaged(offset, "the snapshot is cut off")),
         }
     }
+    versions.iter_mut().try_for_each(|(key, version)| decoder.decode(key, &mut version.value))?;
     let bytes = frames.len;
     Ok((Snapshot { path: Some(path), revision, bytes }, Keyspace::new(revision, versions)))
 }
 
 /// Makes a segment's changes that `space` does not have yet. Gives the length of its good part.
-fn replay(path: &Path, first: Revision, is_last: bool, space: &mut Keyspace) -> Result<u64, OpenError> {
+fn replay(
+    path: &Path,
+    first: Revision,
+    is_last: bool,
+    space: &mut Keyspace,
+    decoder: &mut Decoder<'_>,
+) -> Result<u64, OpenError> {
     let mut frames = Frames::open(path, LOG_MAGIC, first)?;
     loop {
         let offset = frames.offset;
         match frames.next()? {
             Next::Body(Body::Commit { millis, records }) => {
-                for record in records {
+                for mut record in records {
+                    if let Some((value, _)) = &mut record.put {
+                        decoder.decode(&record.key, value)?;
+                    }
                     if record.revision > space.current() + 1 {
                         return Err(frames.damaged(offset, "revisions are missing"));
                     }
                     if record.revision == space.current() + 1 {
                         space.apply(record);
+                    } else if record.revision > space.compacted() {
+                        return Err(
+                            frames.damaged(offset, "a revision is repeated; two servers may have written to this log")
+                        );
                     }
                 }
                 space.committed(millis);
@@ -203,8 +239,6 @@ fn replay(path: &Path, first: Revision, is_last: bool, space: &mut Keyspace) -> 
                 if !is_last || frames.good_frame_after(offset)? {
                     return Err(frames.damaged(offset, what));
                 }
-                let dropped = frames.len - offset;
-                tracing::warn!(path = %path.display(), offset, dropped, "dropping a write that was never finished");
                 return Ok(offset);
             }
         }
@@ -281,23 +315,10 @@ impl Frames {
         let mut rest = Vec::new();
         let read = self.file.seek(SeekFrom::Start(offset + 1)).and_then(|_| self.file.read_to_end(&mut rest));
         read.map_err(failed("read", &self.path))?;
-        Ok((0..rest.len()).any(|at| rest.get(at..).is_some_and(starts_with_frame)))
+        Ok(frame::find(&rest).is_some())
     }
 
     fn damaged(&self, offset: u64, what: &str) -> OpenError {
         OpenError::Damaged { path: self.path.clone(), offset, what: what.to_owned() }
     }
-}
-
-fn split_head(head: &[u8]) -> Option<([u8; 4], u32)> {
-    let (length, crc) = head.split_at_checked(4)?;
-    Some((length.try_into().ok()?, u32::from_le_bytes(crc.get(..4)?.try_into().ok()?)))
-}
-
-fn starts_with_frame(bytes: &[u8]) -> bool {
-    let Some((length, crc)) = split_head(bytes) else { return false };
-    let size = u32::from_le_bytes(length) as usize;
-    let body = bytes.get(FRAME_HEAD as usize..).and_then(|rest| rest.get(..size));
-    // The first byte says the kind and is small: looking at it first saves most of the checksums.
-    body.is_some_and(|body| body.first().is_some_and(|kind| *kind <= 8) && frame::checksum(length, body) == crc)
 }

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::RwLock;
 
-use super::disk::{Disk, DiskFile, sync_dir};
+use super::disk::{Disk, DiskFile};
 use super::frame::{self, SNAPSHOT_MAGIC};
 use super::journal::{Snapshot, remove, snapshot_path};
-use crate::Revision;
 use crate::replica::Keyspace;
+use crate::{Revision, Transformer};
 
 /// So many keys are read under one lock.
 const KEYS_PER_LOCK: usize = 256;
@@ -23,6 +23,7 @@ const SYNC_BYTES: u64 = 4 << 20;
 pub(super) fn write(
     disk: &dyn Disk,
     dir: &Path,
+    transformer: &dyn Transformer,
     space: &RwLock<Keyspace>,
     revision: Revision,
     cancel: &AtomicBool,
@@ -31,24 +32,28 @@ pub(super) fn write(
     let temporary = path.with_extension("tmp");
     let written = disk
         .create(&temporary)
-        .and_then(|file| fill(Output { file, bytes: 0, unsynced: 0 }, space, revision, cancel))
+        .and_then(|file| fill(Output { file, bytes: 0, unsynced: 0 }, transformer, space, revision, cancel))
         .and_then(|bytes| {
-            std::fs::rename(&temporary, &path)?;
-            sync_dir(dir)?;
+            disk.rename(&temporary, &path)?;
+            disk.sync_dir(dir)?;
             Ok(bytes)
         });
     match written {
         Ok(bytes) => Ok(Snapshot { path: Some(path), revision, bytes }),
         Err(error) => {
-            if temporary.exists() {
-                remove(&temporary);
-            }
+            remove(disk, &temporary);
             Err(error)
         }
     }
 }
 
-fn fill(mut output: Output, space: &RwLock<Keyspace>, revision: Revision, cancel: &AtomicBool) -> io::Result<u64> {
+fn fill(
+    mut output: Output,
+    transformer: &dyn Transformer,
+    space: &RwLock<Keyspace>,
+    revision: Revision,
+    cancel: &AtomicBool,
+) -> io::Result<u64> {
     output.write(&frame::header(SNAPSHOT_MAGIC, revision))?;
     let mut buffer = Vec::new();
     let mut count = 0;
@@ -57,10 +62,13 @@ fn fill(mut output: Output, space: &RwLock<Keyspace>, revision: Revision, cancel
         if cancel.load(Ordering::Relaxed) {
             return Err(io::Error::new(io::ErrorKind::Interrupted, "the store is closing"));
         }
-        let versions = space.read().versions(after.as_deref(), revision, KEYS_PER_LOCK);
+        let mut versions = space.read().versions(after.as_deref(), revision, KEYS_PER_LOCK);
         let Some((last, _)) = versions.last() else { break };
         after = Some(last.clone());
         count += versions.len() as u64;
+        for (key, version) in &mut versions {
+            version.value = transformer.encode(key, version.value.clone()).map_err(io::Error::other)?;
+        }
         frame::write_versions(&mut buffer, &versions);
         output.write(&buffer)?;
     }

@@ -1,5 +1,8 @@
 //! What happens when the disk fails, and when files are not what they were.
 
+mod power_loss;
+mod repair;
+
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -77,7 +80,8 @@ fn faulty() -> (TempDir, Arc<Faults>, Embedded) {
 fn faulty_with(options: Options) -> (TempDir, Arc<Faults>, Embedded) {
     let dir = tempfile::tempdir().unwrap();
     let faults = Arc::new(Faults { room: AtomicU64::new(1 << 40), ..Faults::default() });
-    let store = Embedded::open_on(Arc::new(FaultyDisk(faults.clone())), dir.path(), options).unwrap();
+    let store = Embedded::open_on(Arc::new(FaultyDisk(faults.clone())), dir.path(), options, Arc::new(crate::Identity))
+        .unwrap();
     (dir, faults, store)
 }
 
@@ -181,6 +185,7 @@ async fn a_snapshot_without_space_leaves_nothing() {
 fn names(dir: &TempDir) -> Vec<String> {
     let mut names: Vec<_> =
         fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
+    names.retain(|name| name != super::reserve::NAME);
     names.sort();
     names
 }

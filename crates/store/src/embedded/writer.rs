@@ -3,9 +3,10 @@
 //! Writes that arrive while a commit is made durable wait and go into the next one together: one fsync for all of
 //! them. The same thread expires keys, forgets old history and has snapshots written.
 
+mod space;
+
 use std::collections::HashMap;
 use std::io;
-use std::mem;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
@@ -15,9 +16,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::Shared;
-use super::journal::{Journal, Snapshot, is_full};
+use super::journal::{Journal, Snapshot};
+use super::reserve::Reserve;
 use super::snapshot;
 use crate::clock::to_millis;
+use crate::durable::is_full;
 use crate::replica::{Record, Version};
 use crate::{Change, Expect, Key, Revision, Write, WriteError};
 
@@ -29,6 +32,8 @@ const GROUP_BYTES: usize = 8 << 20;
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(10);
 /// How long expired keys stay when deleting them failed.
 const EXPIRY_RETRY: Duration = Duration::from_secs(1);
+/// How often a full disk is checked for free space.
+const SPACE_PROBE: Duration = Duration::from_secs(1);
 /// The longest sleep: the clock may be changed, and tests move theirs.
 const LONGEST_SLEEP: Duration = Duration::from_secs(3600);
 
@@ -42,6 +47,8 @@ pub(super) enum Message {
     Compact(Revision, oneshot::Sender<()>),
     /// Do what the clock says is due.
     Tick(oneshot::Sender<()>),
+    /// Rewrite all files.
+    Checkpoint(oneshot::Sender<Result<(), WriteError>>),
     /// The snapshot's thread is at its end.
     SnapshotDone,
     Close,
@@ -64,6 +71,11 @@ struct Running {
 pub(super) struct Writer {
     shared: Arc<Shared>,
     journal: Option<Journal>,
+    reserve: Option<Reserve>,
+    /// No attempt to reclaim space before this: the last one failed.
+    reclaim_after: Option<Instant>,
+    /// The bytes of framing and encryption per key in the last checkpoint.
+    key_overhead: u64,
     /// For the snapshot thread's answer.
     sender: Sender<Message>,
     receiver: Receiver<Message>,
@@ -87,6 +99,9 @@ impl Writer {
     ) -> Self {
         Self {
             shared,
+            reserve: journal.as_ref().map(Reserve::new),
+            reclaim_after: None,
+            key_overhead: 0,
             journal,
             sender,
             receiver,
@@ -97,6 +112,17 @@ impl Writer {
             compact_to: 0,
             unfinished: false,
         }
+    }
+
+    /// Checks the disk before the first write, and rewrites the files if they hold `stale` values.
+    pub fn prepare(&mut self, stale: bool) {
+        if stale {
+            match self.checkpoint() {
+                Ok(()) => tracing::warn!("rewrote the stored data with the current encryption configuration"),
+                Err(error) => tracing::error!(%error, "failed to re-encrypt the stored data; keep the old keys"),
+            }
+        }
+        self.probe_space();
     }
 
     /// Works until the store is closed.
@@ -130,6 +156,7 @@ impl Writer {
                         asides.push(reply);
                     }
                     Message::Tick(reply) => asides.push(reply),
+                    Message::Checkpoint(reply) => drop(reply.send(self.checkpoint())),
                     Message::SnapshotDone => self.end_snapshot(),
                 }
                 if closing || group.writes.len() >= GROUP_WRITES || group.bytes >= GROUP_BYTES {
@@ -167,35 +194,37 @@ impl Writer {
         let pause = self.expiry_after.map_or(Duration::ZERO, |after| after.saturating_duration_since(Instant::now()));
         let sleep = until(space.next_expiry()).max(pause).min(until(history));
         let wake = self.shared.replica.next_wake().map(|due| due.saturating_duration_since(Instant::now()));
+        let longest = if self.is_full() { SPACE_PROBE } else { LONGEST_SLEEP };
         // Never nothing at all: the clock may be coarser than a millisecond.
-        sleep.max(Duration::from_millis(1)).min(wake.unwrap_or(LONGEST_SLEEP)).min(LONGEST_SLEEP)
+        sleep.max(Duration::from_millis(1)).min(wake.unwrap_or(LONGEST_SLEEP)).min(longest)
     }
 
     fn commit(&mut self, mut group: Group) {
         let now = to_millis(self.shared.options.clock.now());
-        let records = self.decide(&mut group, now);
-        let mut stored = self.store(now, &records);
-        if matches!(stored, Err(WriteError::NoSpace { .. })) && self.snapshot.is_some() {
-            // The snapshot may have taken the last space: it gives way.
-            self.end_snapshot();
-            stored = self.store(now, &records);
+        let mut records = self.decide(&mut group, now, |_, _| true);
+        let mut stored = self.store_regular(now, &records);
+        if matches!(stored, Err(WriteError::NoSpace { .. })) {
+            records = self.decide(&mut group, now, space::is_essential);
+            stored = self.store_essential(now, &records);
+        }
+        if matches!(stored, Err(WriteError::NoSpace { .. })) {
+            records = self.decide(&mut group, now, |write, _| write.change == Change::Delete);
+            stored = self.store_essential(now, &records);
         }
         match stored {
             Ok(()) => self.publish(records, now),
             Err(error) => {
-                for waiting in &mut group.waiting {
-                    waiting.fail(&error);
-                }
-                if matches!(error, WriteError::NoSpace { .. }) {
-                    self.start_snapshot(true);
-                }
+                tracing::error!(%error, "failed to commit writes");
+                group.waiting.iter_mut().for_each(|waiting| waiting.fail(&error));
             }
         }
         group.waiting.into_iter().for_each(Waiting::answer);
     }
 
-    /// Decides every write of the group in turn, each as if those before were done.
-    fn decide(&self, group: &mut Group, now: u64) -> Vec<Record> {
+    /// Decides every write of the group in turn, each as if those before were done. Writes for which `fits` is false
+    /// are rejected for lack of space.
+    fn decide(&self, group: &mut Group, now: u64, fits: fn(&Write, Option<&Version>) -> bool) -> Vec<Record> {
+        group.waiting.iter_mut().for_each(Waiting::reset);
         let space = self.shared.replica.space.read();
         let mut revision = space.current();
         let mut records = Vec::with_capacity(group.writes.len());
@@ -206,22 +235,23 @@ impl Writer {
             records.push(Record { revision, key: key.clone(), put: None });
             pending.insert(key.clone(), None);
         }
-        for (write, index) in mem::take(&mut group.writes) {
+        for (write, index) in &group.writes {
             let current = match pending.get(&write.key) {
                 Some(version) => version.as_ref(),
                 None => space.version(&write.key),
             };
-            let outcome = match decide(&write, current, revision + 1) {
+            let outcome = match decide(write, current, revision + 1) {
+                Ok(_) if !fits(write, current) => Err(self.no_space()),
                 Ok(version) => {
                     revision += 1;
                     let put = version.as_ref().map(|version| (version.value.clone(), version.expires));
                     pending.insert(write.key.clone(), version);
-                    records.push(Record { revision, key: write.key, put });
+                    records.push(Record { revision, key: write.key.clone(), put });
                     Ok(revision)
                 }
                 Err(error) => Err(error),
             };
-            if let Some(waiting) = group.waiting.get_mut(index) {
+            if let Some(waiting) = group.waiting.get_mut(*index) {
                 waiting.note(outcome);
             }
         }
@@ -262,7 +292,7 @@ impl Writer {
             self.expiry_after = expired(self).then(|| Instant::now() + EXPIRY_RETRY);
         }
         self.compact(now);
-        self.start_snapshot(false);
+        if self.is_full() { self.probe_space() } else { self.start_snapshot() }
     }
 
     /// Forgets history that is too old, too much, or that somebody asked to forget.
@@ -277,23 +307,22 @@ impl Writer {
         self.unfinished = self.shared.replica.forget(target, options.history_bytes, pin);
     }
 
-    /// Has a snapshot at the compacted revision written if it frees enough of the log, or anything at all in need.
-    fn start_snapshot(&mut self, need: bool) {
+    /// Has a snapshot at the compacted revision written if it frees enough of the log.
+    fn start_snapshot(&mut self) {
         let Some(journal) = &self.journal else { return };
         if self.snapshot.is_some() || !passed(self.snapshot_after) {
             return;
         }
         let revision = self.shared.replica.space.read().compacted();
-        let needed = need && journal.reclaimable(revision) > 0;
-        if !needed && !journal.is_snapshot_worthwhile(revision) {
+        if !journal.is_snapshot_worthwhile(revision) {
             return;
         }
-        let (disk, dir) = (journal.disk.clone(), journal.dir.clone());
+        let (disk, dir, transformer) = (journal.disk.clone(), journal.dir.clone(), journal.transformer.clone());
         let (shared, sender) = (self.shared.clone(), self.sender.clone());
         let cancel = Arc::new(AtomicBool::new(false));
         let cancelled = cancel.clone();
         let spawned = thread::Builder::new().name("store-snapshot".into()).spawn(move || {
-            let outcome = snapshot::write(&*disk, &dir, &shared.replica.space, revision, &cancelled);
+            let outcome = snapshot::write(&*disk, &dir, &*transformer, &shared.replica.space, revision, &cancelled);
             let _ = sender.send(Message::SnapshotDone);
             outcome
         });
@@ -325,9 +354,9 @@ impl Writer {
         if error.kind() == io::ErrorKind::Interrupted {
             tracing::debug!("a snapshot was given up");
         } else if is_full(error) {
-            tracing::warn!("no space for a snapshot: the log cannot be shortened");
+            tracing::warn!("low on disk space: failed to write a snapshot in the background");
         } else {
-            tracing::error!(%error, "cannot write a snapshot");
+            tracing::error!(%error, "failed to write a snapshot");
         }
     }
 
@@ -350,6 +379,12 @@ struct Group {
 }
 
 impl Waiting {
+    fn reset(&mut self) {
+        if let Self::Many(_, outcomes) = self {
+            outcomes.clear();
+        }
+    }
+
     fn note(&mut self, outcome: Outcome) {
         match self {
             Self::One(_, own) => *own = outcome,

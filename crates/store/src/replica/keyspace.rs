@@ -3,7 +3,7 @@
 //! A key's slot holds its present state and, as long as the history reaches back, the states before. The history is
 //! the list of all events after the compacted revision. Revisions may leave some out, and one may have several keys.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::num::NonZeroU64;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -44,6 +44,11 @@ impl Version {
         (key, Self { value, create_revision, mod_revision, version, expires })
     }
 
+    /// Returns whether the version's revisions are possible in a snapshot at `revision`.
+    pub fn exists_at(&self, revision: Revision) -> bool {
+        self.create_revision <= self.mod_revision && self.mod_revision <= revision
+    }
+
     pub fn entry(&self, key: &Key) -> Entry {
         Entry {
             key: key.clone(),
@@ -60,7 +65,7 @@ impl Version {
             value,
             create_revision: before.map_or(revision, |before| before.create_revision),
             mod_revision: revision,
-            version: before.map_or(1, |before| before.version + 1),
+            version: before.map_or(1, |before| before.version.saturating_add(1)),
             expires,
         }
     }
@@ -175,8 +180,8 @@ pub(crate) struct Keyspace {
     folders: Folders,
     keys: u64,
     live_bytes: u64,
-    /// The keys that expire, by time and the revision that set it.
-    expiring: BTreeMap<(NonZeroU64, Revision), Key>,
+    /// The keys that expire, by time and the revision that set it. Restored keys may share both.
+    expiring: BTreeSet<(NonZeroU64, Revision, Key)>,
 }
 
 impl Keyspace {
@@ -186,7 +191,7 @@ impl Keyspace {
         let live_bytes = versions.iter().map(|(key, version)| (key.len() + version.value.len()) as u64).sum();
         let expiring = versions
             .iter()
-            .filter_map(|(key, version)| Some(((version.expires?, version.mod_revision), key.clone())))
+            .filter_map(|(key, version)| Some((version.expires?, version.mod_revision, key.clone())))
             .collect();
         let mut folders = Folders::default();
         versions.iter().for_each(|(key, _)| folders.add(key));
@@ -330,7 +335,7 @@ impl Keyspace {
             self.keys -= 1;
             self.live_bytes -= (key.len() + before.value.len()) as u64;
             if let Some(expires) = before.expires {
-                self.expiring.remove(&(expires, before.mod_revision));
+                self.expiring.remove(&(expires, before.mod_revision, key.clone()));
             }
         }
         let value = put.as_ref().map(|(value, _)| value.clone());
@@ -339,7 +344,7 @@ impl Keyspace {
                 self.keys += 1;
                 self.live_bytes += (key.len() + value.len()) as u64;
                 if let Some(expires) = expires {
-                    self.expiring.insert((expires, revision), key.clone());
+                    self.expiring.insert((expires, revision, key.clone()));
                 }
                 State::Live(Version::after(before, revision, value, expires))
             }
@@ -405,12 +410,12 @@ impl Keyspace {
 
     /// The keys that expire at `now` (milliseconds) or before, soonest first.
     pub fn expired(&self, now: u64) -> impl Iterator<Item = &Key> {
-        self.expiring.iter().take_while(move |((expires, _), _)| expires.get() <= now).map(|(_, key)| key)
+        self.expiring.iter().take_while(move |(expires, ..)| expires.get() <= now).map(|(.., key)| key)
     }
 
     /// When the next key expires (milliseconds).
     pub fn next_expiry(&self) -> Option<u64> {
-        self.expiring.first_key_value().map(|((expires, _), _)| expires.get())
+        self.expiring.first().map(|(expires, ..)| expires.get())
     }
 }
 

@@ -328,4 +328,12 @@ mod tests {
         replica.apply(vec![put(21, "a")], SystemTime::now());
         assert_eq!(read(&mut watch).0, [21]);
     }
+
+    #[test]
+    fn a_reset_to_an_earlier_revision_ends_watches() {
+        let replica = Replica::new(10, Vec::new());
+        let mut watch = replica.watch(&Range::prefix(""), 10).unwrap();
+        replica.reset(5, Vec::new());
+        assert!(matches!(read(&mut watch).1, Some(WatchError::Lagged { .. })));
+    }
 }

@@ -53,6 +53,8 @@ struct Inner {
     /// The place's events after `since`.
     events: VecDeque<Arc<Event>>,
     since: Revision,
+    /// How often the replica was reset. A reset ends all watches, even if the revision does not increase.
+    resets: u64,
     watches: usize,
     /// How many watches were started.
     started: usize,
@@ -96,7 +98,7 @@ impl Topics {
         let (Range::Key(name) | Range::Prefix(name)) = &place;
         let topics = if matches!(place, Range::Key(_)) { &mut index.keys } else { &mut index.prefixes };
         let topic = topics.entry(name.clone()).or_insert_with(|| Topic::new(place.clone(), space.current())).clone();
-        let group = {
+        let (group, resets) = {
             let mut inner = topic.inner.lock();
             inner.watches += 1;
             inner.started += 1;
@@ -108,12 +110,21 @@ impl Topics {
                 }
                 inner.since = after;
             }
-            inner.started % GROUPS
+            (inner.started % GROUPS, inner.resets)
         };
         index.watches += 1;
         index.next_id += 1;
         let filter = (*range != place).then(|| range.clone());
-        Ok(TopicWatch { topics: self.clone(), topic, id: index.next_id, group, filter, cursor: after, end: None })
+        Ok(TopicWatch {
+            topics: self.clone(),
+            topic,
+            id: index.next_id,
+            group,
+            resets,
+            filter,
+            cursor: after,
+            end: None,
+        })
     }
 
     /// Hands a commit's events to the topics and returns those that got some. The keyspace must be locked for
@@ -169,6 +180,7 @@ impl Topics {
             inner.events.clear();
             inner.piece = None;
             inner.since = revision;
+            inner.resets += 1;
             inner.rounds = Rounds::new(revision);
             waiting.extend(inner.take_waiters());
         }
@@ -237,6 +249,7 @@ impl Topic {
         let inner = Inner {
             events: VecDeque::new(),
             since,
+            resets: 0,
             watches: 0,
             started: 0,
             waiters: Default::default(),
@@ -326,6 +339,7 @@ pub(crate) struct TopicWatch {
     id: u64,
     /// Which turns are its own.
     group: usize,
+    resets: u64,
     /// The watched range, if it is narrower than the topic.
     filter: Option<Range>,
     /// Every event of the range up to here was returned.
@@ -339,7 +353,7 @@ impl WatchSource for TopicWatch {
             return Poll::Ready(Err(end.clone()));
         }
         let mut inner = self.topic.inner.lock();
-        if self.cursor < inner.since {
+        if self.cursor < inner.since || self.resets != inner.resets {
             let end = WatchError::Lagged { delivered: self.cursor, oldest: inner.since };
             self.end = Some(end.clone());
             return Poll::Ready(Err(end));
@@ -362,7 +376,7 @@ impl WatchSource for TopicWatch {
         // In this order: what is published up to here is in the topic.
         let published = self.topics.published();
         let inner = self.topic.inner.lock();
-        if self.cursor < inner.since {
+        if self.cursor < inner.since || self.resets != inner.resets {
             return self.cursor;
         }
         let first = inner.events.partition_point(|event| event.revision <= self.cursor);

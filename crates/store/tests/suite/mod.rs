@@ -10,16 +10,16 @@ use store::{EventKind, Expect, ListOptions, Range, ReadError, Revision, Store, W
 /// A test for each case, on stores that this function makes; without one the case is left out.
 #[macro_export]
 macro_rules! suite {
-    ($fresh:path; $($case:ident),* $(,)?) => {
+    (#[$attribute:meta] $fresh:path; $($case:ident),* $(,)?) => {
         $(#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+        #[$attribute]
         async fn $case() {
-            if let Some((store, _keep)) = $fresh().await {
-                suite::$case(store).await;
-            }
+            let (store, _keep) = $fresh().await;
+            suite::$case(store).await;
         })*
     };
-    ($fresh:path) => {
-        suite!($fresh;
+    (#[$attribute:meta] $fresh:path) => {
+        suite!(#[$attribute] $fresh;
             a_write_happens_only_if_the_key_is_as_expected,
             writes_in_one_trip_stand_each_for_itself,
             many_writes_are_one_trip,
