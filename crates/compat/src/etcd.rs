@@ -10,24 +10,33 @@ pub struct Etcd {
     child: Child,
     program: PathBuf,
     flags: Vec<String>,
-    _folder: TempDir,
+    folder: TempDir,
     /// Where it answers: `HOST:PORT`.
     pub endpoint: String,
 }
 
 impl Etcd {
-    /// Starts etcd; it may take a moment until it answers. Where it is not installed there is none, and the reason is
-    /// printed.
+    /// Starts etcd for plain HTTP clients; it may take a moment to respond. Mark the test `#[ignore = "needs etcd"]`.
+    ///
+    /// # Panics
+    ///
+    /// If etcd cannot be started.
+    pub fn require(flags: &[&str]) -> Self {
+        Self::start_with("http", flags).expect("failed to start etcd")
+    }
+
+    /// Like [`Etcd::start_with`], for plain HTTP clients and with default flags.
     pub fn start() -> Option<Self> {
         Self::start_with("http", &[])
     }
 
-    /// Starts etcd with further flags, for clients that speak `http` or `https`.
+    /// Starts etcd with additional flags, for `http` or `https` clients. Returns `None` if the process cannot be set up.
+    ///
+    /// # Panics
+    ///
+    /// If etcd is not on `PATH`, so that no test passes without it.
     pub fn start_with(scheme: &str, flags: &[&str]) -> Option<Self> {
-        let Some(program) = find() else {
-            println!("skipped: etcd is not installed (Debian's package is etcd-server)");
-            return None;
-        };
+        let program = find().expect("etcd must be on PATH (Debian package: etcd-server)");
         let folder = tempfile::tempdir().ok()?;
         let (endpoint, peer) = (free()?, format!("http://{}", free()?));
         let client = format!("{scheme}://{endpoint}");
@@ -46,7 +55,12 @@ impl Etcd {
         ];
         let flags: Vec<String> = own.as_flattened().iter().chain(flags).map(|&flag| flag.to_owned()).collect();
         let child = spawn(&program, &flags)?;
-        Some(Etcd { child, program, flags, _folder: folder, endpoint })
+        Some(Etcd { child, program, flags, folder, endpoint })
+    }
+
+    /// Returns etcd's data directory.
+    pub fn data_dir(&self) -> PathBuf {
+        self.folder.path().join("data")
     }
 
     /// Kills etcd as SIGKILL does, if it still runs.
@@ -85,5 +99,5 @@ fn free() -> Option<String> {
 fn spawn(program: &PathBuf, flags: &[String]) -> Option<Child> {
     let mut command = Command::new(program);
     command.args(flags).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    command.spawn().inspect_err(|error| println!("skipped: {}: {error}", program.display())).ok()
+    command.spawn().inspect_err(|error| eprintln!("failed to run {}: {error}", program.display())).ok()
 }

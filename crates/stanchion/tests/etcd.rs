@@ -1,5 +1,5 @@
 //! Several servers over one etcd. Servers and etcd are killed at random under writes and watches, and a checker compares:
-//! no acknowledged write is lost; every watch sees every event once, in order. Skipped where etcd is not installed.
+//! no acknowledged write is lost; every watch sees every event once, in order.
 //!
 //! `STANCHION_ETCD_SECONDS` sets how long things are killed (15 by default).
 
@@ -61,8 +61,9 @@ async fn until(client: &mut Client, path: &str, what: &str, wanted: impl Fn(u16,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn servers_over_one_etcd_agree_and_one_leads() {
-    let Some(mut etcd) = Etcd::start() else { return };
+    let mut etcd = Etcd::require(&[]);
     let (mut first, second) = (start(&etcd), start(&etcd));
     let (mut a, mut b) = (Client::new(first.target.clone()), Client::new(second.target.clone()));
 
@@ -249,8 +250,9 @@ fn taken(service: &Value) -> (String, i64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn services_made_on_several_servers_at_once_share_nothing() {
-    let Some(etcd) = Etcd::start() else { return };
+    let etcd = Etcd::require(&[]);
     let (first, mut second) = (start(&etcd), start(&etcd));
     let makers: Vec<_> = (0..8)
         .map(|i| {
@@ -316,9 +318,10 @@ fn distinct(all: &[(String, i64)]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+#[ignore = "needs etcd"]
 async fn nothing_is_lost_repeated_or_out_of_order_when_servers_and_etcd_are_killed() {
     let seconds: u64 = std::env::var("STANCHION_ETCD_SECONDS").map_or(15, |seconds| seconds.parse().unwrap());
-    let Some(mut etcd) = Etcd::start() else { return };
+    let mut etcd = Etcd::require(&[]);
     let mut servers = [start(&etcd), start(&etcd)];
     let targets: Targets = Arc::new(Mutex::new(servers.iter().map(|server| server.target.clone()).collect()));
     let (_, list) = ask(&mut client(&targets, 0), "GET", COLLECTION, "").await.unwrap();

@@ -32,7 +32,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
     loop {
         match turn(&inner, &round).await {
             Ok(next) => round = next,
-            Err(error) => tracing::debug!(%error, "etcd cannot be compacted"),
+            Err(error) => tracing::warn!(%error, "failed to compact etcd"),
         }
         sleep(inner.options.compaction).await;
     }
@@ -42,7 +42,7 @@ pub(crate) async fn run(inner: Arc<Inner>) {
 /// revision on everything stays until the next turn.
 async fn turn(inner: &Inner, round: &Round) -> Result<Round, Error> {
     let (key, patience) = (inner.names.own(COMPACTION), inner.options.patience);
-    let now = inner.replica.revision();
+    let now = inner.etcd_revision();
     let compare =
         Compare { result: EQUAL, target: VERSION, key: key.clone(), than: Some(Than::Version(signed(round.turn))) };
     let put = PutRequest { key: key.clone(), value: now.to_string().into(), lease: 0 };
@@ -51,19 +51,30 @@ async fn turn(inner: &Inner, round: &Round) -> Result<Round, Error> {
         success: vec![Op::Put(put).into()],
         failure: vec![Op::Range(RangeRequest { key, ..RangeRequest::default() }).into()],
     };
-    let response: TxnResponse = inner.channel.call(TXN, &request, patience, Repeat::Freely).await?;
+    let response: TxnResponse = match inner.channel.call(TXN, &request, patience, Repeat::Freely).await {
+        // The servers cannot take turns without writing, but compaction is what frees space.
+        Err(error) if error.is_no_space() => {
+            compact(inner, round.revision).await?;
+            return Ok(Round { turn: round.turn, revision: now });
+        }
+        response => response?,
+    };
     if !response.succeeded {
         let revision = revision(response.header.as_ref());
         let turn = response.key_value().map_or(0, |kv| unsigned(kv.version));
         return Ok(Round { turn, revision });
     }
-    if round.revision > 0 {
-        let request = CompactionRequest { revision: signed(round.revision) };
-        let outcome: Result<HeaderOnly, Error> = inner.channel.call(COMPACT, &request, patience, Repeat::Freely).await;
-        match outcome {
-            Err(error) if !error.says("has been compacted") => return Err(error),
-            _ => tracing::debug!(revision = round.revision, "etcd was compacted"),
-        }
-    }
+    compact(inner, round.revision).await?;
     Ok(Round { turn: round.turn + 1, revision: now })
+}
+
+async fn compact(inner: &Inner, revision: Revision) -> Result<(), Error> {
+    if revision == 0 {
+        return Ok(());
+    }
+    let request = CompactionRequest { revision: signed(revision) };
+    match inner.channel.call::<_, HeaderOnly>(COMPACT, &request, inner.options.patience, Repeat::Freely).await {
+        Err(error) if !error.says("has been compacted") => Err(error),
+        _ => Ok(()),
+    }
 }

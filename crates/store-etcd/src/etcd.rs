@@ -1,30 +1,26 @@
 //! The store: options, opening, and the interface.
 
-use crate::grpc::Channel;
+use crate::grpc::{Channel, Error};
 use crate::leases::Leases;
 use crate::names::Names;
-use crate::{compactor, feed, load, reads};
+use crate::{bulk, compactor, feed, load, reads, status};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use store::{
-    BoxFuture, Change, Claim, Clock, Entry, Expect, Histogram, Key, ListOptions, Page, Range, ReadError, Replica,
-    Revision, Stats, Store, SystemClock, Watch, WatchError, Write, WriteError,
+    BoxFuture, Change, Claim, Clock, Entry, Expect, Histogram, Identity, Key, ListOptions, Page, Range, ReadError,
+    Replica, Revision, Stats, Store, SystemClock, TransformError, Transformer, Watch, WatchError, Write, WriteError,
 };
-use tokio::sync::{RwLock, mpsc, oneshot};
+use tokio::sync::{Notify, RwLock, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// How many of the writes that come together are under way at the same time.
 const WRITES: usize = 128;
-/// How many writes that only advance etcd are under way at the same time.
-const ADVANCE: usize = 256;
-/// How long etcd may take to answer at the start.
-const START: Duration = Duration::from_secs(20);
 /// What a request is told that waited in vain, in etcd's words.
 pub(crate) const TIMED_OUT: &str = "etcdserver: request timed out";
 
@@ -81,11 +77,29 @@ impl std::fmt::Debug for Options {
     }
 }
 
+/// Returns the TLS configuration for a new connection, or why there is none.
+pub type TlsSource = Arc<dyn Fn() -> Result<Arc<rustls::ClientConfig>, String> + Send + Sync>;
+
+/// Behaviour that the caller supplies.
+#[derive(Clone)]
+pub struct Hooks {
+    /// Encodes values for etcd.
+    pub transformer: Arc<dyn Transformer>,
+    /// Takes precedence over [`Options::tls`], so that certificates can be rotated.
+    pub tls: Option<TlsSource>,
+}
+
+impl Default for Hooks {
+    fn default() -> Self {
+        Hooks { transformer: Arc::new(Identity), tls: None }
+    }
+}
+
 /// Why the store could not be opened.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum OpenError {
     /// No member is named.
-    #[error("no address of etcd is given")]
+    #[error("no etcd endpoint is specified")]
     NoEndpoint,
     /// No member answers as it should.
     #[error("etcd at {endpoints} does not answer: {why}")]
@@ -95,11 +109,20 @@ pub enum OpenError {
         /// What went wrong last.
         why: String,
     },
+    /// An import is running or was interrupted.
+    #[error("the etcd prefix {prefix} contains an incomplete import: run the import again")]
+    PartialImport {
+        /// The prefix.
+        prefix: String,
+    },
+    /// A stored value cannot be decoded.
+    #[error("failed to read {0}")]
+    Transform(TransformError),
 }
 
 /// A store in etcd. Dropping it ends its work in the background.
 pub struct Etcd {
-    inner: Arc<Inner>,
+    pub(crate) inner: Arc<Inner>,
     tasks: Mutex<JoinSet<()>>,
     reads: mpsc::UnboundedSender<reads::Waiting>,
 }
@@ -110,9 +133,16 @@ pub(crate) struct Inner {
     pub(crate) channel: Channel,
     pub(crate) names: Names,
     pub(crate) replica: Replica,
+    pub(crate) mirror: Mutex<feed::Mirror>,
+    pub(crate) transformer: Arc<dyn Transformer>,
+    /// The last epoch of the channel in which etcd was known to continue the replica's history.
+    pub(crate) verified: watch::Sender<u64>,
+    pub(crate) progress_wanted: Notify,
+    /// Whether etcd is out of space.
+    pub(crate) full: AtomicBool,
     pub(crate) leases: Leases,
     /// Why nothing is heard of etcd, if that is so.
-    pub(crate) trouble: Mutex<Option<String>>,
+    pub(crate) trouble: Mutex<Option<Error>>,
     pub(crate) writes: AtomicU64,
     pub(crate) durations: Mutex<Durations>,
     /// False when the store is closed; held while a write is under way.
@@ -120,23 +150,40 @@ pub(crate) struct Inner {
 }
 
 impl Etcd {
-    /// Opens the store: reads everything, with the history of the last minutes if etcd has it, and begins to follow. Waits
-    /// up to 20 seconds for etcd. Must be called inside a runtime.
+    /// Opens the store: loads all keys, with recent history if etcd has it, and starts watching. Fails if etcd does not
+    /// respond for 20 seconds. Must be called inside a runtime.
     pub async fn open(options: Options) -> Result<Self, OpenError> {
+        Self::open_with(options, Hooks::default()).await
+    }
+
+    /// Like [`Etcd::open`], with encryption or reloadable certificates.
+    pub async fn open_with(options: Options, hooks: Hooks) -> Result<Self, OpenError> {
+        let store = Self::connect(options, hooks).await?;
+        if store.inner.is_importing() {
+            return Err(OpenError::PartialImport { prefix: store.inner.options.prefix.clone() });
+        }
+        store.tasks.lock().spawn(compactor::run(store.inner.clone()));
+        Ok(store)
+    }
+
+    pub(crate) async fn connect(options: Options, hooks: Hooks) -> Result<Self, OpenError> {
         if options.endpoints.is_empty() {
             return Err(OpenError::NoEndpoint);
         }
-        let unreachable = |why: String| OpenError::Unreachable { endpoints: options.endpoints.join(", "), why };
-        let channel = Channel::new(options.endpoints.clone(), options.tls.clone());
-        let names = Names::new(&options.root, &options.prefix);
-        let (revision, entries) = match timeout(START, load::start(&channel, &names, START)).await {
-            Ok(loaded) => loaded.map_err(|error| unreachable(error.to_string()))?,
-            Err(_) => return Err(unreachable(TIMED_OUT.to_owned())),
+        let failed = |error: Error| match error {
+            Error::Transform(error) => OpenError::Transform(error),
+            error => OpenError::Unreachable { endpoints: options.endpoints.join(", "), why: error.to_string() },
         };
+        let fixed_tls = options.tls.clone().map(|config| Arc::new(move || Ok(config.clone())) as TlsSource);
         let inner = Arc::new(Inner {
-            channel,
-            names,
-            replica: Replica::new(revision, entries),
+            channel: Channel::new(options.endpoints.clone(), hooks.tls.or(fixed_tls)),
+            names: Names::new(&options.root, &options.prefix),
+            transformer: hooks.transformer,
+            replica: Replica::new(0, Vec::new()),
+            mirror: Mutex::default(),
+            verified: watch::Sender::new(0),
+            progress_wanted: Notify::new(),
+            full: AtomicBool::new(false),
             leases: Leases::default(),
             trouble: Mutex::default(),
             writes: AtomicU64::new(0),
@@ -144,35 +191,28 @@ impl Etcd {
             open: RwLock::new(true),
             options: options.clone(),
         });
+        inner.install(load::start(&inner).await.map_err(failed)?);
+        status::refresh(&inner).await;
         let (reads, waiting) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         tasks.spawn(feed::run(inner.clone()));
         tasks.spawn(reads::run(inner.clone(), waiting));
-        tasks.spawn(compactor::run(inner.clone()));
+        tasks.spawn(status::run(inner.clone()));
         let store = Etcd { inner, tasks: Mutex::new(tasks), reads };
-        store.catch_up().await.map_err(|error| unreachable(error.to_string()))?;
+        // Replaying history may take longer than a request. Only a failure of the watch or of etcd ends the wait.
+        while store.catch_up().await.is_err() {
+            if let Some(error) = store.inner.trouble.lock().clone() {
+                return Err(failed(error));
+            }
+            reads::latest(&store.inner).await.map_err(failed)?;
+            tracing::warn!(revision = store.revision(), "still loading from etcd");
+            tokio::time::sleep(options.patience / 10).await;
+        }
         Ok(store)
     }
 
-    /// Writes nothing of meaning until etcd is at a revision, so that all that follows is later. `written` is told how
-    /// many writes that took, as they are done.
-    pub async fn advance_to(&self, revision: Revision, mut written: impl FnMut(usize)) -> Result<(), ReadError> {
-        loop {
-            self.catch_up().await?;
-            let behind = usize::try_from(revision.saturating_sub(self.revision())).unwrap_or(usize::MAX);
-            if behind == 0 {
-                return Ok(());
-            }
-            let steps: FuturesUnordered<_> = (0..behind.min(ADVANCE)).map(|_| reads::barrier(&self.inner)).collect();
-            for outcome in steps.collect::<Vec<_>>().await {
-                outcome?;
-                written(1);
-            }
-        }
-    }
-
     /// Ready when the copy has everything that was written before the call.
-    async fn catch_up(&self) -> Result<(), ReadError> {
+    pub(crate) async fn catch_up(&self) -> Result<(), ReadError> {
         let (sender, receiver) = oneshot::channel();
         if self.reads.send(sender).is_err() {
             return Err(ReadError::Closed);
@@ -180,7 +220,7 @@ impl Etcd {
         match timeout(self.inner.options.patience, receiver).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => Err(ReadError::Closed),
-            Err(_) => Err(ReadError::Unavailable(TIMED_OUT.to_owned())),
+            Err(_) => Err(ReadError::Unavailable(self.inner.timeout_cause())),
         }
     }
 
@@ -190,7 +230,46 @@ impl Etcd {
     }
 }
 
+/// Returns what clients are told about a failure. An unreachable etcd is a timeout, as with kube-apiserver.
+pub(crate) fn explain(error: &Error) -> String {
+    let is_unreachable = matches!(error, Error::Unsent(_) | Error::Broken(_)) || error.says("no leader");
+    if is_unreachable { TIMED_OUT.to_owned() } else { error.to_string() }
+}
+
 impl Inner {
+    pub(crate) fn offset(&self) -> u64 {
+        self.mirror.lock().offset
+    }
+
+    /// Returns the replica's revision in etcd's numbering.
+    pub(crate) fn etcd_revision(&self) -> u64 {
+        let mirror = self.mirror.lock();
+        self.replica.revision() - mirror.offset
+    }
+
+    pub(crate) fn is_importing(&self) -> bool {
+        self.mirror.lock().hidden.contains(&self.names.own(bulk::IMPORTING)[..])
+    }
+
+    /// Replaces the content of the replica.
+    pub(crate) fn install(&self, loaded: load::Loaded) {
+        let mut mirror = self.mirror.lock();
+        *mirror = loaded.mirror;
+        self.replica.reset(loaded.revision, loaded.entries);
+    }
+
+    /// Waits until the replica has been verified since the last loss of contact, and returns the epoch.
+    pub(crate) async fn await_verified(&self) -> Result<u64, String> {
+        let mut verified = self.verified.subscribe();
+        let current = verified.wait_for(|verified| *verified == *self.channel.epoch.borrow());
+        let epoch = timeout(self.options.patience, current).await.ok().and_then(|epoch| epoch.ok().map(|epoch| *epoch));
+        epoch.ok_or_else(|| self.timeout_cause())
+    }
+
+    fn timeout_cause(&self) -> String {
+        self.trouble.lock().as_ref().map_or_else(|| TIMED_OUT.to_owned(), explain)
+    }
+
     /// A write, from begin to end.
     async fn commit(self: Arc<Self>, write: Write, claim: Option<Claim>) -> Result<Revision, WriteError> {
         let open = self.open.read().await;
@@ -300,7 +379,17 @@ impl Store for Etcd {
     }
 
     fn trouble(&self) -> Option<String> {
-        self.inner.trouble.lock().clone()
+        self.inner.trouble.lock().as_ref().map(Error::to_string)
+    }
+
+    fn out_of_space(&self) -> Option<String> {
+        self.inner.full.load(Ordering::Relaxed).then(|| status::NO_SPACE.to_owned())
+    }
+
+    fn reencode(&self) -> BoxFuture<'_, Result<(), WriteError>> {
+        Box::pin(async {
+            bulk::reencode(&self.inner).await.map_err(|error| WriteError::Unavailable(error.to_string()))
+        })
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {

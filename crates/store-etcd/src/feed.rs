@@ -1,97 +1,126 @@
-//! Following etcd: one watch of everything, for all watches of this process.
+//! Following etcd: one watch of the whole prefix feeds the replica.
 
 use crate::etcd::Inner;
 use crate::grpc::{Error, Messages};
-use crate::proto::{DELETE, WatchCreate, WatchRequest, WatchResponse, revision, signed, unsigned};
-use crate::{load, reads};
+use crate::load::OFFSET;
+use crate::proto::{DELETE, Empty, WatchCreate, WatchRequest, WatchResponse, revision, signed, unsigned};
+use crate::{continuity, status};
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use store::Applied;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 const WATCH: &str = "/etcdserverpb.Watch/Watch";
-/// How long to wait before etcd is asked again.
-const PAUSE: Duration = Duration::from_millis(100);
-/// How often old history is forgotten.
+/// How long to wait before reconnecting.
+const RECONNECT: Duration = Duration::from_millis(100);
+/// How long to wait after a failure that reconnecting is unlikely to fix.
+const RETRY: Duration = Duration::from_secs(1);
+/// How often old history is dropped when nothing happens.
 const UPKEEP: Duration = Duration::from_secs(10);
 
-/// Follows for as long as the store is there.
+/// How the replica relates to etcd. The replica changes only while this is locked.
+#[derive(Debug, Default)]
+pub(crate) struct Mirror {
+    /// The store's revisions are etcd's plus this.
+    pub(crate) offset: u64,
+    /// The keys below the prefix that are not in the replica.
+    pub(crate) hidden: HashSet<Vec<u8>>,
+}
+
+/// Why the replica has to be reloaded.
+type Reload = &'static str;
+
+/// Follows etcd until the store is closed.
 pub(crate) async fn run(inner: Arc<Inner>) {
-    let mut upkeep = interval(UPKEEP);
-    upkeep.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut reload = None;
     loop {
-        let error = match follow(&inner, &mut upkeep).await {
-            Err(error) => error,
-            // What came after the last event is forgotten, or etcd has been set back.
-            Ok(()) => match load::all(&inner.channel, &inner.names, 0, inner.options.patience).await {
-                Ok((revision, entries)) => {
-                    tracing::warn!(
-                        revision,
-                        "what etcd holds was read anew: its history did not reach back far enough"
-                    );
-                    inner.replica.reset(revision, entries);
-                    continue;
-                }
-                Err(error) => error,
-            },
-        };
-        if inner.trouble.lock().replace(error.to_string()).is_none() {
-            tracing::warn!(%error, "etcd cannot be followed");
+        if let Err(error) = follow(&inner, &mut reload).await {
+            inner.channel.lose_contact();
+            let pause = if matches!(error, Error::Unsent(_) | Error::Broken(_)) { RECONNECT } else { RETRY };
+            if inner.trouble.lock().replace(error.clone()).is_none() {
+                tracing::warn!(%error, "failed to watch etcd");
+            }
+            sleep(pause).await;
         }
-        sleep(PAUSE).await;
-        // By now all watches may see what came before.
         inner.replica.wake_due();
     }
 }
 
-/// Follows until something breaks, or (then there is no error) until everything has to be read anew.
-async fn follow(inner: &Inner, upkeep: &mut tokio::time::Interval) -> Result<(), Error> {
+/// Brings the replica in line with etcd, then applies events until contact is lost or a reload is due.
+async fn follow(inner: &Inner, reload: &mut Option<Reload>) -> Result<(), Error> {
+    inner.channel.connect(inner.options.patience).await?;
+    let mut epochs = inner.channel.epoch.subscribe();
+    let epoch = *epochs.borrow_and_update();
+    if *inner.verified.borrow() != epoch {
+        continuity::verify(inner).await?;
+    }
+    if let Some(reason) = reload {
+        continuity::reload(inner, reason).await?;
+        *reload = None;
+    }
+    let has_progress = status::refresh(inner).await.is_some_and(|version| status::has_ordered_progress(&version));
     let (key, range_end) = inner.names.all();
-    let start_revision = signed(inner.replica.revision() + 1);
-    let create = WatchCreate { key, range_end, start_revision, progress_notify: true };
-    let request = WatchRequest { create: Some(create) };
+    let create =
+        WatchCreate { key, range_end, start_revision: signed(inner.etcd_revision() + 1), progress_notify: true };
+    let request = WatchRequest { create: Some(create), progress: None };
     let mut messages: Messages<WatchResponse> = inner.channel.stream(WATCH, &request, inner.options.patience).await?;
-    loop {
-        let wake = inner.replica.next_wake().map(Instant::from_std);
+    while reload.is_none() {
+        let wake = inner.replica.next_wake().map_or_else(|| Instant::now() + UPKEEP, Instant::from_std);
         tokio::select! {
+            biased;
+            _ = epochs.changed() => break,
+            () = sleep_until(wake) => inner.replica.wake_due(),
             message = messages.next() => {
                 let message = message?;
                 if message.compact_revision > 0 {
-                    return Ok(());
-                }
-                if message.canceled {
-                    return Err(Error::Broken(message.cancel_reason));
-                }
-                if message.created {
-                    // The member may be behind the others; all of them together are not, unless etcd was set back.
-                    let member = revision(message.header.as_ref());
-                    if member < inner.replica.revision() && reads::latest(inner).await? < inner.replica.revision() {
-                        return Ok(());
-                    }
+                    *reload = Some("etcd was compacted past the last event");
+                } else if message.canceled {
+                    return Err(Error::Refused { code: 0, message: message.cancel_reason });
+                } else if message.created {
                     if inner.trouble.lock().take().is_some() {
-                        tracing::warn!("etcd is followed again");
+                        tracing::warn!("resumed watching etcd");
                     }
+                    inner.verified.send_replace(epoch);
                 } else {
-                    take(inner, message);
+                    *reload = apply(inner, message).err();
                 }
             }
-            () = sleep_until(wake.unwrap_or_else(Instant::now)), if wake.is_some() => inner.replica.wake_due(),
-            _ = upkeep.tick() => {}
+            () = inner.progress_wanted.notified(), if has_progress => {
+                messages.offer(&WatchRequest { create: None, progress: Some(Empty {}) });
+            }
         }
         let options = &inner.options;
         inner.replica.forget_history(options.history_age, options.history_bytes, options.clock.now());
     }
+    Ok(())
 }
 
-/// Takes a message over: events, or else that there are none up to its revision.
-fn take(inner: &Inner, message: WatchResponse) {
-    let last = message.events.last().and_then(|event| event.kv.as_ref()).map(|kv| unsigned(kv.mod_revision));
-    let applied = message.events.into_iter().filter_map(|event| {
-        let kv = event.kv?;
-        let key = inner.names.ours(&kv.key)?;
-        let value = (event.kind != DELETE).then_some(kv.value);
-        Some(Applied { revision: unsigned(kv.mod_revision), key, value })
-    });
-    inner.replica.apply(applied.collect(), inner.options.clock.now());
-    inner.replica.advance(last.unwrap_or_else(|| revision(message.header.as_ref())));
+/// Applies a message's events. A message without events reports progress.
+fn apply(inner: &Inner, message: WatchResponse) -> Result<(), Reload> {
+    let mut mirror = inner.mirror.lock();
+    let mut last = revision(message.header.as_ref()) + mirror.offset;
+    let mut applied = Vec::with_capacity(message.events.len());
+    for event in message.events {
+        let Some(kv) = event.kv else { continue };
+        last = unsigned(kv.mod_revision) + mirror.offset;
+        if inner.names.discover(&kv.key) {
+            return Err("another installation was found below the prefix");
+        }
+        match inner.names.ours(&kv.key) {
+            // A read found etcd's content unchanged and advanced the replica past a key that was created and deleted.
+            Some(_) if last <= inner.replica.revision() => return Err("an event arrived late"),
+            Some(key) if event.kind == DELETE => applied.push(Applied { revision: last, key, value: None }),
+            Some(key) => {
+                let decoded = inner.transformer.decode(&key, kv.value).map_err(|_| "an event cannot be decrypted")?;
+                applied.push(Applied { revision: last, key, value: Some(decoded.value) });
+            }
+            None if kv.key == inner.names.own(OFFSET) => return Err("the revision was raised"),
+            None if event.kind == DELETE => drop(mirror.hidden.remove(&kv.key[..])),
+            None => drop(mirror.hidden.insert(kv.key.to_vec())),
+        }
+    }
+    inner.replica.apply(applied, inner.options.clock.now());
+    inner.replica.advance(last);
+    Ok(())
 }

@@ -1,5 +1,6 @@
 //! gRPC, as far as a client of etcd needs it: calls and one-way streams over HTTP/2, to one of several endpoints.
 
+use crate::TlsSource;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
 use http::{HeaderMap, HeaderValue, Request};
@@ -11,11 +12,10 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use prost::Message;
 use std::convert::Infallible;
 use std::marker::PhantomData;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 
@@ -50,6 +50,9 @@ pub(crate) enum Error {
         /// What etcd says.
         message: String,
     },
+    /// A value cannot be encoded or decoded.
+    #[error(transparent)]
+    Transform(#[from] store::TransformError),
 }
 
 /// gRPC's code for "not now".
@@ -66,7 +69,7 @@ impl Error {
     fn is_harmless(&self) -> bool {
         match self {
             Error::Unsent(_) => true,
-            Error::Broken(_) => false,
+            Error::Broken(_) | Error::Transform(_) => false,
             Error::Refused { .. } => self.says("no leader") || self.says("too many requests"),
         }
     }
@@ -75,8 +78,14 @@ impl Error {
     fn is_transient(&self) -> bool {
         match self {
             Error::Unsent(_) | Error::Broken(_) => true,
+            Error::Transform(_) => false,
             Error::Refused { code, .. } => *code == UNAVAILABLE || self.is_harmless(),
         }
+    }
+
+    /// Returns whether etcd has exhausted its quota.
+    pub(crate) fn is_no_space(&self) -> bool {
+        self.says("database space exceeded")
     }
 
     /// Whether something is too large for etcd.
@@ -88,7 +97,7 @@ impl Error {
     /// Whether it is not known what the call did.
     pub(crate) fn is_uncertain(&self) -> bool {
         match self {
-            Error::Unsent(_) => false,
+            Error::Unsent(_) | Error::Transform(_) => false,
             Error::Broken(_) => true,
             Error::Refused { code, .. } => *code == UNAVAILABLE && !self.is_harmless(),
         }
@@ -108,7 +117,9 @@ pub(crate) enum Repeat {
 pub(crate) struct Channel {
     /// `HOST:PORT`, at least one.
     endpoints: Vec<String>,
-    tls: Option<TlsConnector>,
+    tls: Option<TlsSource>,
+    /// Increases whenever contact with etcd was lost, so that it may have been restored from a backup.
+    pub(crate) epoch: watch::Sender<u64>,
     connection: Mutex<Connection>,
 }
 
@@ -120,8 +131,18 @@ struct Connection {
 }
 
 impl Channel {
-    pub(crate) fn new(endpoints: Vec<String>, tls: Option<Arc<rustls::ClientConfig>>) -> Self {
-        Channel { endpoints, tls: tls.map(TlsConnector::from), connection: Mutex::default() }
+    pub(crate) fn new(endpoints: Vec<String>, tls: Option<TlsSource>) -> Self {
+        Channel { endpoints, tls, epoch: watch::Sender::new(0), connection: Mutex::default() }
+    }
+
+    /// Makes one attempt to connect, unless there is a connection.
+    pub(crate) async fn connect(&self, patience: Duration) -> Result<(), Error> {
+        self.sender(Instant::now() + patience).await.map(drop)
+    }
+
+    /// Starts a new epoch.
+    pub(crate) fn lose_contact(&self) {
+        self.epoch.send_modify(|epoch| *epoch += 1);
     }
 
     /// Calls a method for as long as `patience` allows.
@@ -143,7 +164,7 @@ impl Channel {
             if !again || Instant::now() + PAUSE >= deadline {
                 return Err(error);
             }
-            tracing::debug!(method, %error, "etcd is asked again");
+            tracing::debug!(method, %error, "retrying a request to etcd");
             sleep(PAUSE).await;
         }
     }
@@ -156,12 +177,14 @@ impl Channel {
     ) -> Result<R, Error> {
         let (sender, number) = self.sender(deadline).await?;
         let body = Full::new(body).boxed_unsync();
-        let late = |_| Err(Error::Broken("no answer in time".to_owned()));
+        let late = |_| Err(Error::Broken("no response in time".to_owned()));
         let calling = unary(sender, self.request(method, number, body)?);
         let outcome = timeout_at(deadline, calling).await.unwrap_or_else(late);
-        if outcome.as_ref().is_err_and(Error::is_transient) {
+        if let Err(error) = &outcome
+            && error.is_transient()
+        {
             // Perhaps another endpoint does better.
-            self.leave(number).await;
+            self.leave(number, error).await;
         }
         outcome
     }
@@ -175,21 +198,23 @@ impl Channel {
     ) -> Result<Messages<R>, Error> {
         let deadline = Instant::now() + patience;
         let (mut sender, number) = self.sender(deadline).await?;
-        let first = Ok::<_, Infallible>(Frame::data(framed(request)));
-        let body = StreamBody::new(stream::iter([first]).chain(stream::pending()));
+        let (requests, mut later) = mpsc::channel(1);
+        let frames = stream::iter([framed(request)]).chain(stream::poll_fn(move |context| later.poll_recv(context)));
+        let body = StreamBody::new(frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))));
         let mut request = self.request(method, number, BodyExt::boxed_unsync(body))?;
         // A member that has lost its leader ends the stream instead of being silent.
         request.headers_mut().insert("hasleader", HeaderValue::from_static("true"));
         let response = match timeout_at(deadline, sender.send_request(request)).await {
             Ok(response) => response.map_err(broken)?,
             Err(_) => {
-                self.leave(number).await;
-                return Err(Error::Broken("no answer in time".to_owned()));
+                let error = Error::Broken("no response in time".to_owned());
+                self.leave(number, &error).await;
+                return Err(error);
             }
         };
         let (head, body) = response.into_parts();
         status(&head.headers)?;
-        Ok(Messages { body, buffer: BytesMut::new(), message: PhantomData })
+        Ok(Messages { requests, body, buffer: BytesMut::new(), message: PhantomData })
     }
 
     fn request(&self, method: &'static str, number: usize, body: Body) -> Result<Request<Body>, Error> {
@@ -212,7 +237,9 @@ impl Channel {
         if let Some(sender) = connection.sender.as_ref().filter(|sender| !sender.is_closed()) {
             return Ok((sender.clone(), connection.count));
         }
-        connection.sender = None;
+        if connection.sender.take().is_some() {
+            self.lose_contact();
+        }
         connection.count += 1;
         let endpoint = self.endpoint(connection.count).to_owned();
         let connecting = timeout_at(deadline, timeout(CONNECT, connect(&endpoint, self.tls.as_ref())));
@@ -225,10 +252,10 @@ impl Channel {
     }
 
     /// Gives a connection up that does not answer.
-    async fn leave(&self, number: usize) {
+    async fn leave(&self, number: usize, error: &Error) {
         let mut connection = self.connection.lock().await;
-        if connection.count == number {
-            connection.sender = None;
+        if connection.count == number && connection.sender.take().is_some() && !matches!(error, Error::Refused { .. }) {
+            self.lose_contact();
         }
     }
 }
@@ -243,7 +270,7 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
-async fn connect(endpoint: &str, tls: Option<&TlsConnector>) -> Result<SendRequest<Body>, String> {
+async fn connect(endpoint: &str, tls: Option<&TlsSource>) -> Result<SendRequest<Body>, String> {
     let text = |error: &dyn std::error::Error| error.to_string();
     let socket = TcpStream::connect(endpoint).await.map_err(|e| text(&e))?;
     socket.set_nodelay(true).map_err(|e| text(&e))?;
@@ -253,7 +280,7 @@ async fn connect(endpoint: &str, tls: Option<&TlsConnector>) -> Result<SendReque
             let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host);
             let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
             let name = rustls_pki_types::ServerName::try_from(host).map_err(|e| text(&e))?;
-            Box::new(tls.connect(name, socket).await.map_err(|e| text(&e))?)
+            Box::new(TlsConnector::from(tls()?).connect(name, socket).await.map_err(|e| text(&e))?)
         }
     };
     let (sender, connection) = Builder::new(TokioExecutor::new())
@@ -267,7 +294,7 @@ async fn connect(endpoint: &str, tls: Option<&TlsConnector>) -> Result<SendReque
         .map_err(|e| text(&e))?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
-            tracing::debug!(%error, "a connection to etcd broke");
+            tracing::warn!(error = with_causes(&error), "the connection to etcd failed");
         }
     });
     Ok(sender)
@@ -275,7 +302,7 @@ async fn connect(endpoint: &str, tls: Option<&TlsConnector>) -> Result<SendReque
 
 async fn unary<R: Message + Default>(mut sender: SendRequest<Body>, request: Request<Body>) -> Result<R, Error> {
     let response = sender.try_send_request(request).await.map_err(|mut error| match error.take_message() {
-        Some(_) => Error::Unsent(error.error().to_string()),
+        Some(_) => Error::Unsent(with_causes(error.error())),
         None => broken(error.into_error()),
     })?;
     let (head, body) = response.into_parts();
@@ -290,17 +317,29 @@ async fn unary<R: Message + Default>(mut sender: SendRequest<Body>, request: Req
 }
 
 fn broken(error: hyper::Error) -> Error {
-    Error::Broken(error.to_string())
+    Error::Broken(with_causes(&error))
+}
+
+/// Includes the sources of an error: a rejected certificate is reported only there.
+fn with_causes(error: &dyn std::error::Error) -> String {
+    let chain = std::iter::successors(Some(error), |error| error.source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }
 
 /// The messages of a stream.
 pub(crate) struct Messages<R> {
+    requests: mpsc::Sender<Bytes>,
     body: Incoming,
     buffer: BytesMut,
     message: PhantomData<fn() -> R>,
 }
 
 impl<R: Message + Default> Messages<R> {
+    /// Sends another request on the stream, unless an earlier one is still queued.
+    pub(crate) fn offer(&self, request: &impl Message) {
+        let _ = self.requests.try_send(framed(request));
+    }
+
     /// The next message. Dropping the future before it is ready loses nothing.
     pub(crate) async fn next(&mut self) -> Result<R, Error> {
         loop {

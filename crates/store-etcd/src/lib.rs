@@ -17,7 +17,9 @@
 //! # }).unwrap();
 //! ```
 
+mod bulk;
 mod compactor;
+mod continuity;
 mod etcd;
 mod feed;
 mod grpc;
@@ -26,6 +28,8 @@ mod load;
 mod names;
 mod proto;
 mod reads;
+mod status;
 mod writes;
 
-pub use etcd::{Etcd, OpenError, Options};
+pub use bulk::ImportError;
+pub use etcd::{Etcd, Hooks, OpenError, Options, TlsSource};

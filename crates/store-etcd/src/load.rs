@@ -1,7 +1,8 @@
-//! Reading everything.
+//! Reading all keys from etcd.
 
-use crate::grpc::{Channel, Error, Repeat};
-use crate::names::Names;
+use crate::etcd::Inner;
+use crate::feed::Mirror;
+use crate::grpc::{Error, Repeat};
 use crate::proto::{KeyValue, RangeRequest, RangeResponse, revision, signed, unsigned};
 use bytes::Bytes;
 use std::time::Duration;
@@ -9,62 +10,112 @@ use store::{Entry, Key, Revision};
 
 /// The method that reads keys.
 pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
-/// The name of the key that holds the revision before which etcd will be told to forget next.
+/// The internal key with the etcd revision that the next compaction keeps.
 pub(crate) const COMPACTION: &str = "compaction";
-/// How many keys are read in one piece.
-const PAGE: i64 = 1000;
+/// The internal key with the number that is added to etcd's revisions.
+pub(crate) const OFFSET: &str = "offset";
+/// How long one page may take. The whole load has no time limit.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The size that pages aim for, in bytes.
+const PAGE_BYTES: usize = 8 << 20;
+const FIRST_PAGE_KEYS: usize = 32;
+const MAX_PAGE_KEYS: usize = 1000;
 
-/// Reads everything as it was when the servers last agreed on what to forget: what happened since is in etcd's history,
-/// so that clients that come from another server can go on where they were. Without such a revision, or when it is
-/// forgotten, everything is read as it is now.
-pub(crate) async fn start(
-    channel: &Channel,
-    names: &Names,
-    patience: Duration,
-) -> Result<(Revision, Vec<Entry>), Error> {
-    let request = RangeRequest { key: names.own(COMPACTION), ..RangeRequest::default() };
-    let response: RangeResponse = channel.call(RANGE, &request, patience, Repeat::Freely).await?;
-    let kept = response.kvs.first().and_then(|kv| std::str::from_utf8(&kv.value).ok()?.parse().ok());
-    if let Some(at) = kept.filter(|at| *at > 0)
-        && let Ok(loaded) = all(channel, names, at, patience).await
+/// All keys below the prefix at one revision, in pages whose length adapts to the size of the values.
+pub(crate) struct Pages<'a> {
+    inner: &'a Inner,
+    next: Option<Bytes>,
+    limit: usize,
+    /// etcd's revision. If it is 0, the first page sets it to the latest.
+    pub(crate) at: u64,
+}
+
+impl<'a> Pages<'a> {
+    pub(crate) fn new(inner: &'a Inner, at: u64) -> Self {
+        Pages { inner, next: Some(inner.names.all().0), limit: FIRST_PAGE_KEYS, at }
+    }
+
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<KeyValue>>, Error> {
+        let Some(key) = self.next.take() else { return Ok(None) };
+        let range_end = self.inner.names.all().1;
+        let mut request = RangeRequest { key, range_end, revision: signed(self.at), ..RangeRequest::default() };
+        let response: RangeResponse = loop {
+            request.limit = signed(self.limit as u64);
+            match self.inner.channel.call(RANGE, &request, PAGE_TIMEOUT, Repeat::Freely).await {
+                Err(error) if self.limit > 1 && (error.is_uncertain() || error.is_too_large()) => {
+                    self.limit = self.limit.div_ceil(16)
+                }
+                response => break response?,
+            }
+        };
+        if self.at == 0 {
+            self.at = revision(response.header.as_ref());
+        }
+        let bytes: usize = response.kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum();
+        let fitting = PAGE_BYTES / (bytes / self.limit).max(1);
+        self.limit = fitting.clamp(1, MAX_PAGE_KEYS.min(self.limit * 4));
+        self.next = response.kvs.last().filter(|_| response.more).map(|last| [&last.key[..], &[0]].concat().into());
+        Ok(Some(response.kvs))
+    }
+}
+
+/// The content of the store at one revision.
+pub(crate) struct Loaded {
+    pub(crate) revision: Revision,
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) mirror: Mirror,
+}
+
+/// Loads the state as of the last compaction round, so that clients of other servers can resume their watches here.
+/// Falls back to the latest state.
+pub(crate) async fn start(inner: &Inner) -> Result<Loaded, Error> {
+    if let at @ 1.. = number(internal(inner, COMPACTION, 0).await?.as_ref())
+        && let Ok(loaded) = all(inner, at).await
     {
         return Ok(loaded);
     }
-    all(channel, names, 0, patience).await
+    all(inner, 0).await
 }
 
-/// Reads everything at a revision (0: the latest); gives the revision.
-pub(crate) async fn all(
-    channel: &Channel,
-    names: &Names,
-    mut at: Revision,
-    patience: Duration,
-) -> Result<(Revision, Vec<Entry>), Error> {
-    let (mut key, range_end) = names.all();
+/// Loads the state at an etcd revision; 0 means the latest.
+pub(crate) async fn all(inner: &Inner, at: u64) -> Result<Loaded, Error> {
+    let mut pages = Pages::new(inner, at);
+    let mut page = pages.next().await?;
+    let offset = number(internal(inner, OFFSET, pages.at).await?.as_ref());
+    let mut mirror = Mirror { offset, ..Mirror::default() };
     let mut entries = Vec::new();
-    loop {
-        let request =
-            RangeRequest { key, range_end: range_end.clone(), limit: PAGE, revision: signed(at), count_only: false };
-        let response: RangeResponse = channel.call(RANGE, &request, patience, Repeat::Freely).await?;
-        if at == 0 {
-            at = revision(response.header.as_ref());
+    while let Some(kvs) = page {
+        for kv in kvs {
+            inner.names.discover(&kv.key);
+            match inner.names.ours(&kv.key) {
+                Some(key) => entries.push(entry(inner, key, &kv, offset)?),
+                None => drop(mirror.hidden.insert(kv.key.to_vec())),
+            }
         }
-        let last = response.kvs.last().map(|kv| kv.key.clone());
-        entries.extend(response.kvs.into_iter().filter_map(|kv| Some(entry(names.ours(&kv.key)?, &kv))));
-        match last {
-            Some(last) if response.more => key = [&last[..], &[0]].concat().into(),
-            _ => return Ok((at, entries)),
-        }
+        page = pages.next().await?;
     }
+    Ok(Loaded { revision: pages.at + offset, entries, mirror })
 }
 
-/// What etcd says of a key. The value is a copy: etcd's is a piece of the whole answer.
-pub(crate) fn entry(key: Key, kv: &KeyValue) -> Entry {
-    Entry {
+/// Reads an internal key at an etcd revision; 0 means the latest.
+pub(crate) async fn internal(inner: &Inner, name: &str, at: u64) -> Result<Option<KeyValue>, Error> {
+    let request = RangeRequest { key: inner.names.own(name), revision: signed(at), ..RangeRequest::default() };
+    let response: RangeResponse = inner.channel.call(RANGE, &request, PAGE_TIMEOUT, Repeat::Freely).await?;
+    Ok(response.kvs.into_iter().next())
+}
+
+/// Returns the decimal value of an internal key, or 0 if there is none.
+pub(crate) fn number(kv: Option<&KeyValue>) -> u64 {
+    kv.and_then(|kv| std::str::from_utf8(&kv.value).ok()?.parse().ok()).map_or(0, unsigned)
+}
+
+/// Decodes a key. The value is copied because etcd's is a slice of the whole response.
+pub(crate) fn entry(inner: &Inner, key: Key, kv: &KeyValue, offset: u64) -> Result<Entry, Error> {
+    Ok(Entry {
+        value: inner.transformer.decode(&key, Bytes::copy_from_slice(&kv.value))?.value,
         key,
-        value: Bytes::copy_from_slice(&kv.value),
-        create_revision: unsigned(kv.create_revision),
-        mod_revision: unsigned(kv.mod_revision),
+        create_revision: unsigned(kv.create_revision) + offset,
+        mod_revision: unsigned(kv.mod_revision) + offset,
         version: unsigned(kv.version),
-    }
+    })
 }

@@ -1,23 +1,26 @@
 //! How keys are called in etcd.
 
 use bytes::Bytes;
+use parking_lot::RwLock;
 use store::Key;
 
 /// What the store keeps for itself, below the prefix.
 const OWN: &str = ".stanchion/";
 
 /// The names of keys: in etcd a prefix stands in the place of what all keys begin with.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Names {
     /// What all keys begin with.
     root: String,
     /// What they begin with in etcd.
     prefix: String,
+    /// The prefixes of other installations below this one, relative to it.
+    nested: RwLock<Vec<String>>,
 }
 
 impl Names {
     pub(crate) fn new(root: &str, prefix: &str) -> Self {
-        Names { root: root.to_owned(), prefix: prefix.to_owned() }
+        Names { root: root.to_owned(), prefix: prefix.to_owned(), nested: RwLock::default() }
     }
 
     /// A key's name in etcd; nothing for keys that do not begin as all do.
@@ -29,7 +32,24 @@ impl Names {
     /// The key of a name in etcd; nothing for what the store keeps for itself, and for what it cannot have written.
     pub(crate) fn ours(&self, name: &[u8]) -> Option<Key> {
         let rest = std::str::from_utf8(name).ok()?.strip_prefix(&self.prefix)?;
-        (!rest.starts_with(OWN)).then(|| format!("{}{rest}", self.root).into())
+        let is_foreign = self.nested.read().iter().any(|nested| rest.starts_with(nested));
+        (!rest.starts_with(OWN) && !is_foreign).then(|| format!("{}{rest}", self.root).into())
+    }
+
+    /// Excludes another installation if `name` is one of its internal keys, which sort before its objects. Returns
+    /// whether the installation was unknown.
+    pub(crate) fn discover(&self, name: &[u8]) -> bool {
+        let rest = std::str::from_utf8(name).ok().and_then(|name| name.strip_prefix(&self.prefix));
+        let Some((nested, _)) = rest.and_then(|rest| rest.split_once(OWN)) else { return false };
+        let is_new = nested.ends_with('/') && self.ours(name).is_some();
+        if is_new {
+            tracing::warn!(
+                prefix = format!("{}{nested}", self.prefix),
+                "ignoring another installation below this etcd prefix"
+            );
+            self.nested.write().push(nested.to_owned());
+        }
+        is_new
     }
 
     /// The name of something that the store keeps for itself.

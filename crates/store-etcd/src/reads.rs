@@ -1,9 +1,9 @@
-//! Reads see what was written before them.
+//! Reads see what was written before them, without writing to etcd.
 
-use crate::etcd::{Inner, TIMED_OUT};
+use crate::etcd::{Inner, TIMED_OUT, explain};
 use crate::grpc::{Error, Repeat};
-use crate::load::RANGE;
-use crate::proto::{HeaderOnly, PutRequest, RangeRequest, RangeResponse, revision, unsigned};
+use crate::load::{OFFSET, RANGE};
+use crate::proto::{RangeRequest, RangeResponse, revision, signed, unsigned};
 use crate::writes::claimed;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,11 +11,10 @@ use store::{ReadError, Revision};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-const PUT: &str = "/etcdserverpb.KV/Put";
-/// The name of the key that is written to see how far the watch is.
-const BARRIER: &str = "barrier";
-/// How long a revision may take from etcd's answer to its watch, before it is taken for one of another program's keys.
-const ON_ITS_WAY: Duration = Duration::from_millis(25);
+/// How long a read waits for events before it requests a progress notification.
+const BEFORE_PROGRESS: Duration = Duration::from_millis(2);
+/// How long the watch may be silent before a read compares the replica with etcd.
+const BEFORE_COMPARING: Duration = Duration::from_millis(25);
 
 /// A read that waits.
 pub(crate) type Waiting = oneshot::Sender<Result<(), ReadError>>;
@@ -36,34 +35,69 @@ pub(crate) async fn run(inner: Arc<Inner>, mut receiver: mpsc::UnboundedReceiver
 }
 
 async fn catch_up(inner: &Inner) -> Result<(), ReadError> {
-    let latest = latest(inner).await.map_err(unavailable)?;
-    if reached(inner, latest, ON_ITS_WAY).await {
+    let deadline = Instant::now() + inner.options.patience;
+    let target = loop {
+        let epoch = inner.await_verified().await.map_err(ReadError::Unavailable)?;
+        let known = inner.etcd_revision();
+        let latest = latest(inner).await.map_err(unavailable)?;
+        if *inner.channel.epoch.borrow() == epoch {
+            if latest >= known {
+                break latest + inner.offset();
+            }
+            // Behind a proxy, etcd can be restored without breaking the connection.
+            inner.channel.lose_contact();
+        }
+        if Instant::now() >= deadline {
+            return Err(ReadError::Unavailable(TIMED_OUT.to_owned()));
+        }
+    };
+    if reached(inner, target, BEFORE_PROGRESS).await {
         return Ok(());
     }
-    // Other programs' writes never come. After a write of its own the store knows that there is nothing before it.
-    let barrier = barrier(inner).await?;
-    match reached(inner, barrier, inner.options.patience).await {
-        true => Ok(()),
-        false => Err(ReadError::Unavailable(TIMED_OUT.to_owned())),
+    // Writes outside the prefix raise the revision without sending an event.
+    let mut wait = BEFORE_COMPARING;
+    while Instant::now() < deadline {
+        inner.progress_wanted.notify_one();
+        let before = inner.replica.revision();
+        if reached(inner, target, wait).await {
+            return Ok(());
+        }
+        if inner.replica.revision() == before {
+            tokio::select! {
+                reached = inner.replica.wait_for(target) => return reached,
+                compared = advance_if_unchanged(inner) => compared.map_err(unavailable)?,
+            }
+            wait *= 2;
+        }
     }
+    Err(ReadError::Unavailable(TIMED_OUT.to_owned()))
 }
 
-/// How far etcd is, all members together.
-pub(crate) async fn latest(inner: &Inner) -> Result<Revision, Error> {
-    let request = RangeRequest { key: inner.names.own(BARRIER), count_only: true, ..RangeRequest::default() };
+/// Advances the replica to etcd's revision if no key is newer than the replica and none is missing.
+async fn advance_if_unchanged(inner: &Inner) -> Result<(), Error> {
+    let (key, range_end) = inner.names.all();
+    let (known, epoch) = (inner.replica.revision(), *inner.verified.borrow());
+    let min_mod_revision = signed(inner.etcd_revision() + 1);
+    let request =
+        RangeRequest { key, range_end, limit: 1, keys_only: true, min_mod_revision, ..RangeRequest::default() };
+    let response: RangeResponse = inner.channel.call(RANGE, &request, inner.options.patience, Repeat::Freely).await?;
+    let mirror = inner.mirror.lock();
+    let keys = inner.replica.stats().keys + mirror.hidden.len() as u64;
+    let is_comparable = inner.replica.revision() == known && *inner.channel.epoch.borrow() == epoch;
+    if is_comparable && response.kvs.is_empty() && unsigned(response.count) == keys {
+        inner.replica.advance(revision(response.header.as_ref()) + mirror.offset);
+    }
+    Ok(())
+}
+
+/// Returns etcd's own revision, as agreed by a quorum.
+pub(crate) async fn latest(inner: &Inner) -> Result<u64, Error> {
+    let request = RangeRequest { key: inner.names.own(OFFSET), count_only: true, ..RangeRequest::default() };
     let started = Instant::now();
     let response = inner.channel.call(RANGE, &request, inner.options.patience, Repeat::Freely).await;
     inner.durations.lock().asked(started.elapsed());
     let response: RangeResponse = response?;
     Ok(revision(response.header.as_ref()))
-}
-
-/// Writes something that means nothing; gives the revision.
-pub(crate) async fn barrier(inner: &Inner) -> Result<Revision, ReadError> {
-    let request = PutRequest { key: inner.names.own(BARRIER), ..PutRequest::default() };
-    let response: Result<HeaderOnly, Error> =
-        inner.channel.call(PUT, &request, inner.options.patience, Repeat::Freely).await;
-    response.map(|response| revision(response.header.as_ref())).map_err(unavailable)
 }
 
 /// When somebody last wrote with a claim of a name; 0 for never.
@@ -78,7 +112,7 @@ async fn reached(inner: &Inner, revision: Revision, patience: Duration) -> bool 
     matches!(timeout(patience, inner.replica.wait_for(revision)).await, Ok(Ok(())))
 }
 
-fn unavailable(error: Error) -> ReadError {
-    tracing::debug!(%error, "etcd cannot be read");
-    ReadError::Unavailable(TIMED_OUT.to_owned())
+pub(crate) fn unavailable(error: Error) -> ReadError {
+    tracing::debug!(%error, "failed to read from etcd");
+    ReadError::Unavailable(explain(&error))
 }

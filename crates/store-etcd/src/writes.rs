@@ -1,12 +1,13 @@
 //! Writes: transactions that compare the key's state.
 
-use crate::etcd::{Inner, TIMED_OUT};
+use crate::etcd::{Inner, TIMED_OUT, explain};
 use crate::grpc::{Error, Repeat};
-use crate::load::entry;
+use crate::load::{RANGE, entry};
 use crate::proto::{
-    Compare, DeleteRangeRequest, EQUAL, GREATER, MOD, Op, PutRequest, RangeRequest, Than, TxnRequest, TxnResponse,
-    VERSION, revision, signed,
+    Compare, DeleteRangeRequest, EQUAL, GREATER, HeaderOnly, KeyValue, MOD, Op, PutRequest, RangeRequest,
+    RangeResponse, ResponseOp, Than, TxnRequest, TxnResponse, VERSION, revision, signed,
 };
+use crate::status;
 use bytes::Bytes;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -15,8 +16,7 @@ use tokio::time::timeout;
 
 /// The method of transactions.
 pub(crate) const TXN: &str = "/etcdserverpb.KV/Txn";
-/// The largest request that etcd takes by default, in bytes.
-const LARGEST: usize = 3 << 19;
+const DELETE: &str = "/etcdserverpb.KV/DeleteRange";
 
 impl Inner {
     /// Does a write, if its claim holds; answers when the copy has it.
@@ -26,11 +26,19 @@ impl Inner {
             return Err(WriteError::Unavailable(format!("the key {} does not begin with {root}", write.key)));
         };
         let started = Instant::now();
-        let response = self.transact(&key, write, claim).await;
+        self.await_verified().await.map_err(WriteError::Unavailable)?;
+        let offset = self.offset();
+        let response = self.transact(&key, write, claim, offset).await;
+        match &response {
+            Err(error) if error.is_no_space() => status::set_full(self, true),
+            Ok(_) if write.change != Change::Delete => status::set_full(self, false),
+            _ => {}
+        }
         self.durations.lock().wrote(write, &self.options.root, started.elapsed());
         let response = response.map_err(|error| failure(write, &error))?;
         if !response.succeeded {
-            let current = response.key_value().map(|kv| entry(write.key.clone(), &kv));
+            let current = response.key_value().map(|kv| entry(self, write.key.clone(), &kv, offset));
+            let current = current.transpose().map_err(|error| failure(write, &error))?;
             let fits = match write.expect {
                 Expect::Absent => current.is_none(),
                 Expect::Revision(revision) => current.as_ref().is_some_and(|entry| entry.mod_revision == revision),
@@ -39,13 +47,30 @@ impl Inner {
             return Err(if fits && claim.is_some() { WriteError::Overtaken } else { WriteError::Conflict { current } });
         }
         self.writes.fetch_add(1, Ordering::Relaxed);
-        let revision = revision(response.header.as_ref());
+        let revision = revision(response.header.as_ref()) + offset;
         // It stands in any case. If the copy does not get it in time, the next read waits for it.
         let _ = timeout(self.options.patience, self.replica.wait_for(revision)).await;
         Ok(revision)
     }
 
-    async fn transact(&self, key: &Bytes, write: &Write, claim: Option<&Claim>) -> Result<TxnResponse, Error> {
+    async fn transact(
+        &self,
+        key: &Bytes,
+        write: &Write,
+        claim: Option<&Claim>,
+        offset: u64,
+    ) -> Result<TxnResponse, Error> {
+        let value = match &write.change {
+            Change::Put { value, .. } => Some(self.transformer.encode(&write.key, value.clone())?),
+            Change::Delete => None,
+        };
+        let expected = match write.expect {
+            Expect::Absent => Some(0),
+            // A revision from before the offset matches nothing, not even an absent key.
+            Expect::Revision(revision) if revision <= offset => Some(-1),
+            Expect::Revision(revision) => Some(signed(revision - offset)),
+            Expect::Any => None,
+        };
         let patience = self.options.patience;
         let mut again = true;
         loop {
@@ -56,7 +81,7 @@ impl Inner {
                 }
                 _ => 0,
             };
-            let mut request = transaction(key, write, lease);
+            let mut request = transaction(key, expected, value.clone(), lease);
             if let Some(claim) = claim {
                 bind(&mut request, self.names.own(&claimed(&claim.name)), claim.revision);
             }
@@ -65,24 +90,43 @@ impl Inner {
                     self.leases.forget(lease).await;
                     again = false;
                 }
+                Err(error) if error.is_no_space() && value.is_none() => {
+                    return self.delete_over_quota(key, expected).await;
+                }
                 outcome => return outcome,
             }
         }
     }
+
+    /// Deletes without a transaction, which etcd may reject once its file exceeds the quota. Checking first is enough,
+    /// because nobody can update the key in that state.
+    async fn delete_over_quota(&self, key: &Bytes, expected: Option<i64>) -> Result<TxnResponse, Error> {
+        let patience = self.options.patience;
+        let read = RangeRequest { key: key.clone(), ..RangeRequest::default() };
+        let found: RangeResponse = self.channel.call(RANGE, &read, patience, Repeat::Freely).await.map_err(harmless)?;
+        if !found.kvs.first().is_some_and(|kv| expected.is_none_or(|expected| kv.mod_revision == expected)) {
+            return Ok(TxnResponse { responses: vec![ResponseOp { range: Some(found) }], ..TxnResponse::default() });
+        }
+        let delete = DeleteRangeRequest { key: key.clone() };
+        let HeaderOnly { header } = self.channel.call(DELETE, &delete, patience, Repeat::IfUndone).await?;
+        Ok(TxnResponse { header, succeeded: true, responses: Vec::new() })
+    }
 }
 
-fn transaction(key: &Bytes, write: &Write, lease: i64) -> TxnRequest {
+/// Returns a transaction that sets `key` if it is still as in `current`, and keeps its lease.
+pub(crate) fn replacement(key: Bytes, current: Option<&KeyValue>, value: Bytes) -> TxnRequest {
+    let (revision, lease) = current.map_or((0, 0), |kv| (kv.mod_revision, kv.lease));
+    transaction(&key, Some(revision), Some(value), lease)
+}
+
+/// Returns a transaction that sets `key`, or deletes it if there is no value, provided that it is at `revision`.
+pub(crate) fn transaction(key: &Bytes, revision: Option<i64>, value: Option<Bytes>, lease: i64) -> TxnRequest {
     let compare = |result, target, than| Compare { result, target, key: key.clone(), than: Some(than) };
-    let revision = match write.expect {
-        Expect::Absent => Some(0),
-        Expect::Revision(revision) => Some(signed(revision)),
-        Expect::Any => None,
-    };
     let mut conditions: Vec<Compare> =
         revision.map(|revision| compare(EQUAL, MOD, Than::ModRevision(revision))).into_iter().collect();
-    let change = match &write.change {
-        Change::Put { value, .. } => Op::Put(PutRequest { key: key.clone(), value: value.clone(), lease }),
-        Change::Delete => {
+    let change = match value {
+        Some(value) => Op::Put(PutRequest { key: key.clone(), value, lease }),
+        None => {
             // What is not there cannot be deleted, whatever is expected.
             conditions.push(compare(GREATER, VERSION, Than::Version(0)));
             Op::Delete(DeleteRangeRequest { key: key.clone() })
@@ -109,22 +153,18 @@ fn bind(request: &mut TxnRequest, key: Bytes, revision: Revision) {
 
 /// A failure before the write itself: whatever it was, nothing was written.
 fn harmless(error: Error) -> Error {
-    Error::Unsent(error.to_string())
+    if error.is_uncertain() { Error::Unsent(error.to_string()) } else { error }
 }
 
 fn failure(write: &Write, error: &Error) -> WriteError {
-    tracing::debug!(%error, key = &*write.key, "etcd did not do a write");
+    tracing::debug!(%error, key = &*write.key, "failed to write to etcd");
     if error.is_uncertain() {
         return WriteError::Uncertain(TIMED_OUT.to_owned());
     }
-    match error {
-        Error::Unsent(_) => WriteError::Unavailable(TIMED_OUT.to_owned()),
-        _ if error.is_too_large() => {
-            let size = if let Change::Put { value, .. } = &write.change { value.len() } else { 0 };
-            WriteError::TooLarge { what: "value", size, limit: LARGEST }
+    match &write.change {
+        Change::Put { value, .. } if error.is_too_large() => {
+            WriteError::TooLarge { what: "value", size: value.len(), limit: 0 }
         }
-        _ if error.says("no leader") => WriteError::Unavailable(TIMED_OUT.to_owned()),
-        // Among them that etcd's quota is used up.
-        _ => WriteError::Unavailable(error.to_string()),
+        _ => WriteError::Unavailable(explain(error)),
     }
 }

@@ -1,9 +1,11 @@
-//! What the interface promises, on etcd. Without an installed etcd the tests are skipped.
+//! What the interface promises, on etcd.
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail the test")]
 
 #[path = "../../store/tests/suite/mod.rs"]
 mod suite;
+
+mod recovery;
 
 use compat::etcd;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
@@ -24,16 +26,20 @@ async fn open(options: Options) -> suite::Shared {
     Arc::new(Etcd::open(options).await.unwrap())
 }
 
-async fn fresh() -> Option<(suite::Shared, etcd::Etcd)> {
-    let server = etcd::Etcd::start()?;
-    Some((open(options(&server)).await, server))
+async fn fresh() -> (suite::Shared, etcd::Etcd) {
+    let server = etcd::Etcd::require(&[]);
+    (open(options(&server)).await, server)
 }
 
-suite!(fresh);
+suite!(
+    #[ignore = "needs etcd"]
+    fresh
+);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn a_read_sees_what_was_written_elsewhere() {
-    let Some((one, server)) = fresh().await else { return };
+    let (one, server) = fresh().await;
     let two = open(options(&server)).await;
     let other = open(Options { prefix: "/other/".to_owned(), ..options(&server) }).await;
     let mut watch = two.watch(&Range::prefix("a/"), two.revision()).await.unwrap();
@@ -55,8 +61,9 @@ async fn a_read_sees_what_was_written_elsewhere() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn of_two_decisions_about_the_same_thing_one_is_written() {
-    let Some((one, server)) = fresh().await else { return };
+    let (one, server) = fresh().await;
     let two = open(options(&server)).await;
     let mut held = Vec::new();
     for store in [&one, &two] {
@@ -78,8 +85,9 @@ async fn of_two_decisions_about_the_same_thing_one_is_written() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn keys_expire_as_deletes() {
-    let Some((store, _server)) = fresh().await else { return };
+    let (store, _server) = fresh().await;
     let mut watch = store.watch(&Range::prefix(""), store.revision()).await.unwrap();
     let soon = SystemTime::now() + Duration::from_secs(1);
     for key in ["stays", "goes", "goes too"] {
@@ -94,8 +102,9 @@ async fn keys_expire_as_deletes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn a_watch_goes_on_after_etcd_was_killed() {
-    let Some((store, mut server)) = fresh().await else { return };
+    let (store, mut server) = fresh().await;
     let base = store.revision();
     let mut watch = store.watch(&Range::prefix("a/"), base).await.unwrap();
     put(&store, "a/1", "x").await;
@@ -122,8 +131,9 @@ async fn a_watch_goes_on_after_etcd_was_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn requests_give_up_in_time() {
-    let Some(mut server) = etcd::Etcd::start() else { return };
+    let mut server = etcd::Etcd::require(&[]);
     let store = open(Options { patience: Duration::from_secs(1), ..options(&server) }).await;
     server.kill();
     let read = store.get("a", None);
@@ -137,8 +147,9 @@ async fn requests_give_up_in_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn the_history_of_the_last_interval_is_there_after_opening_again() {
-    let Some(server) = etcd::Etcd::start() else { return };
+    let server = etcd::Etcd::require(&[]);
     // The first turn of compaction says from where on everything stays.
     let long = Options { compaction: Duration::from_secs(300), ..options(&server) };
     let first = open(long.clone()).await;
@@ -154,8 +165,9 @@ async fn the_history_of_the_last_interval_is_there_after_opening_again() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn servers_compact_in_turn() {
-    let Some(server) = etcd::Etcd::start() else { return };
+    let server = etcd::Etcd::require(&[]);
     let often = Options { compaction: Duration::from_millis(200), ..options(&server) };
     let stores = [open(often.clone()).await, open(often).await];
     let early = put(&stores[0], "a", "0").await;
@@ -170,8 +182,9 @@ async fn servers_compact_in_turn() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn what_etcd_finds_too_large_is_too_large() {
-    let Some((store, _server)) = fresh().await else { return };
+    let (store, _server) = fresh().await;
     for size in [1_600_000, 5_000_000] {
         let refused = store.write(Write::put("a", Expect::Absent, vec![b'x'; size])).await;
         assert!(matches!(refused, Err(WriteError::TooLarge { what: "value", .. })), "{refused:?}");
@@ -181,6 +194,7 @@ async fn what_etcd_finds_too_large_is_too_large() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn tls_shows_who_is_who_on_both_sides() {
     let folder = tempfile::tempdir().unwrap();
     let pair = |name: &str| (KeyPair::generate().unwrap(), CertificateParams::new(vec![name.to_owned()]).unwrap());
@@ -201,7 +215,7 @@ async fn tls_shows_who_is_who_on_both_sides() {
     let (ca, cert, key) =
         (file("ca", authority.pem()), file("cert", certificate.pem()), file("key", key.serialize_pem()));
     let flags = ["--trusted-ca-file", &ca, "--cert-file", &cert, "--key-file", &key, "--client-cert-auth"];
-    let Some(server) = etcd::Etcd::start_with("https", &flags) else { return };
+    let server = etcd::Etcd::start_with("https", &flags).unwrap();
 
     let mut roots = rustls::RootCertStore::empty();
     roots.add(authority.der().clone()).unwrap();
@@ -210,11 +224,20 @@ async fn tls_shows_who_is_who_on_both_sides() {
     let mut tls = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()
-        .with_root_certificates(roots)
+        .with_root_certificates(roots.clone())
         .with_client_auth_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap())
         .unwrap();
     tls.alpn_protocols = vec![b"h2".to_vec()];
-    let store = open(Options { tls: Some(Arc::new(tls)), ..options(&server) }).await;
+    // The first connection has no client certificate; the next one picks up the new configuration.
+    let anonymous = rustls::ClientConfig::builder_with_provider(tls.crypto_provider().clone())
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let first = parking_lot::Mutex::new(Some(anonymous));
+    let source = Arc::new(move || Ok(Arc::new(first.lock().take().unwrap_or_else(|| tls.clone()))));
+    let hooks = store_etcd::Hooks { tls: Some(source), ..Default::default() };
+    let store: suite::Shared = Arc::new(Etcd::open_with(options(&server), hooks).await.unwrap());
     let revision = put(&store, "a", "x").await;
     assert_eq!(store.get("a", None).await.unwrap().unwrap().mod_revision, revision);
 }
@@ -222,8 +245,14 @@ async fn tls_shows_who_is_who_on_both_sides() {
 #[tokio::test]
 async fn nobody_there_is_an_error_that_names_the_address() {
     assert!(matches!(Etcd::open(Options::at([""; 0])).await, Err(OpenError::NoEndpoint)));
+    // Bound but not listening, so connections are refused and no other program can take the ports.
+    let sockets = [(); 2].map(|()| tokio::net::TcpSocket::new_v4().unwrap());
+    let [one, two] = sockets.each_ref().map(|socket| {
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        socket.local_addr().unwrap().to_string()
+    });
     tokio::time::pause();
-    let error = Etcd::open(Options::at(["127.0.0.1:1", "127.0.0.1:2"])).await.unwrap_err();
+    let error = Etcd::open(Options::at([&one, &two])).await.unwrap_err();
     let text = error.to_string();
-    assert!(text.starts_with("etcd at 127.0.0.1:1, 127.0.0.1:2 does not answer: "), "{text}");
+    assert!(text.starts_with(&format!("etcd at {one}, {two} does not answer: ")), "{text}");
 }
