@@ -1,5 +1,9 @@
 //! What the commands for people have in common: tables, colours, progress, waiting.
 
+mod escape;
+
+pub use escape::{escape, printable};
+
 use crate::cluster::Failure;
 use clap::{Args, ValueEnum};
 use object::{Value, json, map};
@@ -102,6 +106,7 @@ pub fn read_file(file: &Path) -> Result<Vec<u8>, Failure> {
 
 /// Lines of columns, as wide as they have to be.
 pub fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+    let rows: &Vec<Vec<String>> = &rows.iter().map(|row| row.iter().map(|cell| escape(cell)).collect()).collect();
     let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
@@ -129,7 +134,7 @@ pub struct Progress {
 impl Progress {
     /// The progress of something.
     pub fn new(what: &str) -> Self {
-        Progress { what: what.to_owned(), said: String::new(), is_terminal: std::io::stderr().is_terminal() }
+        Progress { what: escape(what), said: String::new(), is_terminal: std::io::stderr().is_terminal() }
     }
 
     /// Tells how far it has come, if that is news.
@@ -138,6 +143,7 @@ impl Progress {
             return;
         }
         text.clone_into(&mut self.said);
+        let text = escape(text);
         let mut out = std::io::stderr().lock();
         // Whoever does not listen misses nothing that the result does not say.
         let _ = if self.is_terminal {
@@ -194,17 +200,18 @@ impl Style {
         Style { coloured: false }
     }
 
-    /// A text in a colour.
+    /// Returns one escaped line that [`print`] shows in a colour.
     pub fn paint(self, colour: Colour, text: &str) -> String {
+        let text = escape(text);
         let code = match colour {
-            _ if !self.coloured || text.is_empty() => return text.to_owned(),
+            _ if !self.coloured || text.is_empty() => return text,
             Colour::Red => 31,
             Colour::Green => 32,
             Colour::Yellow => 33,
             Colour::Cyan => 36,
             Colour::Bold => 1,
         };
-        format!("\x1b[{code}m{text}\x1b[0m")
+        escape::styled(code, &text)
     }
 }
 
@@ -216,9 +223,23 @@ macro_rules! say {
 }
 pub(crate) use say;
 
-/// Prints to standard output. A reader that went away (`head`, for example) is no failure.
+/// Prints a line to standard error, escaped as by [`print`].
+macro_rules! note {
+    ($($text:tt)*) => {
+        $crate::terminal::print_error(&(format!($($text)*) + "\n"))
+    };
+}
+pub(crate) use note;
+
+/// Prints to standard error, escaped as by [`print`].
+pub fn print_error(text: &str) {
+    let _ = std::io::stderr().write_all(escape::output(text).as_bytes());
+}
+
+/// Prints to standard output, escaping all control characters except newlines and tabs.
+/// A reader that went away (`head`, for example) is no failure.
 pub fn print(text: &str) {
-    let _ = std::io::stdout().write_all(text.as_bytes());
+    let _ = std::io::stdout().write_all(escape::output(text).as_bytes());
 }
 
 #[cfg(test)]
