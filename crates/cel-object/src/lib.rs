@@ -34,11 +34,15 @@ const DEEPEST: usize = 200;
 /// sign; or if it is too large.
 pub fn json(value: &Cel<'_>) -> Result<Value, String> {
     let mut left = MOST;
-    written(value, &mut left, 0)
+    budget::scope(|| written(value, &mut left, 0))
 }
 
 fn written(value: &Cel<'_>, left: &mut usize, depth: usize) -> Result<Value, String> {
-    *left = left.checked_sub(1).filter(|_| depth <= DEEPEST).ok_or("the result is too large")?;
+    *left = left
+        .checked_sub(1)
+        .filter(|_| depth <= DEEPEST)
+        .ok_or_else(|| format!("the result is too large (limit: {MOST} values, {DEEPEST} levels)"))?;
+    budget::charge_bytes(budget::NODE_BYTES + value.as_str().map_or(0, str::len))?;
     Ok(match value {
         Cel::Null => Value::Null,
         Cel::Bool(b) => (*b).into(),
@@ -54,6 +58,7 @@ fn written(value: &Cel<'_>, left: &mut usize, depth: usize) -> Result<Value, Str
             let mut members = Members::new();
             for (key, member) in map.iter() {
                 let key = key.as_str().ok_or("a key is no string")?.to_owned();
+                budget::charge_bytes(budget::NODE_BYTES + key.len())?;
                 members.insert(key.as_str(), written(&member.map_err(|e| e.to_string())?, left, depth + 1)?);
             }
             members.into()
@@ -96,5 +101,17 @@ impl MapAdapter for Dynamic {
 
     fn key<'a>(&'a self, data: &'a Data, index: usize) -> Option<&'a str> {
         members(data)?.keys().nth(index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_copy_of_a_shared_string_is_charged() {
+        let copies = |count| json(&Cel::list(vec![Cel::shared("x".repeat(1 << 20)); count]));
+        assert!(copies(3).is_ok());
+        assert!(copies(5000).unwrap_err().contains("limit of 32 MiB"));
     }
 }

@@ -76,15 +76,21 @@ impl Version {
     ///
     /// Gives the paths of unknown members where `track` is true.
     pub fn receive(&self, object: &mut Value, track: bool) -> Result<Vec<String>, Unfit> {
-        self.bring_into_shape(object, Malformed::Refuse, track)
+        let unknown = self.bring_into_shape(object, Malformed::Refuse, track)?;
+        self.apply_defaults(object)?;
+        Ok(unknown)
     }
 
     /// What happens to an object that admission changed: metadata is brought into shape and defaults come, everything
     /// else stays to be judged.
     pub fn complete(&self, object: &mut Value) -> Result<(), Unfit> {
         metadata::coerce_object(object, Malformed::Refuse).map_err(Unfit)?;
-        defaulting::default(&self.schema, object);
-        Ok(())
+        self.apply_defaults(object)
+    }
+
+    fn apply_defaults(&self, object: &mut Value) -> Result<(), Unfit> {
+        defaulting::try_default(&self.schema, object)
+            .map_err(|exceeded| Unfit(format!("failed to apply schema defaults: {exceeded}")))
     }
 
     /// What happens to an object that comes from the storage or from a converter, so that it shows the schema's
@@ -92,6 +98,7 @@ impl Version {
     pub fn restore(&self, object: &mut Value) {
         // With malformed metadata dropped nothing is left that could be refused.
         let _ = self.bring_into_shape(object, Malformed::Drop, false);
+        defaulting::default_stored(&self.schema, object);
         if object.at(&["metadata", "generation"]).is_none() && object.get("metadata").is_some() {
             object.set_at(&["metadata", "generation"], Value::Int(1));
         }
@@ -108,7 +115,6 @@ impl Version {
     fn bring_into_shape(&self, object: &mut Value, malformed: Malformed, track: bool) -> Result<Vec<String>, Unfit> {
         let unknown = self.prune(object, malformed, track)?;
         prune::drop_nulls(&self.schema, object);
-        defaulting::default(&self.schema, object);
         Ok(if track { unknown } else { Vec::new() })
     }
 

@@ -41,20 +41,23 @@ impl Tree {
     ///
     /// The first template that does not parse.
     pub fn parse(name: &str, value: &Value, functions: Functions) -> Result<Tree, Error> {
-        node(name, value, functions).map(Tree)
+        budget::scope(|| node(name, value, functions)).map(Tree)
     }
 
     /// Renders every template and gives the value with the results in place.
     ///
     /// # Errors
     ///
-    /// The first template that fails, and two keys of one object that become the same.
+    /// The first template that fails, and two keys of one object that become the same. All templates share one
+    /// [`budget`].
     pub fn render(&self, data: &Data<'_>, settings: &Settings) -> Result<Value, Error> {
-        render(&self.0, data, settings)
+        budget::scope(|| render(&self.0, data, settings))
     }
 }
 
 fn node(name: &str, value: &Value, functions: Functions) -> Result<Node, Error> {
+    // Every leaf keeps its path, so a long key above many leaves multiplies.
+    budget::charge_bytes(name.len()).map_err(|exceeded| Error(exceeded.into()))?;
     Ok(match value {
         Value::String(s) if !is_literal(s) => Node::Leaf(Template::parse(name, s, functions)?),
         Value::Array(items) if !is_fixed(value) => {
@@ -89,7 +92,10 @@ fn is_fixed(value: &Value) -> bool {
 
 fn render(node: &Node, data: &Data<'_>, settings: &Settings) -> Result<Value, Error> {
     Ok(match node {
-        Node::Fixed(value) => value.clone(),
+        Node::Fixed(value) => {
+            budget::charge_value(value).map_err(|exceeded| Error(exceeded.into()))?;
+            value.clone()
+        }
         Node::Leaf(template) => Value::from(template.render(data, settings)?),
         Node::Array(items) => Value::Array(items.iter().map(|i| render(i, data, settings)).collect::<Result<_, _>>()?),
         Node::Object(members) => {
@@ -131,5 +137,14 @@ mod tests {
     fn errors_name_the_leaf() {
         assert_eq!(render(r#"{"a":[0,"{{ end }}"]}"#).unwrap_err(), "template: t.a[1]:1: unexpected {{end}}");
         assert_eq!(render(r#"{"key":1,"{{ .k }}":2}"#).unwrap_err(), "two keys become \"key\"");
+    }
+
+    #[test]
+    fn all_leaves_share_one_budget() {
+        let leaves = |leaf: &str, count| render(&object::json::to_string(&Value::from(vec![leaf; count])));
+        let large = r#"{{ repeat 8000000 "x" }}"#;
+        assert!(leaves(large, 1).is_ok());
+        assert!(leaves(large, 200).unwrap_err().contains("limit of 32 MiB"));
+        assert!(leaves(r#"{{ repeat 8000000 "x" | len }}"#, 200).unwrap_err().contains("limit of 20000000 steps"));
     }
 }

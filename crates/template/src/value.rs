@@ -194,11 +194,17 @@ pub(crate) struct Heap<'a> {
     changed: HashMap<usize, u32>,
     /// Bytes that may still be made.
     budget: usize,
+    limit: usize,
 }
 
 impl<'a> Heap<'a> {
     pub fn new(budget: usize) -> Self {
-        Heap { lists: Vec::new(), dicts: Vec::new(), changed: HashMap::new(), budget }
+        Heap { lists: Vec::new(), dicts: Vec::new(), changed: HashMap::new(), budget, limit: budget }
+    }
+
+    /// Returns how many more bytes may be allocated.
+    pub fn remaining(&self) -> usize {
+        self.budget
     }
 
     /// Pays for `bytes` that are about to be made.
@@ -210,7 +216,7 @@ impl<'a> Heap<'a> {
             }
             None => {
                 self.budget = 0;
-                Err("the template makes too many or too large values".to_owned())
+                Err(format!("the template makes too many or too large values (limit: {} bytes)", self.limit))
             }
         }
     }

@@ -9,6 +9,10 @@ use super::{Activation, Limits};
 use crate::runtime::missing;
 use crate::value::{Error, List, Map, MapBuilder, Octets, Result, Text, Value};
 
+/// The most bytes that the calls of one evaluation may allocate. Cost alone does not bound them: `replace` and `format`
+/// are priced by their input, and `+` on dynamic operands costs 1.
+const MAX_ALLOCATED: usize = 64 << 20;
+
 /// The state of one evaluation.
 pub(super) struct Frame<'a, 'r> {
     slots: Vec<State<'a>>,
@@ -16,6 +20,7 @@ pub(super) struct Frame<'a, 'r> {
     activation: &'r dyn Activation<'a>,
     limits: Limits<'r>,
     cost: u64,
+    allocated: usize,
     pub(super) iterations: u32,
     patterns: Patterns,
 }
@@ -49,7 +54,16 @@ impl<'a, 'r> Frame<'a, 'r> {
         limits: Limits<'r>,
     ) -> Self {
         let slots = std::iter::repeat_with(|| State::Unknown).take(slots).collect();
-        Frame { slots, variables, activation, limits, cost: 0, iterations: 0, patterns: Patterns::default() }
+        Frame {
+            slots,
+            variables,
+            activation,
+            limits,
+            cost: 0,
+            allocated: 0,
+            iterations: 0,
+            patterns: Patterns::default(),
+        }
     }
 
     /// The cost so far.
@@ -237,11 +251,17 @@ impl<'a, 'r> Frame<'a, 'r> {
     ) -> Result<Value<'a>> {
         if cost.is_known_before() {
             self.charge(cost.charge(args, None))?;
-            return call();
+            return self.track(call()?);
         }
         let result = call();
         self.charge(cost.charge(args, result.as_ref().ok()))?;
-        result
+        self.track(result?)
+    }
+
+    /// Counts the memory that a call allocated for its result.
+    fn track(&mut self, result: Value<'a>) -> Result<Value<'a>> {
+        self.allocated += allocated(&result);
+        if self.allocated > MAX_ALLOCATED { Err(Error::memory_limit(MAX_ALLOCATED)) } else { Ok(result) }
     }
 
     fn unary(&mut self, call: &'a Call<1>) -> Result<Value<'a>> {
@@ -308,7 +328,8 @@ impl<'a, 'r> Frame<'a, 'r> {
             return Err(call.function.mismatch().named(&call.name, &args));
         };
         let pattern = self.patterns.compiled(call.function, pattern)?;
-        call.function.apply(pattern, &args)
+        let result = call.function.apply(pattern, &args)?;
+        self.track(result)
     }
 
     /// `or` and `orValue`; what is not needed is not evaluated, and the call costs nothing.
@@ -425,6 +446,18 @@ pub(super) fn constant<'a>(value: &'a Value<'static>) -> Value<'a> {
         Value::String(Text::Shared(text)) => Value::borrowed(text),
         Value::Bytes(Octets::Shared(octets)) => Value::Bytes(Octets::Borrowed(octets)),
         value => value.clone(),
+    }
+}
+
+/// Returns the bytes that only `value` holds. Parts that are shared with an argument were counted before.
+fn allocated(value: &Value<'_>) -> usize {
+    match value {
+        Value::String(Text::Shared(text)) if Arc::strong_count(text) == 1 => text.len(),
+        Value::Bytes(Octets::Shared(bytes)) if Arc::strong_count(bytes) == 1 => bytes.len(),
+        Value::List(List::Owned(items) | List::Ruled(items, _)) if Arc::strong_count(items) == 1 => {
+            items.iter().map(|item| size_of::<Value<'_>>() + allocated(item)).sum()
+        }
+        _ => 0,
     }
 }
 

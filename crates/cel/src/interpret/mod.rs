@@ -160,4 +160,21 @@ mod tests {
         shared::<Program>();
         shared::<Value<'static>>();
     }
+
+    #[test]
+    fn cheap_calls_cannot_allocate_without_bound() {
+        let doubling = format!("[text]{}.size()", ".map(x, x + x)".repeat(12));
+        for source in [
+            &doubling,
+            "items.map(i, 'aaaa'.replace('a', text)).size()",
+            "items.map(i, '%s'.format([text])) == [] || true",
+        ] {
+            let parsed = crate::parse::parse(source, &Default::default()).unwrap();
+            let program = Program::unchecked(&parsed, &Functions::new()).unwrap();
+            let variables =
+                [("text", Value::shared("x".repeat(1 << 20))), ("items", Value::list(vec![Value::Null; 500]))];
+            let error = program.eval(&variables, Limits::cost(1_000_000)).result.unwrap_err();
+            assert_eq!(error.message(), "operation cancelled: memory limit of 64 MiB exceeded", "{source}");
+        }
+    }
 }

@@ -71,6 +71,12 @@ impl Error {
         }))
     }
 
+    /// The evaluation allocated more than `limit` bytes.
+    pub(crate) fn memory_limit(limit: usize) -> Self {
+        let message = format!("operation cancelled: memory limit of {} MiB exceeded", limit >> 20);
+        Error(Arc::new(Inner { message: message.into(), kind: ErrorKind::CostLimit, mismatch: false }))
+    }
+
     /// The evaluation was interrupted.
     pub(crate) fn interrupted() -> Self {
         Error(Arc::new(Inner {

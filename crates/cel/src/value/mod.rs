@@ -310,6 +310,9 @@ impl<'a> List<'a> {
                 return Ok(Value::List(kept.clone()));
             }
         }
+        if len > MAX_JOINED {
+            return Err(Error::cost_limit());
+        }
         if len > COPIED_WHEN_JOINED {
             let joined = Joined { first: self.clone(), second: other.clone(), split, len };
             return Ok(Value::List(List::Joined(Arc::new(joined))));
@@ -318,6 +321,9 @@ impl<'a> List<'a> {
         Ok(Value::List(List::new(elements)))
     }
 }
+
+/// The longest list that joining may produce. Joining costs 1, so repeated doubling would otherwise be free.
+const MAX_JOINED: usize = 1 << 24;
 
 /// Lists of this many elements and fewer are copied when joined: reading them is then faster.
 const COPIED_WHEN_JOINED: usize = 32;

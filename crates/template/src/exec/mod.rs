@@ -15,6 +15,9 @@ use object::go;
 /// How deep templates, control structures and parentheses may nest while they run.
 const MAX_DEPTH: usize = 300;
 
+/// How many bytes of intermediate values count as one step of the shared budget.
+const BYTES_PER_STEP: usize = 16;
+
 /// A formatted error.
 type Result<T> = std::result::Result<T, String>;
 
@@ -108,6 +111,9 @@ impl<'t, 'a, 's> Exec<'t, 'a, 's> {
         let dot = Slot::plain(data);
         self.variables.push(("$", dot.clone()));
         self.walk_list(&dot, list)?;
+        let limits = &self.settings.limits;
+        let work = limits.steps - self.steps + (limits.values - self.world.heap.remaining()) / BYTES_PER_STEP;
+        budget::charge_work(work as u64).or_else(|exceeded| self.error(exceeded))?;
         Ok(self.out)
     }
 
@@ -129,7 +135,9 @@ impl<'t, 'a, 's> Exec<'t, 'a, 's> {
                 self.steps = left;
                 Ok(())
             }
-            None => self.error("the template takes too many steps"),
+            None => {
+                self.error(format_args!("the template takes too many steps (limit: {})", self.settings.limits.steps))
+            }
         }
     }
 
@@ -143,8 +151,9 @@ impl<'t, 'a, 's> Exec<'t, 'a, 's> {
 
     fn write(&mut self, text: &str) -> Result<()> {
         if self.out.len() + text.len() > self.settings.limits.output {
-            return self.error("the output is too large");
+            return self.error(format_args!("the output is too large (limit: {} bytes)", self.settings.limits.output));
         }
+        budget::charge_bytes(text.len()).or_else(|exceeded| self.error(exceeded))?;
         self.out.push_str(text);
         Ok(())
     }
