@@ -112,7 +112,7 @@ fn finish(outcome: Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>) -
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("stanchion: {error}");
+            terminal::note!("stanchion: {error}");
             ExitCode::FAILURE
         }
     }

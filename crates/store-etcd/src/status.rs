@@ -45,7 +45,8 @@ pub(crate) fn set_full(inner: &Inner, full: bool) {
 /// Returns whether a requested progress notification never overtakes events. The versions are kube-apiserver's.
 pub(crate) fn has_ordered_progress(version: &str) -> bool {
     let numbers: Vec<u32> = version.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
-    matches!(numbers[..], [3, 4, 31..] | [3, 5, 13..] | [3, 6.., _] | [4.., _, _])
+    let version = &numbers[..];
+    version >= &[3, 5, 13][..] || matches!(version, [3, 4, patch] if *patch >= 31)
 }
 
 #[cfg(test)]
