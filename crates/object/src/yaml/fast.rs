@@ -3,10 +3,9 @@
 //! errors above all, so that there is one place where these are worded.
 
 use super::Key;
-use super::scalar::{key_name, scalar};
+use super::scalar::{ScalarStyle, key_name, scalar};
 use crate::{Map, Value};
 use compact_str::CompactString;
-use saphyr_parser::ScalarStyle;
 
 /// Deeper nesting is left to the other reader.
 const MAX_DEPTH: usize = 64;
@@ -251,8 +250,8 @@ impl<'t> Fast<'t> {
     fn key(&mut self) -> Option<Option<CompactString>> {
         let start = self.at;
         let (text, style) = match self.byte()? {
-            b'"' => (self.double_quoted()?, ScalarStyle::DoubleQuoted),
-            b'\'' => (self.single_quoted()?, ScalarStyle::SingleQuoted),
+            b'"' => (self.double_quoted()?, ScalarStyle::Quoted),
+            b'\'' => (self.single_quoted()?, ScalarStyle::Quoted),
             _ if !self.starts_plain() => return Some(None),
             _ => {
                 let line = self.bytes.get(self.at..self.line_end()).unwrap_or_default();
@@ -496,8 +495,8 @@ impl<'t> Fast<'t> {
 
     fn flow_scalar(&mut self) -> Option<(CompactString, ScalarStyle)> {
         match self.byte()? {
-            b'"' => Some((self.double_quoted()?, ScalarStyle::DoubleQuoted)),
-            b'\'' => Some((self.single_quoted()?, ScalarStyle::SingleQuoted)),
+            b'"' => Some((self.double_quoted()?, ScalarStyle::Quoted)),
+            b'\'' => Some((self.single_quoted()?, ScalarStyle::Quoted)),
             _ => {
                 let is_plain = |b: &u8| b.is_ascii_alphanumeric() || b"_./+-".contains(b);
                 let length = self.rest().iter().take_while(|b| is_plain(b)).count();

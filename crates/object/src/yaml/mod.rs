@@ -1,16 +1,23 @@
 //! YAML, read as the API server reads it: YAML 1.1 scalars (`yes` is true, `0777` is octal), merge keys, errors in the
 //! words of Go's yaml package, and then everything as JSON would have it (`1.0` is the integer 1).
 
+mod cursor;
 mod emit;
+mod events;
 mod fast;
 mod scalar;
+mod stream;
+mod text;
+mod tokens;
+
+pub use stream::{Document, decode, documents, locate};
 
 pub use emit::{to_string, to_string_unfolded};
 
 use crate::{Map, Value, go, json, scan};
 use compact_str::CompactString;
+use events::{Event, Events};
 use fast::Fast;
-use saphyr_parser::{Event, Parser, ScanError, Span, StrInput};
 use scalar::{key_name, scalar};
 use std::collections::{BTreeMap, HashSet};
 
@@ -31,7 +38,7 @@ pub fn parse(text: &[u8]) -> Result<Value, String> {
 /// Like [`parse`], and beside the value the complaints about repeated keys, the first thousand of them:
 /// `line 7: key "a" already set in map`.
 pub fn parse_strict(text: &[u8]) -> Result<(Value, Vec<String>), String> {
-    let text = utf8(text)?;
+    let text = &*decode(text)?;
     reject_leading_tab(text)?;
     if let Some(value) = plain_json(text) {
         return Ok((value, Vec::new()));
@@ -44,51 +51,21 @@ pub fn parse_strict(text: &[u8]) -> Result<(Value, Vec<String>), String> {
 
 /// The first document of a text, by the reader that reads everything.
 fn read_first(text: &str) -> Result<(Value, Vec<String>), String> {
-    let mut reader = Reader::new(text);
-    let value = reader.document()?.unwrap_or_default();
+    check_characters(text)?;
+    let mut reader = Reader::new(text, 0);
+    let value = reader.document()?;
     Ok((value, reader.repeated))
 }
 
 /// Reads every document of a text, each with the line (from 1) on which its content starts. Empty documents are left out.
 pub fn parse_all(text: &[u8]) -> Result<Vec<(Value, usize)>, String> {
-    let text = utf8(text)?;
-    if let Some(all) = Fast::new(text).and_then(Fast::documents) {
-        return Ok(all);
-    }
-    read_all(text)
+    Ok(documents(text)?.into_iter().map(|document| (document.value, document.line)).collect())
 }
 
-/// Every document of a text, by the reader that reads everything.
-fn read_all(text: &str) -> Result<Vec<(Value, usize)>, String> {
-    let mut reader = Reader::new(text);
-    let mut out = Vec::new();
-    while let Some(value) = reader.document()? {
-        if !value.is_null() {
-            out.push((value, reader.first_line));
-        }
-    }
-    Ok(out)
-}
-
-/// The line (from 1) on which the value at a path stands: the n-th document (from 0, empty ones not counted) of a text,
-/// then keys and list indices written out. Where the path leaves what is there, the line of the last part found.
-pub fn locate(text: &str, document: usize, path: &[&str]) -> Option<usize> {
-    let mut reader = Reader::new(text);
-    reader.lines = Some(BTreeMap::new());
-    let mut seen = 0;
-    loop {
-        let value = reader.document().ok()??;
-        if value.is_null() {
-            continue;
-        }
-        if seen == document {
-            let lines = reader.lines.as_ref()?;
-            let full: Vec<String> = path.iter().map(|s| (*s).to_owned()).collect();
-            return (0..=full.len()).rev().find_map(|n| lines.get(&full[..n]).copied());
-        }
-        seen += 1;
-        reader.lines = Some(BTreeMap::new());
-    }
+/// Rejects the control characters that YAML does not allow.
+fn check_characters(text: &str) -> Result<(), String> {
+    let forbidden = |c| matches!(c, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\x7f'..='\u{84}' | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}');
+    if text.contains(forbidden) { Err("yaml: control characters are not allowed".to_owned()) } else { Ok(()) }
 }
 
 /// The value of a document that is JSON, which is read much faster. Nothing where YAML might read it in another way, or
@@ -163,10 +140,9 @@ fn utf8(text: &[u8]) -> Result<&str, String> {
 }
 
 struct Reader<'t> {
-    text: &'t str,
-    parser: Parser<'t, StrInput<'t>>,
+    events: Events<'t>,
     repeated: Vec<String>,
-    anchors: BTreeMap<usize, Value>,
+    anchors: BTreeMap<&'t str, Value>,
     aliased: usize,
     anchored: usize,
     first_line: usize,
@@ -176,20 +152,19 @@ struct Reader<'t> {
 }
 
 /// A collection that is being read.
-enum Open {
+enum Open<'t> {
     List {
         items: Vec<Value>,
-        anchor: usize,
+        anchor: Option<&'t str>,
     },
     Object {
         members: Vec<(CompactString, Value)>,
         /// The keys so far.
         names: HashSet<CompactString>,
-        merged: Vec<Value>,
         key: Option<Key>,
         /// The line on which the value of the last key starts.
         value_line: usize,
-        anchor: usize,
+        anchor: Option<&'t str>,
     },
 }
 
@@ -199,11 +174,9 @@ enum Key {
 }
 
 impl<'t> Reader<'t> {
-    fn new(text: &'t str) -> Self {
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    fn new(text: &'t str, line: usize) -> Self {
         Reader {
-            text,
-            parser: Parser::new_from_str(text),
+            events: Events::new(text, line),
             repeated: Vec::new(),
             anchors: BTreeMap::new(),
             aliased: 0,
@@ -214,25 +187,21 @@ impl<'t> Reader<'t> {
         }
     }
 
-    fn event(&mut self) -> Result<Option<(Event<'t>, Span)>, String> {
-        self.parser.next_event().transpose().map_err(|e| error_text(&e, self.text))
+    /// Reads the first document. An empty one is null.
+    fn document(&mut self) -> Result<Value, String> {
+        self.build().or_else(|error| {
+            // As in Go, a syntax error takes precedence over an invalid key or value before it.
+            while !error.starts_with("yaml: ") && self.events.next()?.is_some() {}
+            Err(error)
+        })
     }
 
-    /// The next document, or nothing after the last one.
-    fn document(&mut self) -> Result<Option<Value>, String> {
+    fn build(&mut self) -> Result<Value, String> {
+        let mut open: Vec<Open<'t>> = Vec::new();
+        let (mut first, mut root) = (true, Value::Null);
         loop {
-            match self.event()? {
-                None | Some((Event::StreamEnd, _)) => return Ok(None),
-                Some((Event::DocumentStart(_), _)) => break,
-                Some(_) => {}
-            }
-        }
-        self.anchors.clear();
-        let mut open: Vec<Open> = Vec::new();
-        let mut first = true;
-        loop {
-            let Some((event, span)) = self.event()? else { return Ok(None) };
-            let line = span.start.line();
+            let Some(event) = self.events.next()? else { return Ok(root) };
+            let line = self.events.line + 1;
             if first {
                 self.first_line = line;
                 first = false;
@@ -241,50 +210,48 @@ impl<'t> Reader<'t> {
                 *value_line = line;
             }
             let done = match event {
-                Event::Scalar(text, style, anchor, tag) => {
+                Event::Scalar { text, style, anchor, tag } => {
                     if let Some(Open::Object { key: key @ None, .. }) = open.last_mut() {
-                        let name = key_name(&text, style, tag.as_deref())?;
-                        if anchor != 0 {
-                            self.anchors.insert(anchor, Value::from(&*text));
+                        let name = key_name(&text, style, tag)?;
+                        if anchor.is_some() {
+                            self.remember(anchor, &scalar(&text, style, tag)?)?;
                         }
                         *key = Some(name);
                         continue;
                     }
-                    let value = scalar(&text, style, tag.as_deref())?;
+                    let value = scalar(&text, style, tag)?;
                     self.mark(&open, line);
                     self.remember(anchor, &value)?;
                     value
                 }
-                Event::SequenceStart(anchor, _) => {
+                Event::SequenceStart(anchor) => {
                     self.enter(&mut open, line, Open::List { items: Vec::new(), anchor })?;
                     continue;
                 }
-                Event::MappingStart(anchor, _) => {
+                Event::MappingStart(anchor) => {
                     let (members, names) = (Vec::new(), HashSet::new());
-                    let object =
-                        Open::Object { members, names, merged: Vec::new(), key: None, value_line: line, anchor };
+                    let object = Open::Object { members, names, key: None, value_line: line, anchor };
                     self.enter(&mut open, line, object)?;
                     continue;
                 }
-                Event::SequenceEnd | Event::MappingEnd => {
+                Event::CollectionEnd => {
                     let Some(closed) = open.pop() else {
                         return Err("yaml: unknown problem parsing YAML content".into());
                     };
                     self.path.pop();
                     self.close(closed)?
                 }
-                Event::Alias(anchor) => self.alias(anchor)?,
-                Event::DocumentEnd => return Ok(Some(Value::Null)),
-                _ => continue,
+                Event::Alias(anchor) => self.alias(anchor, open.len())?,
             };
             if open.is_empty() {
-                return Ok(Some(done));
+                root = done;
+            } else {
+                self.put(&mut open, done)?;
             }
-            self.put(&mut open, done)?;
         }
     }
 
-    fn enter(&mut self, open: &mut Vec<Open>, line: usize, collection: Open) -> Result<(), String> {
+    fn enter(&mut self, open: &mut Vec<Open<'t>>, line: usize, collection: Open<'t>) -> Result<(), String> {
         if let Some(Open::Object { key: None, .. }) = open.last() {
             return Err("error converting YAML to JSON: unsupported map key".to_owned());
         }
@@ -297,7 +264,7 @@ impl<'t> Reader<'t> {
         Ok(())
     }
 
-    fn mark(&mut self, open: &[Open], line: usize) {
+    fn mark(&mut self, open: &[Open<'_>], line: usize) {
         if let Some(lines) = &mut self.lines {
             let mut path: Vec<String> = self.path.get(1..).unwrap_or_default().to_vec();
             if !open.is_empty() {
@@ -307,8 +274,8 @@ impl<'t> Reader<'t> {
         }
     }
 
-    fn remember(&mut self, anchor: usize, value: &Value) -> Result<(), String> {
-        if anchor != 0 {
+    fn remember(&mut self, anchor: Option<&'t str>, value: &Value) -> Result<(), String> {
+        if let Some(anchor) = anchor {
             self.anchored += weight(value);
             if self.anchored > MAX_ANCHORED {
                 return Err("yaml: document contains excessive aliasing".to_owned());
@@ -318,8 +285,12 @@ impl<'t> Reader<'t> {
         Ok(())
     }
 
-    fn alias(&mut self, anchor: usize) -> Result<Value, String> {
-        let value = self.anchors.get(&anchor).ok_or("yaml: unknown anchor referenced")?.clone();
+    fn alias(&mut self, anchor: &str, depth: usize) -> Result<Value, String> {
+        let value =
+            self.anchors.get(anchor).ok_or_else(|| format!("yaml: unknown anchor '{anchor}' referenced"))?.clone();
+        if depth + height(&value) > json::MAX_DEPTH {
+            return Err("yaml: exceeded max depth".to_owned());
+        }
         self.aliased += weight(&value);
         if self.aliased > MAX_ALIASED {
             return Err("yaml: document contains excessive aliasing".to_owned());
@@ -327,30 +298,20 @@ impl<'t> Reader<'t> {
         Ok(value)
     }
 
-    fn close(&mut self, closed: Open) -> Result<Value, String> {
+    fn close(&mut self, closed: Open<'t>) -> Result<Value, String> {
         let (value, anchor) = match closed {
             Open::List { items, anchor } => (Value::Array(items), anchor),
-            Open::Object { members, merged, anchor, .. } => {
-                let mut object: Map = members.into_iter().collect();
-                for other in merged {
-                    for (k, v) in other.as_object().into_iter().flat_map(Map::iter) {
-                        if !object.contains_key(k) {
-                            object.insert(k, v.clone());
-                        }
-                    }
-                }
-                (Value::Object(object), anchor)
-            }
+            Open::Object { members, anchor, .. } => (Value::Object(members.into_iter().collect::<Map>()), anchor),
         };
         self.remember(anchor, &value)?;
         Ok(value)
     }
 
     /// Puts a value that is read to its end into the innermost open collection.
-    fn put(&mut self, open: &mut [Open], value: Value) -> Result<(), String> {
+    fn put(&mut self, open: &mut [Open<'_>], value: Value) -> Result<(), String> {
         match open.last_mut() {
             Some(Open::List { items, .. }) => items.push(value),
-            Some(Open::Object { members, names, merged, key, value_line, .. }) => match key.take() {
+            Some(Open::Object { members, names, key, value_line, .. }) => match key.take() {
                 Some(Key::Name(name)) => {
                     if !names.insert(name.clone()) && self.repeated.len() < MAX_REPEATED {
                         // Go complains when the value is there, and of the value's line.
@@ -359,14 +320,22 @@ impl<'t> Reader<'t> {
                     }
                     members.push((name, value));
                 }
-                Some(Key::Merge) => match value {
-                    Value::Object(_) => merged.push(value),
-                    Value::Array(items) if items.iter().all(|i| i.as_object().is_some()) => merged.extend(items),
-                    _ => return Err("yaml: map merge requires map or sequence of maps as the value".to_owned()),
-                },
+                // In Go's yaml package, merged keys override the keys before them, and the first of several maps wins.
+                Some(Key::Merge) => {
+                    let maps = if let Value::Array(items) = value { items } else { vec![value] };
+                    for map in maps.into_iter().rev() {
+                        let Value::Object(map) = map else {
+                            return Err("yaml: map merge requires map or sequence of maps as the value".to_owned());
+                        };
+                        members.extend(map);
+                    }
+                }
                 // An alias in the place of a key.
                 None => match value {
                     Value::String(name) => *key = Some(Key::Name(name)),
+                    Value::Null | Value::Array(_) | Value::Object(_) => {
+                        return Err("error converting YAML to JSON: unsupported map key".to_owned());
+                    }
                     other => *key = Some(Key::Name(go::plain(&other).into())),
                 },
             },
@@ -377,7 +346,7 @@ impl<'t> Reader<'t> {
 }
 
 /// The step from the innermost open collection to the value that comes next.
-fn step(open: &[Open]) -> String {
+fn step(open: &[Open<'_>]) -> String {
     match open.last() {
         Some(Open::List { items, .. }) => items.len().to_string(),
         Some(Open::Object { key: Some(Key::Name(name)), .. }) => name.to_string(),
@@ -395,35 +364,13 @@ fn weight(value: &Value) -> usize {
     }
 }
 
-/// An error of the scanner or parser in the words of Go's yaml package.
-fn error_text(error: &ScanError, text: &str) -> String {
-    let info = error.info();
-    // The context that comes before the problem is not printed there.
-    let problem = match info.split_once(", ") {
-        Some((context, problem)) if context.starts_with("while ") => problem,
-        _ => info,
-    };
-    let line = error.marker().line();
-    // Go counts a parser's lines from 0 and a scanner's from 1, and prints none for the first.
-    let (problem, line) = match problem {
-        p if p.starts_with("did not find expected") || p.starts_with("expected ',' or") => {
-            let p = if p.starts_with("expected") { format!("did not find {p}") } else { p.to_owned() };
-            (p, line.saturating_sub(1))
-        }
-        p if p.starts_with("tab") || p.contains("a tab") => {
-            // In a scalar the marker is where that starts, not where the tab is.
-            let within = info.starts_with("while scanning a plain scalar");
-            let after = text.lines().skip(line).position(|l| within && l.trim_start_matches(' ').starts_with('\t'));
-            let line = line + after.map_or(0, |lines| lines + 1);
-            ("found a tab character that violates indentation".to_owned(), line)
-        }
-        p if p.starts_with("unexpected character") => ("found character that cannot start any token".to_owned(), line),
-        "simple key expected" => ("could not find expected ':'".to_owned(), line),
-        p if p.starts_with("found unknown anchor") => ("unknown anchor referenced".to_owned(), 0),
-        p => (p.to_owned(), line),
-    };
-    let scanner = !problem.starts_with("did not find expected");
-    if line == 0 || scanner && line == 1 { format!("yaml: {problem}") } else { format!("yaml: line {line}: {problem}") }
+/// Returns how deeply collections are nested in a value.
+fn height(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(height).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(height).max().unwrap_or(0),
+        _ => 0,
+    }
 }
 
 #[cfg(test)]
@@ -536,7 +483,7 @@ mod tests {
             ("a: b: c", "yaml: mapping values are not allowed in this context"),
             ("a: .inf", "json: unsupported value: +Inf"),
             ("@", "yaml: found character that cannot start any token"),
-            ("a: *x", "yaml: unknown anchor referenced"),
+            ("a: *x", "yaml: unknown anchor 'x' referenced"),
         ] {
             assert_eq!(parse(yaml.as_bytes()).unwrap_err(), error, "{yaml}");
         }

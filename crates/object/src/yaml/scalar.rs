@@ -3,11 +3,17 @@
 use super::Key;
 use crate::{Value, go, json};
 use compact_str::CompactString;
-use saphyr_parser::{ScalarStyle, Tag};
+/// How a scalar is written. Only plain scalars can be numbers, booleans or null.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ScalarStyle {
+    Plain,
+    /// In quotes, or as a block.
+    Quoted,
+}
 
 /// Keys of maps become strings: booleans and numbers as JSON writes them.
-pub(super) fn key_name(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Key, String> {
-    if style == ScalarStyle::Plain && tag.is_none() && text == "<<" {
+pub(super) fn key_name(text: &str, style: ScalarStyle, tag: Option<&str>) -> Result<Key, String> {
+    if (style == ScalarStyle::Plain && tag.is_none() || tag == Some("!!merge")) && text == "<<" {
         return Ok(Key::Merge);
     }
     Ok(Key::Name(match scalar(text, style, tag)? {
@@ -20,8 +26,8 @@ pub(super) fn key_name(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Res
 }
 
 /// What a scalar means.
-pub(super) fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>) -> Result<Value, String> {
-    let core = tag.filter(|t| t.handle == "tag:yaml.org,2002:" || t.handle == "!!").map(|t| t.suffix.as_str());
+pub(super) fn scalar(text: &str, style: ScalarStyle, tag: Option<&str>) -> Result<Value, String> {
+    let core = tag.and_then(|tag| tag.strip_prefix("!!").or_else(|| tag.strip_prefix("tag:yaml.org,2002:")));
     match core {
         Some("str") => return Ok(text.into()),
         Some("binary") => return binary(text),
@@ -81,6 +87,7 @@ fn resolve(text: &str) -> Result<Value, String> {
     }
     if is_float(&plain)
         && let Ok(f) = plain.parse::<f64>()
+        && f.is_finite()
     {
         return number(f);
     }

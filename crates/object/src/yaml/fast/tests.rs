@@ -1,6 +1,6 @@
 //! What the quick reader reads, the other one reads alike.
 
-use super::super::{read_all, read_first};
+use super::super::{read_first, stream};
 use super::*;
 use proptest::prelude::*;
 
@@ -15,7 +15,8 @@ fn is_alike(text: &str) -> Result<(), TestCaseError> {
         prop_assert_eq!(read_first(text), Ok((value, Vec::new())), "{}", text);
     }
     if let Some(all) = Fast::new(text).and_then(Fast::documents) {
-        prop_assert_eq!(read_all(text), Ok(all), "{}", text);
+        let read = stream::read(text).map(|all| all.into_iter().map(|d| (d.value, d.line)).collect::<Vec<_>>());
+        prop_assert_eq!(read, Ok(all), "{}", text);
     }
     Ok(())
 }
