@@ -88,6 +88,9 @@ pub(crate) fn domain_prefixed(value: &str, path: &Path<'_>, out: &mut Errors) {
 pub(crate) fn immutable(new: &Value, old: &Value, key: &str, path: &Path<'_>, out: &mut Errors) {
     let (new, old) = (new.sub(key), old.sub(key));
     if new != old {
+        // An unset string is shown as an empty one.
+        let empty = Value::from("");
+        let new = if new.is_null() && old.as_str().is_some() { &empty } else { new };
         out.push(FieldError::invalid(&path.child(key), new, IMMUTABLE));
     }
 }
@@ -103,13 +106,34 @@ pub(crate) fn config_key(key: &str) -> Vec<String> {
         let text = "a valid config key must consist of alphanumeric characters, '-', '_' or '.'";
         out.push(names::pattern_text(text, PATTERN, &["key.name", "KEY_NAME", "key-name"]));
     }
-    match key {
-        "." => out.push("must not be '.'".to_owned()),
-        ".." => out.push("must not be '..'".to_owned()),
-        _ if key.starts_with("..") => out.push("must not start with '..'".to_owned()),
-        _ => {}
-    }
+    out.extend(directory_prefix(key));
     out
+}
+
+/// Rejects names that would refer to a directory when used as a file name.
+pub(crate) fn directory_prefix(name: &str) -> Option<String> {
+    match name {
+        "." | ".." => Some(format!("must not be '{name}'")),
+        _ => name.starts_with("..").then(|| "must not start with '..'".to_owned()),
+    }
+}
+
+/// Decodes an annotation that holds a JSON list of the core type `item`. Returns no items if it is absent or invalid.
+pub(crate) fn annotation_list(object: &Value, key: &str, item: &str, path: &Path<'_>, out: &mut Errors) -> Vec<Value> {
+    let Some(text) = object.annotation(key).filter(|text| !text.is_empty()) else { return Vec::new() };
+    let Some(definition) = crate::definitions().get(&format!("io.k8s.api.core.v1.{item}")) else { return Vec::new() };
+    let items = match object::json::parse(text.as_bytes()) {
+        Ok(Value::Null) => Ok(Vec::new()),
+        Ok(Value::Array(items)) => items.into_iter().map(|v| crate::decode(definition, v).map(|d| d.object)).collect(),
+        Ok(other) => {
+            Err(format!("json: cannot unmarshal {} into Go value of type []core.{item}", go::json_kind(&other)))
+        }
+        Err(error) => Err(error.to_string()),
+    };
+    items.unwrap_or_else(|why| {
+        out.push(FieldError::invalid(path, key, why));
+        Vec::new()
+    })
 }
 
 /// The number of a port.

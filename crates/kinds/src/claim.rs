@@ -1,6 +1,7 @@
 //! The specification of a claim, which stands in claims and in the pods that bring their own.
 
 use crate::check::{self, Errors};
+use crate::gates::Gate;
 use crate::pod::{self, resources};
 use crate::read::Read;
 use object::field::{FieldError, Path, Shown};
@@ -42,8 +43,18 @@ pub(crate) fn spec(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         }
     }
     let (source, reference) = (spec.sub("dataSource"), spec.sub("dataSourceRef"));
-    let same = ["apiGroup", "kind", "name"].iter().all(|k| source.text(k) == reference.text(k));
-    if spec.has("dataSource") && spec.has("dataSourceRef") && !same {
+    let same = ["apiGroup", "kind", "name"].iter().all(|k| source.sub(k) == reference.sub(k));
+    let class = spec.text("volumeAttributesClassName");
+    if !class.is_empty() && Gate::VolumeAttributesClass.is_enabled() {
+        check::name(names::dns1123_subdomain, class, &path.child("volumeAttributesClassName"), out);
+    }
+    if !reference.text("namespace").is_empty() {
+        check::name(names::dns1123_label, reference.text("namespace"), &path.child("dataSourceRef.namespace"), out);
+        if spec.has("dataSource") {
+            let why = "may not be specified when dataSourceRef.namespace is specified";
+            out.push(FieldError::invalid(path, Shown::raw(path.child("dataSource").to_string()), why));
+        }
+    } else if spec.has("dataSource") && spec.has("dataSourceRef") && !same {
         let field = path.child("dataSource").to_string();
         out.push(FieldError::invalid(path, Shown::raw(field), "must match dataSourceRef"));
     }

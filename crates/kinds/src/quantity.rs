@@ -100,9 +100,9 @@ impl Quantity {
 
     fn syntax(self, text: &str) -> String {
         let (mut value, mut scale) = (self.nanos, -9);
-        while scale < 0 && value % 10 == 0 {
-            value /= 10;
-            scale += 1;
+        while scale < 0 && value % 1000 == 0 {
+            value /= 1000;
+            scale += 3;
         }
         let format = match self.format {
             Format::DecimalSi => "DecimalSI",

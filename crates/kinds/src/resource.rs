@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use object::field::{FieldError, Path};
 use object::names::{self, NameCheck};
 use object::{Map, Value, metadata};
+use std::borrow::Cow;
 
 pub(crate) use strategy::METADATA_OF_OTHERS;
 pub use strategy::{CompiledChecks, Context, Generation, MetadataChecks, Parts, Propagation, Strategy, User};
@@ -135,6 +136,10 @@ pub struct SelectableField {
     /// Its value as text; of the stored form.
     pub value: fn(&Value) -> String,
 }
+
+/// The kinds whose generation kube-apiserver raises even if an empty list replaces an absent one.
+const LITERAL_GENERATION: [&str; 3] =
+    ["MutatingWebhookConfiguration", "NetworkPolicy", "ValidatingWebhookConfiguration"];
 
 /// The verbs of a resource that has them all.
 pub const ALL_VERBS: &[&str] = &["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
@@ -292,11 +297,21 @@ impl Resource {
         }
     }
 
+    /// Returns `old`, spelled like `new` wherever the two are semantically equal, so that `==` compares meaning: an
+    /// empty list or map equals an absent one, and `1Ki` equals `1024`.
+    pub fn comparable<'o>(&self, old: &'o Value, new: &Value) -> Cow<'o, Value> {
+        self.stored_definition()
+            .map_or(Cow::Borrowed(old), |definition| crate::equality::comparable(definition, old, new))
+    }
+
     /// Makes a decoded object ready for an update: restores what a client may not change, moves the generation.
     pub fn prepare_update(&self, object: &mut Value, old: &Value, context: &Context<'_>) {
         restore(object, old, self.strategy.reset);
         self.drop_disabled(object, old);
-        (self.strategy.prepare_update)(object, old, context);
+        let respelled = self.comparable(old, object);
+        (self.strategy.prepare_update)(object, &respelled, context);
+        let old =
+            if LITERAL_GENERATION.contains(&self.kind) { Cow::Borrowed(old) } else { self.comparable(old, object) };
         let generation = old.at(&["metadata", "generation"]).and_then(Value::as_int);
         let changed = match self.strategy.generation {
             Generation::Counts(parts) | Generation::Later(parts) => {
@@ -331,6 +346,15 @@ impl Resource {
         (self.strategy.prepare_status)(object, old, context);
     }
 
+    /// Completes an object that was stored before Pod templates carried both names of their service account field.
+    pub fn upgrade(&self, object: &mut Value) {
+        if !self.strategy.template.is_empty()
+            && let Some(spec) = object_mut(object, self.strategy.template).and_then(|t| t.get_mut("spec"))
+        {
+            crate::pod::sync_service_account(spec);
+        }
+    }
+
     /// Gives a checked object the form that is stored and served, see [`crate::finish`]: the last step of each write.
     pub fn finish(&self, object: &mut Value) {
         if let Some(definition) = self.stored_definition() {
@@ -355,6 +379,7 @@ impl Resource {
         let mut errors = self.validate_new_metadata(object, self.strategy.name);
         errors.extend(self.validate_finalizers(object));
         errors.extend(own);
+        self.validate_gated(object, &Value::Null, &mut errors);
         errors
     }
 
@@ -365,6 +390,7 @@ impl Resource {
 
     /// Checks an updated object against the old one, metadata first. `compiler` says which expressions are right.
     pub fn validate_update_with(&self, object: &Value, old: &Value, compiler: &mut dyn Compiler) -> Vec<FieldError> {
+        let old = &*self.comparable(old, object);
         let checks = self.strategy.metadata;
         let mut errors = Vec::new();
         for _ in 0..checks.anew {
@@ -380,13 +406,29 @@ impl Resource {
             return errors;
         }
         errors.extend((self.strategy.validate_update)(object, old));
+        self.validate_gated(object, old, &mut errors);
         errors
     }
 
-    /// Finalizers without a domain are those that Kubernetes itself knows. The groups that live outside upstream's main
-    /// program do not ask.
+    /// Rejects values in a Pod or Pod template that need a disabled feature gate.
+    fn validate_gated(&self, object: &Value, old: &Value, out: &mut Vec<FieldError>) {
+        // Kubernetes 1.33 does not validate the Pod spec of a StatefulSet.
+        if self.kind == "Pod" || !self.strategy.template.is_empty() && self.kind != "StatefulSet" {
+            let path = [self.strategy.template, &["spec"]].concat();
+            let [spec, old] = [object, old].map(|object| object.at(&path).unwrap_or(&Value::Null));
+            crate::pod::restricted_values(spec, old, &Path::ROOT.child(&path.join(".")), out);
+        }
+    }
+
+    /// Rejects finalizers that have no domain and are not standard ones. Some API groups accept any name.
     fn validate_finalizers(&self, object: &Value) -> Vec<FieldError> {
-        const LENIENT: [&str; 3] = ["admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io"];
+        const LENIENT: [&str; 5] = [
+            "admissionregistration.k8s.io",
+            "apiextensions.k8s.io",
+            "apiregistration.k8s.io",
+            "coordination.k8s.io",
+            "node.k8s.io",
+        ];
         let finalizers = object.meta_list("finalizers");
         let mut errors = Vec::new();
         if finalizers.is_empty() || LENIENT.contains(&self.group) {
@@ -405,8 +447,9 @@ impl Resource {
         let mut errors = Vec::new();
         if self.strategy.metadata.status {
             errors.extend(self.validate_update_metadata(object, old));
+            errors.extend(self.validate_finalizers(object));
         }
-        errors.extend((self.strategy.validate_status)(object, old));
+        errors.extend((self.strategy.validate_status)(object, &self.comparable(old, object)));
         errors
     }
 

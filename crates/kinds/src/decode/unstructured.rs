@@ -93,9 +93,7 @@ impl Converter {
             }
             Type::Bytes => bytes(value),
             Type::String | Type::Bool | Type::Int32 | Type::Int64 | Type::Double => scalar(ty, value, go_name),
-            Type::IntOrString | Type::Quantity | Type::DateTime => {
-                unmarshal(ty, value, definition).map_err(|error| format!("error decoding from json: {error}"))
-            }
+            Type::IntOrString | Type::Quantity | Type::DateTime => unmarshal(ty, value, definition),
             Type::Any | Type::Object => Ok(()),
         }
     }
@@ -207,11 +205,11 @@ mod tests {
             (r#"{"metadata":{"labels":{"a":1}}}"#, Err("cannot convert int64 to string")),
             (
                 r#"{"metadata":{"creationTimestamp":1}}"#,
-                Err("error decoding from json: json: cannot unmarshal number into Go value of type string"),
+                Err("json: cannot unmarshal number into Go value of type string"),
             ),
             (
                 r#"{"spec":{"containers":[{"livenessProbe":{"httpGet":{"port":1.5}}}]}}"#,
-                Err("error decoding from json: json: cannot unmarshal number 1.5 into Go value of type int32"),
+                Err("json: cannot unmarshal number 1.5 into Go value of type int32"),
             ),
         ] {
             let mut object = json::parse(text.as_bytes()).unwrap();

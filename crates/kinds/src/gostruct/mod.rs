@@ -1,10 +1,12 @@
 //! Go's syntax for the few structures that error messages show.
 
 mod diff;
+mod dump;
 mod template;
 mod types;
 
 pub(crate) use diff::{diff, pod_spec_diff};
+pub(crate) use dump::dump;
 pub(crate) use template::pod_template;
 pub(crate) use types::{CLAIM, VOLUME_SOURCE};
 
@@ -19,17 +21,17 @@ pub(crate) fn label_selector(selector: &Value) -> Shown {
         return (&Value::Null).into();
     }
     let labels = match selector.members("matchLabels") {
-        labels if labels.is_empty() => "map[string]string(nil)".to_owned(),
+        _ if !selector.has("matchLabels") => "map[string]string(nil)".to_owned(),
         labels => go_string_map(labels),
     };
     let expressions = match selector.list("matchExpressions") {
-        [] => "[]v1.LabelSelectorRequirement(nil)".to_owned(),
+        [] if !selector.has("matchExpressions") => "[]v1.LabelSelectorRequirement(nil)".to_owned(),
         list => {
             let shown: Vec<String> = list
                 .iter()
                 .map(|e| {
                     let values = match e.strings("values") {
-                        values if values.is_empty() => "[]string(nil)".to_owned(),
+                        _ if !e.has("values") => "[]string(nil)".to_owned(),
                         values => go::string_list(&values),
                     };
                     format!(

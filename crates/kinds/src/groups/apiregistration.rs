@@ -37,7 +37,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
         validate_update: |new, _| validate(new),
         validate_status,
         prepare_create,
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         reset_status: &[&["spec"], &["metadata"]],
         ..Strategy::WITH_STATUS
     },
@@ -87,7 +87,7 @@ fn validate(object: &Value) -> Errors {
     let (group, version) = (spec.text("group"), spec.text("version"));
     let meta = Path::ROOT.child("metadata");
     let required = format!("{version}.{group}");
-    if object.name() != required && names::path_segment(object.name()).is_empty() {
+    if !object.name().is_empty() && object.name() != required && names::path_segment(object.name()).is_empty() {
         let why = format!("must be `spec.version+\".\"+spec.group`: {}", object::go::quote(&required));
         out.push(FieldError::invalid(&meta.child("name"), object.name(), why));
     }

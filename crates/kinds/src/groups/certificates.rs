@@ -36,7 +36,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     }],
     strategy: Strategy {
         name: names::path_segment,
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         generation: Generation::None,
         prepare_create,
         // What a request asks for is owned by nobody: an update leaves it as it was.
@@ -228,7 +228,7 @@ pub(crate) fn unfit_request(bytes: &[u8], path: &Path<'_>, why: impl Into<String
     FieldError::invalid(path, Shown::raw(shown), why)
 }
 
-fn signer_name(name: &str, path: &Path<'_>, out: &mut Errors) {
+pub(crate) fn signer_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     if name.is_empty() {
         out.push(FieldError::required(path, ""));
         return;

@@ -1,6 +1,7 @@
 //! The resources of the group `coordination.k8s.io`.
 
 use crate::check::{self, Errors};
+use crate::gates::Gate;
 use crate::read::Read;
 use crate::resource::{Column, Resource, Strategy, Version};
 use crate::table;
@@ -32,9 +33,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
 /// Drops how candidates agree on a leader, which is off.
 fn drop_disabled(object: &mut Value, old: &Value) {
     for key in ["strategy", "preferredHolder"] {
-        if object.sub("spec").has(key) && !old.sub("spec").has(key) {
-            object.remove_at(&["spec", key]);
-        }
+        Gate::CoordinatedLeaderElection.drop_field(object, old, &["spec", key]);
     }
 }
 

@@ -207,9 +207,13 @@ fn validate(object: &Value) -> Errors {
         for (j, address) in values.into_iter().enumerate() {
             let here = addresses.index(j);
             match kind {
+                "IPv6" if !net::canonical_ip(address).is_empty() => {
+                    check::name(net::canonical_ip, address, &here, &mut out)
+                }
+                "IPv4" if net::parse_ip(address).is_none() => net::ip(address, &here, &mut out),
                 "IPv4" | "IPv6" => {
                     if net::parse_ip(address).is_none_or(|a| a.is_ipv4() != (kind == "IPv4")) {
-                        out.push(FieldError::invalid(&here, address, format!("must be a valid {kind} address")));
+                        out.push(FieldError::invalid(&addresses, address, format!("must be an {kind} address")));
                     }
                     special(address, &here, &mut out);
                 }

@@ -1,6 +1,6 @@
 //! The resources of the group `events.k8s.io`.
 
-use super::core::{EVENT_COLUMNS, event_cells, event_source, validate_event};
+use super::core::{EVENT_COLUMNS, event_cells, validate_event};
 use crate::check::{self, Errors};
 use crate::gostruct;
 use crate::read::Read;
@@ -53,7 +53,6 @@ const FIELDS: &[SelectableField] = &[
     regarding!("fieldPath"),
     SelectableField { name: "reason", value: |object| object.text("reason").to_owned() },
     SelectableField { name: "reportingController", value: |object| object.text("reportingComponent").to_owned() },
-    SelectableField { name: "source", value: event_source },
     SelectableField { name: "type", value: |object| object.text("type").to_owned() },
 ];
 

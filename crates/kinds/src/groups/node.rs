@@ -1,12 +1,14 @@
 //! The resources of the group `node.k8s.io`.
 
 use crate::check::{self, Errors};
+use crate::gostruct;
 use crate::pod;
 use crate::read::Read;
-use crate::resource::{Column, Resource, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
-use object::field::Path;
+use object::field::{FieldError, Path};
 use object::{Value, map, metadata, names};
+use std::collections::HashSet;
 
 pub(crate) const RESOURCES: &[Resource] = &[Resource {
     namespaced: false,
@@ -14,6 +16,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     cells: |object, now| vec![object.name().into(), object.text("handler").into(), table::age(object, now)],
     strategy: Strategy {
         unconditional_update: false,
+        metadata: MetadataChecks::REPEATED,
         validate,
         validate_update,
         warnings: |object, _| {
@@ -41,12 +44,18 @@ fn validate(object: &Value) -> Errors {
     let scheduling = object.sub("scheduling");
     let path = Path::ROOT.child("scheduling");
     out.extend(metadata::validate_labels(scheduling.members("nodeSelector"), &path.child("nodeSelector")));
-    pod::tolerations(scheduling.list("tolerations"), &path.child("tolerations"), &mut out);
+    let (list, at, mut seen) = (scheduling.list("tolerations"), path.child("tolerations"), HashSet::new());
+    pod::tolerations(list, &at.child("tolerations"), &mut out);
+    for (i, toleration) in list.iter().enumerate() {
+        if !seen.insert(["key", "operator", "value", "effect"].map(|key| toleration.text(key))) {
+            out.push(FieldError::duplicate(&at.index(i), gostruct::dump("core.v1.Toleration", toleration)));
+        }
+    }
     out
 }
 
 fn validate_update(new: &Value, old: &Value) -> Errors {
-    let mut out = Errors::new();
+    let mut out = validate(new);
     check::immutable(new, old, "handler", &Path::ROOT, &mut out);
     out
 }

@@ -173,7 +173,11 @@ fn validate_cluster_role(object: &Value) -> Errors {
             out.push(FieldError::required(&selectors, why));
         }
         for (i, selector) in list.iter().enumerate() {
+            let before = out.len();
             check::label_selector(selector, &selectors.index(i), &mut out);
+            if out.len() > before {
+                out.push(FieldError::invalid(&selectors.index(i), &Value::Null, "invalid label selector."));
+            }
         }
     }
     out

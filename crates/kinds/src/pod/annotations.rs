@@ -58,6 +58,10 @@ pub(super) fn annotations(object: &Value, path: &Path<'_>, out: &mut Errors) {
             let why = "must set spec.nodeName if mirror pod annotation is set";
             out.push(FieldError::invalid(&path.key(key), text, why));
         }
+        if key == "scheduler.alpha.kubernetes.io/tolerations" {
+            let list = crate::check::annotation_list(object, key, "Toleration", path, out);
+            super::tolerations(&list, &path.child(key), out);
+        }
         if key == DELETION_COST && !is_cost(text) {
             out.push(FieldError::invalid(&path.key(key), text, "must be a 32bit integer"));
         }
@@ -146,17 +150,20 @@ fn same(what: &str, annotation: &str, profile: &Value, path: &Path<'_>, out: &mu
     }
 }
 
-/// What of these annotations an update may not change: that a pod mirrors one of the kubelet's.
+/// Validates the annotations of an updated Pod. The mirror Pod and AppArmor annotations are immutable.
 pub(crate) fn updates(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
-    let (now, before) = (of(new).get(MIRROR), of(old).get(MIRROR));
-    if now == before {
-        return;
+    let (now, was) = (of(new), of(old));
+    let changed = was.keys().filter(|key| now.get(key) != was.get(key)).map(|key| (key, "remove or update"));
+    let added = now.keys().filter(|key| !was.contains_key(key)).map(|key| (key, "add"));
+    for (key, verb) in changed.chain(added) {
+        let what = match key {
+            MIRROR => "mirror pod annotation",
+            _ if key.starts_with(APP_ARMOR) => "AppArmor annotations",
+            _ => continue,
+        };
+        out.push(FieldError::forbidden(&path.key(key), format!("may not {verb} {what}")));
     }
-    let why = match before {
-        Some(_) => "may not remove or update mirror pod annotation",
-        None => "may not add mirror pod annotation",
-    };
-    out.push(FieldError::forbidden(&path.key(MIRROR), why));
+    annotations(new, path, out);
 }
 
 #[cfg(test)]

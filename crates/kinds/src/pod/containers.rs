@@ -244,7 +244,7 @@ fn variable_name(name: &str) -> Vec<String> {
         return Vec::new();
     }
     let text = "a valid environment variable name must consist only of printable ASCII characters other than '='";
-    vec![names::pattern_text(text, "^[ -<>-~]+$", &[])]
+    vec![text.to_owned()]
 }
 
 fn environment(container: &Value, path: &Path<'_>, out: &mut Errors) {

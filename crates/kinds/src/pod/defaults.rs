@@ -1,6 +1,8 @@
 //! Defaults of pods and of templates of pods.
 
 use super::annotations::drop_old;
+use super::image::pull_policy;
+use crate::gates::Gate;
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use object::{Map, Value};
 
@@ -23,6 +25,9 @@ pub(crate) fn default_pod(pod: &mut Value) {
             }
         }
         default_to(spec, "enableServiceLinks", true);
+        if spec.int("terminationGracePeriodSeconds") < 0 {
+            spec.set_at(&["terminationGracePeriodSeconds"], Value::Int(1));
+        }
         default_spec(spec);
     }
 }
@@ -47,6 +52,7 @@ fn requests_from_limits(container: &mut Value) {
 }
 
 fn default_spec(spec: &mut Value) {
+    sync_service_account(spec);
     default_text(spec, "dnsPolicy", "ClusterFirst");
     default_text(spec, "restartPolicy", "Always");
     default_text(spec, "schedulerName", "default-scheduler");
@@ -99,18 +105,6 @@ fn default_handler(handler: &mut Value) {
     }
 }
 
-/// Images without a tag, or with the tag `latest`, are pulled always.
-fn pull_policy(image: &str) -> &'static str {
-    let (rest, digest) = image.split_once('@').map_or((image, false), |(rest, _)| (rest, true));
-    let last = rest.rsplit('/').next().unwrap_or(rest);
-    let tag = last.split_once(':').map_or("", |(_, tag)| tag);
-    match (tag, digest) {
-        ("", true) => "IfNotPresent",
-        ("" | "latest", _) => "Always",
-        _ => "IfNotPresent",
-    }
-}
-
 fn default_volume(volume: &mut Value) {
     const MODE: i64 = 0o644;
     if volume.as_object().is_some_and(|m| !m.iter().any(|(k, v)| k != "name" && !v.is_null())) {
@@ -137,7 +131,7 @@ fn default_volume(volume: &mut Value) {
     if let Some(path) = object_mut(volume, &["hostPath"]) {
         default_to(path, "type", "");
     }
-    if let Some(image) = object_mut(volume, &["image"]) {
+    if let Some(image) = object_mut(volume, &["image"]).filter(|_| Gate::ImageVolume.is_enabled()) {
         let policy = pull_policy(image.text("reference"));
         default_text(image, "pullPolicy", policy);
     }
@@ -180,6 +174,16 @@ fn default_downward_items(source: &mut Value) {
 /// Defaults of the specification of a claim.
 pub(crate) fn default_claim_spec(spec: &mut Value) {
     default_to(spec, "volumeMode", "Filesystem");
+}
+
+/// Keeps `serviceAccountName` and its deprecated alias equal. The current name takes precedence.
+pub(crate) fn sync_service_account(spec: &mut Value) {
+    const KEYS: [&str; 2] = ["serviceAccountName", "serviceAccount"];
+    if let Some(name) = KEYS.iter().map(|key| spec.text(key)).find(|name| !name.is_empty()).map(Value::from) {
+        for key in KEYS {
+            spec.set_at(&[key], name.clone());
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
 //! Fields of pods whose features are off in Kubernetes 1.33: a server drops them.
 
 use super::containers::all_containers;
+use crate::gates::Gate;
 use crate::read::{Read, list_mut, object_mut};
 use object::{Map, Value};
 
 /// Drops from a pod or an object with a template what no feature stands for, unless `old` has it in use already; `old`
 /// is null for a creation.
 pub(crate) fn drop_disabled(object: &mut Value, old: &Value) {
-    let before = old.sub("spec").clone();
     if let Some(spec) = object_mut(object, &["spec"]) {
-        drop_from_spec(spec, &before);
+        drop_from_spec(spec, old.sub("spec"));
     }
 }
 
@@ -26,7 +26,7 @@ fn drop_from_spec(spec: &mut Value, old: &Value) {
         members.remove("resources");
     }
     // Dynamic allocation of resources.
-    if old.list("resourceClaims").is_empty() {
+    if !Gate::DynamicResourceAllocation.is_enabled() && old.list("resourceClaims").is_empty() {
         members.remove("resourceClaims");
         each_container(spec, |container| {
             if container.sub("resources").has("claims") {
@@ -44,8 +44,57 @@ fn drop_from_spec(spec: &mut Value, old: &Value) {
             }
         });
     }
-    trust_bundles(spec, old);
-    images(spec, old);
+    Gate::UserNamespacesSupport.drop_field(spec, old, &["hostUsers"]);
+    Gate::SupplementalGroupsPolicy.drop_field(spec, old, &["securityContext", "supplementalGroupsPolicy"]);
+    Gate::SELinuxChangePolicy.drop_field(spec, old, &["securityContext", "seLinuxChangePolicy"]);
+    for (gate, drop_fields) in [
+        (Gate::ClusterTrustBundleProjection, trust_bundles as fn(&mut Value, &Value)),
+        (Gate::ImageVolume, images),
+        (Gate::MatchLabelKeysInPodTopologySpread, spread_keys),
+        (Gate::PodLifecycleSleepAction, sleep_hooks),
+        (Gate::ProcMountType, proc_mounts),
+    ] {
+        if !gate.is_enabled() {
+            drop_fields(spec, old);
+        }
+    }
+}
+
+fn spread_keys(spec: &mut Value, old: &Value) {
+    if old.list("topologySpreadConstraints").iter().all(|c| c.list("matchLabelKeys").is_empty()) {
+        for constraint in list_mut(spec, "topologySpreadConstraints") {
+            constraint.remove_at(&["matchLabelKeys"]);
+        }
+    }
+}
+
+fn sleep_hooks(spec: &mut Value, old: &Value) {
+    if all_containers(old).any(|(_, _, c)| c.members("lifecycle").values().any(|hook| hook.has("sleep"))) {
+        return;
+    }
+    each_container(spec, |container| {
+        for hook in ["postStart", "preStop"] {
+            let dropped = container.remove_at(&["lifecycle", hook, "sleep"]).is_some();
+            if dropped && container.sub("lifecycle").members(hook).is_empty() {
+                container.remove_at(&["lifecycle", hook]);
+            }
+        }
+        if container.members("lifecycle").is_empty() {
+            container.remove_at(&["lifecycle"]);
+        }
+    });
+}
+
+fn proc_mounts(spec: &mut Value, old: &Value) {
+    const PATH: [&str; 2] = ["securityContext", "procMount"];
+    let is_set = |container: &Value| container.str_at(&PATH).is_some_and(|mount| mount != "Default");
+    if !all_containers(old).any(|(_, _, container)| is_set(container)) {
+        each_container(spec, |container| {
+            if is_set(container) {
+                container.set_at(&PATH, "Default".into());
+            }
+        });
+    }
 }
 
 /// Drops from the status of a pod what no feature stands for, unless the old pod has it in use.
@@ -53,7 +102,9 @@ pub(crate) fn drop_disabled_status(object: &mut Value, old: &Value) {
     const OBSERVED: &str = "observedGeneration";
     let before = old.sub("status");
     let observes = before.int(OBSERVED) != 0 || before.list("conditions").iter().any(|c| c.int(OBSERVED) != 0);
-    let claims = !old.sub("spec").list("resourceClaims").is_empty();
+    let users = Gate::SupplementalGroupsPolicy.is_enabled()
+        || old.sub("spec").sub("securityContext").has("supplementalGroupsPolicy");
+    let claims = Gate::DynamicResourceAllocation.is_enabled() || !old.sub("spec").list("resourceClaims").is_empty();
     let Some(status) = object_mut(object, &["status"]) else { return };
     if let Some(members) = status.as_object_mut() {
         if !claims {
@@ -69,6 +120,9 @@ pub(crate) fn drop_disabled_status(object: &mut Value, old: &Value) {
     for list in ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"] {
         for container in list_mut(status, list) {
             container.remove_at(&["allocatedResourcesStatus"]);
+            if !users {
+                container.remove_at(&["user"]);
+            }
         }
     }
 }

@@ -6,6 +6,8 @@ mod containers;
 mod defaults;
 mod disabled;
 mod downward;
+mod gated;
+mod image;
 mod mounts;
 mod qos;
 pub(crate) mod resources;
@@ -18,9 +20,13 @@ mod windows;
 pub(crate) use affinity::{node_selector, tolerations};
 pub(crate) use annotations::{APP_ARMOR, SECCOMP_POD, app_armor_profile, profiles, updates as annotation_updates};
 pub(crate) use containers::images_of;
-pub(crate) use defaults::{default_claim_spec, default_legacy_sources, default_pod, default_template};
+pub(crate) use defaults::{
+    default_claim_spec, default_legacy_sources, default_pod, default_template, sync_service_account,
+};
 pub(crate) use disabled::{drop_disabled, drop_disabled_status};
+pub(crate) use gated::{claim_statuses, restricted_values};
 pub(crate) use qos::qos_class;
+pub(crate) use security::container_user;
 pub(crate) use spec::{validate_pod, validate_template, validate_template_metadata};
 pub(crate) use volumes::{TOO_LONG, csi_driver_name, one_source, shown as shown_source};
 pub(crate) use warnings::{

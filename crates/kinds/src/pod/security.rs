@@ -2,6 +2,8 @@
 
 use super::windows;
 use crate::check::{self, Errors};
+use crate::gates::{self, Gate};
+use crate::gostruct;
 use crate::read::Read;
 use object::Value;
 use object::field::{FieldError, Path};
@@ -21,12 +23,7 @@ pub(super) fn pod_security(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     for key in ["fsGroup", "runAsUser", "runAsGroup"] {
         id(context, key, &at, out);
     }
-    let groups = at.child("supplementalGroups");
-    for (i, group) in context.list("supplementalGroups").iter().filter_map(Value::as_int).enumerate() {
-        if !(0..=i64::from(i32::MAX)).contains(&group) {
-            out.push(FieldError::invalid(&groups.index(i), group, ID_RANGE));
-        }
-    }
+    supplemental_groups(context, &at, out);
     let share = at.child("shareProcessNamespace");
     if spec.flag("shareProcessNamespace") && spec.flag("hostPID") {
         let why = "ShareProcessNamespace and HostPID cannot both be enabled";
@@ -60,8 +57,11 @@ pub(super) fn pod_security(spec: &Value, path: &Path<'_>, out: &mut Errors) {
             }
         }
     }
-    if context.has("seLinuxChangePolicy") {
-        check::one_of(context, "seLinuxChangePolicy", &["Recursive"], &at, out);
+    // Whether `MountOption` is allowed depends on the old object: see `gated::restricted_values`.
+    if context.has("seLinuxChangePolicy") && context.text("seLinuxChangePolicy") != "MountOption" {
+        let supported: &[&str] =
+            if Gate::SELinuxMount.is_enabled() { &["MountOption", "Recursive"] } else { &["Recursive"] };
+        check::one_of(context, "seLinuxChangePolicy", supported, &at, out);
     }
     both(context, &at, out);
 }
@@ -122,7 +122,7 @@ fn seccomp(profile: &Value, path: &Path<'_>, out: &mut Errors) {
         ("Localhost", true) => super::volumes::local_path(file, &local, out),
         (_, true) => {
             let why = "can only be set when seccomp type is Localhost";
-            out.push(FieldError::invalid(&local, file, why));
+            out.push(FieldError::invalid(&local, gostruct::dump("core.v1.SeccompProfile", profile), why));
         }
         _ => {}
     }
@@ -160,6 +160,9 @@ pub(super) fn container_security(container: &Value, host_users: bool, path: &Pat
     if context.as_object().is_none() {
         return;
     }
+    if context.flag("privileged") && !gates::allows_privileged() {
+        out.push(FieldError::forbidden(&path.child("privileged"), "disallowed by cluster policy"));
+    }
     for key in ["runAsUser", "runAsGroup"] {
         id(context, key, path, out);
     }
@@ -173,12 +176,32 @@ pub(super) fn container_security(container: &Value, host_users: bool, path: &Pat
     if context.sub("allowPrivilegeEscalation").as_bool() == Some(false) {
         if context.flag("privileged") {
             let why = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true";
-            out.push(FieldError::invalid(path, context, why));
+            out.push(FieldError::invalid(path, gostruct::dump("core.v1.SecurityContext", context), why));
         }
         if context.sub("capabilities").strings("add").contains(&"CAP_SYS_ADMIN") {
             let why = "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN";
-            out.push(FieldError::invalid(path, context, why));
+            out.push(FieldError::invalid(path, gostruct::dump("core.v1.SecurityContext", context), why));
         }
     }
     both(context, path, out);
+}
+
+fn supplemental_groups(context: &Value, path: &Path<'_>, out: &mut Errors) {
+    let groups = path.child("supplementalGroups");
+    for (i, group) in context.list("supplementalGroups").iter().filter_map(Value::as_int).enumerate() {
+        if !(0..=i64::from(i32::MAX)).contains(&group) {
+            out.push(FieldError::invalid(&groups.index(i), group, ID_RANGE));
+        }
+    }
+}
+
+/// Validates the user that a container status reports.
+pub(crate) fn container_user(status: &Value, spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let (user, at) = (status.sub("user").sub("linux"), path.child("user.linux"));
+    if !user.is_null() && spec.sub("os").text("name") == "windows" {
+        return out.push(FieldError::forbidden(&at, "cannot be set for a windows pod"));
+    }
+    id(user, "uid", &at, out);
+    id(user, "gid", &at, out);
+    supplemental_groups(user, &at, out);
 }

@@ -36,6 +36,7 @@ fn validate_spec(spec: &Value, pod: Option<&str>, path: &Path<'_>, out: &mut Err
     }
     let volumes = volumes::volumes(spec.list("volumes"), pod.unwrap_or_default(), &path.child("volumes"), out);
     containers::containers(&Shared { spec, volumes }, path, out);
+    super::gated::resource_claims(spec, path, out);
     containers::host_network_ports(spec, pod.is_some(), path, out);
     check::required_one_of(spec, "restartPolicy", &["Always", "OnFailure", "Never"], path, out);
     let policies = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
@@ -174,7 +175,8 @@ fn dns_config(spec: &Value, path: &Path<'_>, out: &mut Errors) {
 
 /// A DNS subdomain whose labels may hold underscores, and start with one.
 fn relaxed_subdomain(name: &str) -> Vec<String> {
-    const LABEL: &str = "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
+    // The message quotes the pattern without underscores.
+    const LABEL: &str = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
     let edge = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     let label = |label: &str| {
         let rest = label.strip_prefix('_').unwrap_or(label).as_bytes();
@@ -187,7 +189,7 @@ fn relaxed_subdomain(name: &str) -> Vec<String> {
         out.push(names::max_length_text(253));
     }
     if !name.split('.').all(label) {
-        let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-', '_' or \
+        let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or \
                     '.', and must start and end with an alphanumeric character";
         let pattern = format!("{LABEL}(\\.{LABEL})*");
         out.push(names::pattern_text(text, &pattern, &["example.com"]));

@@ -55,6 +55,10 @@ pub(super) fn volumes<'v>(
         let at = path.index(i);
         let name = volume.text("name");
         let before = out.len();
+        // A template may leave the reference to an admission webhook.
+        if !pod.is_empty() && volume.has("image") {
+            check::required(volume.sub("image"), "reference", &at.child("image"), out);
+        }
         source(volume, &made(volume), &at, out);
         if name.is_empty() {
             out.push(FieldError::required(&at.child("name"), ""));
@@ -219,7 +223,7 @@ pub(crate) fn one_source(key: &str, source: &Value, volume: &Path<'_>, out: &mut
             out.push(FieldError::required(&at.child("volumeClaimTemplate"), ""));
         }
         "ephemeral" => claim_template(source.sub("volumeClaimTemplate"), &at.child("volumeClaimTemplate"), out),
-        "image" => check::required(source, "reference", at, out),
+        "image" => check::required_one_of(source, "pullPolicy", &["Always", "IfNotPresent", "Never"], at, out),
         "flexVolume" => {
             check::required(source, "driver", at, out);
             let options = at.child("options");
@@ -283,20 +287,19 @@ fn claim_template(template: &Value, path: &Path<'_>, out: &mut Errors) {
 /// Whether a name has the form of an iSCSI initiator's: an IQN, an EUI or an NAA.
 fn is_iscsi_name(name: &str) -> bool {
     let digits = |s: &str, n: usize| s.len() == n && s.bytes().all(|b| b.is_ascii_digit());
-    let hex = |s: &str, n: usize| s.len() == n && s.bytes().all(|b| b.is_ascii_hexdigit());
+    let word = |s: &str, n: usize| s.len() == n && s.bytes().all(|b| b.is_ascii_alphanumeric());
     let date = |s: &str| s.split_once('-').is_some_and(|(year, month)| digits(year, 4) && digits(month, 2));
     if let Some(rest) = name.strip_prefix("iqn.") {
         let Some((when, authority)) = rest.split_once('.') else { return false };
-        let host = authority.split_once(':').map_or(authority, |(host, _)| host);
-        let edge = |b: Option<u8>| b.is_some_and(|b| b.is_ascii_alphanumeric());
-        let part = |p: &str| edge(p.bytes().next()) && edge(p.bytes().next_back());
+        let Some((host, target)) = authority.split_once(':') else { return false };
         return date(when)
-            && host.split('.').all(part)
+            && !host.is_empty()
             && host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'))
-            && authority.len() != host.len() + 1;
+            && !target.is_empty()
+            && !target.bytes().any(|b| b.is_ascii_whitespace() || b",;*&$|".contains(&b));
     }
-    name.strip_prefix("eui.").is_some_and(|rest| hex(rest, 16))
-        || name.strip_prefix("naa.").is_some_and(|rest| hex(rest, 32) || hex(rest, 16))
+    let rest = name.get(4..).unwrap_or_default();
+    name.starts_with("eui") && word(rest, 16) || name.starts_with("naa") && word(rest, 32)
 }
 
 fn iscsi(source: &Value, at: &Path<'_>, out: &mut Errors) {
@@ -469,7 +472,7 @@ fn projected(source: &Value, path: &Path<'_>, out: &mut Errors) {
     for (i, projection) in source.list("sources").iter().enumerate() {
         let at = list.index(i);
         let mut found = 0;
-        for key in ["secret", "configMap", "downwardAPI", "serviceAccountToken"] {
+        for key in ["secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle"] {
             let (value, here) = (projection.sub(key), at.child(key));
             if value.is_null() {
                 continue;
@@ -478,6 +481,14 @@ fn projected(source: &Value, path: &Path<'_>, out: &mut Errors) {
             match key {
                 "downwardAPI" => downward_items(value, &here, out),
                 "serviceAccountToken" => projected_token(value, &here, path, out),
+                "clusterTrustBundle" => {
+                    super::gated::trust_bundle(value, &here, out);
+                    check::required(value, "path", &here, out);
+                    own_path(value.text("path"), &here.child("path"), out);
+                    if !paths.insert(value.text("path")) {
+                        out.push(FieldError::invalid(path, value.text("path"), "conflicting duplicate paths"));
+                    }
+                }
                 _ => {
                     check::required(value, "name", &here, out);
                     items(value, &here, out);

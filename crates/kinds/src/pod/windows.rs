@@ -114,6 +114,9 @@ pub(super) fn host_processes(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         let why = "hostNetwork must be true if pod contains any hostProcess containers";
         out.push(FieldError::invalid(&path.child("hostNetwork"), false, why));
     }
+    if !crate::gates::allows_privileged() {
+        out.push(FieldError::forbidden(path, "hostProcess containers are disallowed by cluster policy"));
+    }
 }
 
 /// Checks the `windowsOptions` of a security context.

@@ -76,6 +76,12 @@ pub(crate) fn declared_at(message: &str, field: &str) -> Option<usize> {
     None
 }
 
+/// Returns the field names of a definition in the order in which the Go struct declares them.
+pub fn declared_fields(definition: &str) -> impl Iterator<Item = &'static str> {
+    let line = TEXT.lines().find_map(|line| line.strip_prefix(definition)?.strip_prefix(' '));
+    line.unwrap_or_default().split(' ').filter_map(|tag| Some(tag.split_once('=')?.1))
+}
+
 /// Reads a body: the envelope and the object in it, with its `apiVersion` and `kind`.
 ///
 /// # Errors

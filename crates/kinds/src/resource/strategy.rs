@@ -70,6 +70,10 @@ pub struct MetadataChecks {
 impl MetadataChecks {
     /// Each write once, as most kinds have it.
     pub const ONCE: MetadataChecks = MetadataChecks { create: true, anew: 0, update: true, status: true };
+    /// An update also repeats the checks of a create.
+    pub(crate) const REPEATED: MetadataChecks = MetadataChecks { anew: 1, ..Self::ONCE };
+    /// Only the checks that all kinds share.
+    pub(crate) const GENERIC: MetadataChecks = MetadataChecks { create: false, anew: 0, update: false, status: false };
 }
 
 /// Parts of an object, each as the names on the way to it.

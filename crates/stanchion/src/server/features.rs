@@ -1,19 +1,19 @@
 //! What is served only where it is asked for: `--feature-gates` and `--runtime-config`, in upstream's form.
 
-use super::gates::Gates;
+use super::gates::{Gates, MUTATING_POLICIES};
 use clap::Args as ClapArgs;
 
 /// Flags about what is off by default.
 #[derive(ClapArgs, Debug)]
 #[group(skip)]
 pub struct Args {
-    /// Features that are on or off: MutatingAdmissionPolicy=true
+    /// Feature gates to enable or disable, for example ImageVolume=true
     #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', env = "STANCHION_FEATURE_GATES")]
     feature_gates: Vec<String>,
 
-    /// Versions of groups that are served: admissionregistration.k8s.io/v1alpha1=true
+    /// API versions to enable or disable, for example admissionregistration.k8s.io/v1alpha1=true
     #[arg(long, value_name = "GROUP/VERSION=BOOL,...", value_delimiter = ',', env = "STANCHION_RUNTIME_CONFIG")]
-    runtime_config: Vec<String>,
+    pub(super) runtime_config: Vec<String>,
 }
 
 /// What is on.
@@ -27,40 +27,30 @@ pub struct Features {
 
 /// The versions that [`Args::runtime_config`] can switch; the last one that names them counts.
 const ALPHA: [&str; 3] = ["admissionregistration.k8s.io/v1alpha1", "api/alpha", "api/all"];
-/// The feature that can be switched.
-const MUTATING: &str = "MutatingAdmissionPolicy";
-/// What names versions that are always served.
-const SERVED: [&str; 2] = ["api/ga", "api/beta"];
 
 impl Args {
-    /// Reads the flags. Of the features that upstream has, one can be switched here: of others that are set to what they
-    /// are not by default, a warning is logged. So it is of versions that are not here, and of those that always are.
+    /// Parses the flags and applies the feature gates to this process. Logs a warning for each gate that has no effect.
     ///
     /// # Errors
-    /// What is neither true nor false, and features that upstream does not have or lets nobody switch.
+    /// A value is not a boolean, or a gate is unknown or locked.
     pub fn read(&self) -> Result<Features, String> {
         let mut alpha = [None; ALPHA.len()];
         // Upstream's components have gates of their own; there is one here.
         let named = switches(&self.feature_gates)?.into_iter();
         let named: Vec<_> = named.map(|(name, on)| (name.strip_prefix("kube:").unwrap_or(name), on)).collect();
         let gates = Gates::with(&named).map_err(|why| format!("--feature-gates: {why}"))?;
-        let usual = Gates::default();
-        for (name, on) in named.iter().filter(|(name, on)| *name != MUTATING && usual.is_on(name) != *on) {
-            tracing::warn!(feature = name, on, "this feature gate changes nothing here");
+        for (name, enabled) in gates.unsupported() {
+            tracing::warn!(feature = name, enabled, "ignoring unsupported feature gate");
         }
+        gates.install();
         for (name, on) in switches(&self.runtime_config)? {
-            match ALPHA.iter().position(|known| *known == name) {
-                Some(place) => alpha[place] = Some(on),
-                None if on && (SERVED.contains(&name) || is_served(name)) => {}
-                None if is_served(name) || SERVED.contains(&name) => {
-                    tracing::warn!(version = name, "this version cannot be switched off");
-                }
-                None => tracing::warn!(version = name, "this version is not known here"),
+            if let Some(place) = ALPHA.iter().position(|known| *known == name) {
+                alpha[place] = Some(on);
             }
         }
         // What names the version itself goes before what names many.
         let served = alpha.into_iter().flatten().next().unwrap_or(false);
-        Ok(Features { mutating_policies: gates.is_on(MUTATING) && served, gates })
+        Ok(Features { mutating_policies: gates.is_on(MUTATING_POLICIES) && served, gates })
     }
 }
 
@@ -69,11 +59,6 @@ impl Features {
     pub fn optional(&self) -> Vec<&'static str> {
         if self.mutating_policies { kinds::optional().iter().map(|r| r.plural).collect() } else { Vec::new() }
     }
-}
-
-fn is_served(name: &str) -> bool {
-    let (group, version) = name.split_once('/').unwrap_or(("", name));
-    kinds::group_versions(group).contains(&version)
 }
 
 fn switches(texts: &[String]) -> Result<Vec<(&str, bool)>, String> {

@@ -1,5 +1,6 @@
 //! Upstream's feature gates as of 1.33: which there are, which are on, and which can be switched.
 
+use kinds::gates::Gate;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
@@ -106,6 +107,12 @@ const GATES: [(Stage, bool, &str); 9] = [
 
 const ALL_ALPHA: &str = "AllAlpha";
 const ALL_BETA: &str = "AllBeta";
+pub(super) const MUTATING_POLICIES: &str = "MutatingAdmissionPolicy";
+
+/// Returns whether the server implements both positions of a gate.
+fn is_supported(name: &str) -> bool {
+    [ALL_ALPHA, ALL_BETA, MUTATING_POLICIES].contains(&name) || Gate::ALL.iter().any(|(known, _)| *known == name)
+}
 
 /// All gates and whether they are on.
 #[derive(Clone, Debug)]
@@ -150,13 +157,29 @@ impl Gates {
         self.0.get(name).is_some_and(|(_, on)| *on)
     }
 
-    /// The gates as a metric, as upstream has it.
+    /// Returns the gates that were moved from their default but have no effect, with the requested position.
+    pub fn unsupported(&self) -> impl Iterator<Item = (&'static str, bool)> {
+        let defaults = Gates::default();
+        let positions = self.0.iter().map(|(name, (_, on))| (*name, *on));
+        positions.filter(move |(name, on)| !is_supported(name) && defaults.is_on(name) != *on)
+    }
+
+    /// Applies the gates that admit or drop fields to this process.
+    pub fn install(&self) {
+        for (name, gate) in Gate::ALL {
+            gate.set(self.is_on(name));
+        }
+    }
+
+    /// Returns the metric `kubernetes_feature_enabled`. A gate that was enabled but has no effect is reported as off.
     pub fn metric(&self) -> String {
         let name = "kubernetes_feature_enabled";
         let mut out = format!("# HELP {name} Whether a feature is on, by its stage.\n# TYPE {name} gauge\n");
+        let ignored: BTreeMap<&str, bool> = self.unsupported().collect();
         for (feature, (stage, on)) in &self.0 {
+            let on = *on && !ignored.contains_key(feature);
             // Writing to memory does not fail.
-            let _ = writeln!(out, "{name}{{name=\"{feature}\",stage=\"{}\"}} {}", stage.label(), u8::from(*on));
+            let _ = writeln!(out, "{name}{{name=\"{feature}\",stage=\"{}\"}} {}", stage.label(), u8::from(on));
         }
         out
     }
@@ -198,9 +221,10 @@ mod tests {
 
     #[test]
     fn the_metric_has_every_gate() {
-        let text = Gates::with(&[("WatchList", true)]).unwrap().metric();
+        let text = Gates::with(&[("ImageVolume", true), ("NodeLogQuery", true)]).unwrap().metric();
         for line in [
-            "kubernetes_feature_enabled{name=\"WatchList\",stage=\"BETA\"} 1",
+            "kubernetes_feature_enabled{name=\"ImageVolume\",stage=\"BETA\"} 1",
+            "kubernetes_feature_enabled{name=\"NodeLogQuery\",stage=\"BETA\"} 0",
             "kubernetes_feature_enabled{name=\"AllAlpha\",stage=\"ALPHA\"} 0",
             "kubernetes_feature_enabled{name=\"SidecarContainers\",stage=\"\"} 1",
         ] {

@@ -2,7 +2,7 @@
 
 use crate::check::{self, Errors};
 use crate::read::Read;
-use crate::resource::{Column, Resource, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::Value;
 use object::field::{FieldError, Path};
@@ -20,7 +20,7 @@ pub(super) const CONTROLLER_REVISIONS: Resource = Resource {
         });
         vec![object.name().into(), controller.into(), Value::Int(object.int("revision")), table::age(object, now)]
     },
-    strategy: Strategy { validate, validate_update, ..Strategy::PLAIN },
+    strategy: Strategy { metadata: MetadataChecks::REPEATED, validate, validate_update, ..Strategy::PLAIN },
     ..Resource::new(
         "apps",
         "ControllerRevision",
@@ -33,13 +33,16 @@ fn validate(object: &Value) -> Errors {
     let mut out = Errors::new();
     if !object.has("data") {
         out.push(FieldError::required(&Path::ROOT.child("data"), "data is mandatory"));
+    } else if object.sub("data").as_object().is_none() {
+        out.push(FieldError::required(&Path::ROOT.child("data"), "data must be a valid JSON object"));
     }
     check::not_negative(object, "revision", &Path::ROOT, &mut out);
     out
 }
 
 fn validate_update(new: &Value, old: &Value) -> Errors {
-    let mut out = validate(new);
+    let mut out = Errors::new();
+    check::not_negative(new, "revision", &Path::ROOT, &mut out);
     check::immutable(new, old, "data", &Path::ROOT, &mut out);
     out
 }

@@ -33,7 +33,7 @@ pub(super) const DAEMONSETS: Resource = Resource {
     ],
     cells,
     strategy: Strategy {
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         prepare_create,
         prepare_update,
         validate,
@@ -71,6 +71,10 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 fn default(object: &mut Value) {
+    // The annotation stands for a field of the internal type, so every decoded DaemonSet has it.
+    if object.annotation(TEMPLATE_GENERATION).is_none() {
+        set_template_generation(object, 0);
+    }
     let Some(spec) = object_mut(object, &["spec"]) else { return };
     if let Some(strategy) = object_mut(spec, &["updateStrategy"]) {
         default_text(strategy, "type", "RollingUpdate");
@@ -133,9 +137,9 @@ fn validate(object: &Value) -> Errors {
     if policy != "Always" {
         out.push(FieldError::not_supported(&pods.child("restartPolicy"), policy, &["Always"]));
     }
-    if let Some(seconds) = template.sub("spec").opt_int("activeDeadlineSeconds") {
-        let why = "activeDeadlineSeconds is not allowed in DaemonSet";
-        out.push(FieldError::invalid(&pods.child("activeDeadlineSeconds"), seconds, why));
+    if template.sub("spec").has("activeDeadlineSeconds") {
+        let why = "activeDeadlineSeconds in DaemonSet is not Supported";
+        out.push(FieldError::forbidden(&pods.child("activeDeadlineSeconds"), why));
     }
     check::not_negative(spec, "minReadySeconds", &path, &mut out);
     update_strategy(spec.sub("updateStrategy"), &path.child("updateStrategy"), &mut out);
@@ -166,12 +170,9 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
                 _ => {}
             }
         }
-        other => {
-            let kind = object::go::quote(other);
-            let shown = format!(
-                "apps.DaemonSetUpdateStrategy{{Type:{kind}, RollingUpdate:(*apps.RollingUpdateDaemonSet)(nil)}}"
-            );
-            out.push(FieldError::not_supported(path, Shown::raw(shown), &["RollingUpdate", "OnDelete"]));
+        _ => {
+            let shown = gostruct::dump("apps.v1.DaemonSetUpdateStrategy", strategy);
+            out.push(FieldError::not_supported(path, shown, &["RollingUpdate", "OnDelete"]));
         }
     }
 }

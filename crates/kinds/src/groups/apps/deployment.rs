@@ -9,7 +9,7 @@ use crate::resource::{Column, Generation, Resource, Strategy, Subresource, Versi
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
-use object::{Map, Value, go};
+use object::{Map, Value};
 
 /// The annotation that stands for a field of older versions: to which revision to go back.
 const ROLLBACK_TO: &str = "deprecated.deployment.rollback.to";
@@ -146,10 +146,9 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
             }
             check::not_more_than_all(unavailable, &unavailable_path, out);
         }
-        other => {
-            let rolling = if strategy.has("rollingUpdate") { "&" } else { "(*apps.RollingUpdateDeployment)(nil)" };
-            let shown = format!("apps.DeploymentStrategy{{Type:{}, RollingUpdate:{rolling}}}", go::quote(other));
-            out.push(FieldError::not_supported(path, Shown::raw(shown), &["Recreate", "RollingUpdate"]));
+        _ => {
+            let shown = gostruct::dump("apps.v1.DeploymentStrategy", strategy);
+            out.push(FieldError::not_supported(path, shown, &["Recreate", "RollingUpdate"]));
         }
     }
 }

@@ -26,7 +26,7 @@ pub(super) const REPLICASETS: Resource = Resource {
     ],
     cells,
     strategy: Strategy {
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         prepare_status: workload::drop_terminating,
         validate,
         validate_update,

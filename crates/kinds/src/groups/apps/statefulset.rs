@@ -2,13 +2,14 @@
 
 use super::workload::{self, STRATEGY, Workload};
 use crate::check::{self, Errors};
+use crate::gostruct;
 use crate::pod;
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use crate::resource::{Column, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
-use object::{Map, Value, go, names};
+use object::{Map, Value, names};
 
 pub(super) const STATEFULSETS: Resource = Resource {
     short_names: &["sts"],
@@ -26,7 +27,7 @@ pub(super) const STATEFULSETS: Resource = Resource {
         // Pods have the name for a host name.
         name: names::dns1123_label,
         drop_disabled,
-        validate,
+        validate: validate_create,
         validate_update,
         validate_status,
         warnings,
@@ -85,8 +86,8 @@ fn default(object: &mut Value) {
         pod::default_template(template);
     }
     for claim in list_mut(spec, "volumeClaimTemplates") {
-        default_text(claim, "apiVersion", "v1");
-        default_text(claim, "kind", "PersistentVolumeClaim");
+        claim.set_at(&["apiVersion"], "v1".into());
+        claim.set_at(&["kind"], "PersistentVolumeClaim".into());
         claim.object_entry("status").get_or_insert("phase", || "Pending".into());
         if let Some(spec) = object_mut(claim, &["spec"]) {
             pod::default_claim_spec(spec);
@@ -137,12 +138,9 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
             }
         }
         "RollingUpdate" => check::not_negative(rolling, "partition", &at, out),
-        other => {
-            let shown = format!(
-                "apps.StatefulSetUpdateStrategy{{Type:{}, RollingUpdate:(*apps.RollingUpdateStatefulSetStrategy)(nil)}}",
-                go::quote(other)
-            );
-            out.push(FieldError::invalid(path, Shown::raw(shown), "must be 'RollingUpdate' or 'OnDelete'"));
+        _ => {
+            let shown = gostruct::dump("apps.v1.StatefulSetUpdateStrategy", strategy);
+            out.push(FieldError::invalid(path, shown, "must be 'RollingUpdate' or 'OnDelete'"));
         }
     }
 }
@@ -215,5 +213,15 @@ fn validate_status(new: &Value, old: &Value) -> Errors {
         out.push(FieldError::invalid(&path.child("availableReplicas"), status.int("availableReplicas"), why));
     }
     workload::collision_count(new, old, &mut out);
+    out
+}
+
+/// Validates a new StatefulSet. `serviceName` is immutable, so updates tolerate an invalid one.
+fn validate_create(object: &Value) -> Errors {
+    let mut out = validate(object);
+    let service = object.sub("spec").text("serviceName");
+    if !service.is_empty() {
+        check::name(names::dns1123_label, service, &Path::ROOT.child("spec.serviceName"), &mut out);
+    }
     out
 }

@@ -108,7 +108,8 @@ fn write_metric(metric: &Value, side: Side) -> String {
         let value = metric.sub(source);
         let mut inner: Vec<(String, String)> = Vec::new();
         for (path, name) in *fields {
-            let Some(found) = value.at(&side.path(path)).filter(|v| !v.is_null()) else { continue };
+            let zero = is_always_written(source, name, side).then(|| Value::from("0"));
+            let Some(found) = value.at(&side.path(path)).filter(|v| !v.is_null()).or(zero.as_ref()) else { continue };
             let text =
                 if *name == "target" { pick(found, &["kind", "name", "apiVersion"]) } else { json::to_string(found) };
             inner.push((side.name(name), text));
@@ -146,16 +147,50 @@ fn read_metric(metric: &Value, side: Side) -> Value {
     out
 }
 
-fn write_rules(rules: &Value) -> String {
-    let mut members: Vec<(&str, String)> = ["stabilizationWindowSeconds", "selectPolicy"]
-        .into_iter()
-        .filter(|k| rules.has(k))
-        .map(|k| (k, json::to_string(rules.sub(k))))
-        .collect();
-    let policies: Vec<String> =
-        rules.list("policies").iter().map(|p| pick(p, &["type", "value", "periodSeconds"])).collect();
-    members.push(("policies", format!("[{}]", policies.join(","))));
-    ordered(&members)
+/// Returns whether version 1 holds a quantity by value, so that it is written even if it is unset.
+fn is_always_written(source: &str, name: &str, side: Side) -> bool {
+    matches!(
+        (source, name, side),
+        ("object", "+Value", _)
+            | ("pods", "+AverageValue", _)
+            | ("resource" | "containerResource", "+AverageValue", Side::Current)
+            | ("external", "+Value", Side::Current)
+    )
+}
+
+/// The fields of a behavior, of its rules, and of their policies. The annotation holds them under their Go names.
+const BEHAVIOR_FIELDS: [&[&str]; 3] = [
+    &["scaleUp", "scaleDown"],
+    &["stabilizationWindowSeconds", "selectPolicy", "policies", "tolerance"],
+    &["type", "value", "periodSeconds"],
+];
+
+fn write_behavior(value: &Value, levels: &[&[&str]]) -> String {
+    match (value, levels) {
+        (Value::Array(items), _) => {
+            format!("[{}]", items.iter().map(|item| write_behavior(item, levels)).collect::<Vec<_>>().join(","))
+        }
+        (Value::Object(_), [keys, below @ ..]) => {
+            let member = |key: &&str| {
+                format!("\"{}{}\":{}", key[..1].to_uppercase(), &key[1..], write_behavior(value.sub(key), below))
+            };
+            format!("{{{}}}", keys.iter().map(member).collect::<Vec<_>>().join(","))
+        }
+        _ => json::to_string(value),
+    }
+}
+
+fn read_behavior(value: &Value, levels: &[&[&str]]) -> Value {
+    match (value, levels) {
+        (Value::Array(items), _) => Value::Array(items.iter().map(|item| read_behavior(item, levels)).collect()),
+        (Value::Object(members), [keys, below @ ..]) => {
+            let known = members.iter().filter(|(_, value)| !value.is_null()).filter_map(|(name, value)| {
+                Some((*keys.iter().find(|key| key.eq_ignore_ascii_case(name))?, read_behavior(value, below)))
+            });
+            Value::Object(known.collect())
+        }
+        _ => value.clone(),
+    }
 }
 
 pub(super) fn to_stored(object: &mut Value) {
@@ -165,24 +200,26 @@ pub(super) fn to_stored(object: &mut Value) {
         let value = value.unwrap_or_default();
         value.as_array().unwrap_or_default().iter().map(|m| read_metric(m, side)).collect()
     };
-    let mut metrics: Vec<Value> = Vec::new();
+    let mut metrics = list(annotated(object, METRICS), Side::Target);
     if let Some(percent) = object.sub("spec").opt_int("targetCPUUtilizationPercentage") {
         metrics.push(cpu(percent));
     }
-    metrics.extend(list(annotated(object, METRICS), Side::Target));
+
     if metrics.is_empty() {
         metrics.push(cpu(80));
     }
     object.set_at(&["spec", "metrics"], Value::Array(metrics));
     object.remove_at(&["spec", "targetCPUUtilizationPercentage"]);
     if let Some(behavior) = annotated(object, BEHAVIOR) {
-        object.set_at(&["spec", "behavior"], behavior);
+        object.set_at(&["spec", "behavior"], read_behavior(&behavior, &BEHAVIOR_FIELDS));
     }
     if let Some(conditions) = annotated(object, CONDITIONS) {
         object.set_at(&["status", "conditions"], conditions);
     }
     let mut current = list(annotated(object, CURRENT), Side::Current);
-    if let Some(percent) = object.sub("status").opt_int("currentCPUUtilizationPercentage") {
+    if let Some(percent) =
+        object.sub("status").opt_int("currentCPUUtilizationPercentage").filter(|_| current.is_empty())
+    {
         let mut status = Value::Null;
         status.set_at(&["type"], "Resource".into());
         status.set_at(&["resource", "name"], "cpu".into());
@@ -211,9 +248,11 @@ pub(super) fn from_stored(object: &mut Value) {
         let mut percent = None;
         let mut others: Vec<String> = Vec::new();
         for metric in &metrics {
-            match is_cpu(metric, side.word()) {
-                Some(value) if percent.is_none() => percent = Some(value),
-                _ => others.push(write_metric(metric, side)),
+            let utilization = is_cpu(metric, side.word());
+            percent = percent.or(utilization);
+            // The annotation of the status repeats the CPU metric.
+            if utilization.is_none() || matches!(side, Side::Current) {
+                others.push(write_metric(metric, side));
             }
         }
         if let Some(percent) = percent {
@@ -224,12 +263,7 @@ pub(super) fn from_stored(object: &mut Value) {
         }
     }
     if let Some(behavior) = object.remove_at(&["spec", "behavior"]).filter(|b| !b.is_null()) {
-        let members: Vec<(&str, String)> = ["scaleUp", "scaleDown"]
-            .into_iter()
-            .filter(|k| behavior.has(k))
-            .map(|k| (k, write_rules(behavior.sub(k))))
-            .collect();
-        annotations.push((BEHAVIOR, ordered(&members)));
+        annotations.push((BEHAVIOR, write_behavior(&behavior, &BEHAVIOR_FIELDS)));
     }
     if let Some(Value::Array(conditions)) = object.remove_at(&["status", "conditions"]) {
         let keys = ["type", "status", "lastTransitionTime", "reason", "message"];

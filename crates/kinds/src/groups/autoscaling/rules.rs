@@ -178,7 +178,11 @@ fn metric_target(target: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     for key in ["value", "averageValue"] {
         if let Some(quantity) = check::quantity(target.sub(key)).filter(|q| !q.sign().is_gt()) {
-            out.push(FieldError::invalid(&path.child(key), quantity.to_string().as_str(), "must be positive"));
+            out.push(FieldError::invalid(
+                &path.child(key),
+                object::field::Shown::raw(quantity.go_syntax_with_text()),
+                "must be positive",
+            ));
         }
     }
     check::positive(target, "averageUtilization", path, out);

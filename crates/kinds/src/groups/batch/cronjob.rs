@@ -1,6 +1,6 @@
 //! CronJobs.
 
-use super::job::{default_spec, warnings_of_spec};
+use super::job::warnings_of_spec;
 use super::job_checks::template_of_job;
 use crate::check::{self, Errors};
 use crate::pod;
@@ -100,8 +100,8 @@ fn default(object: &mut Value) {
     default_to(spec, "suspend", false);
     default_to(spec, "successfulJobsHistoryLimit", 3);
     default_to(spec, "failedJobsHistoryLimit", 1);
-    if let Some(job) = object_mut(spec, &["jobTemplate", "spec"]) {
-        default_spec(job);
+    if let Some(template) = object_mut(spec, &["jobTemplate", "spec", "template"]) {
+        pod::default_template(template);
     }
 }
 
@@ -171,7 +171,9 @@ fn time_zone(zone: &str, path: &Path<'_>, out: &mut Errors) {
         ));
     }
     // Go knows these two without a table.
-    if !matches!(zone, "UTC" | "Local") && jiff::tz::TimeZone::get(zone).is_err() {
+    if !matches!(zone, "UTC" | "Local")
+        && !jiff::tz::TimeZone::get(zone).is_ok_and(|found| found.iana_name() == Some(zone))
+    {
         out.push(FieldError::invalid(path, zone, format!("unknown time zone {zone}")));
     }
 }

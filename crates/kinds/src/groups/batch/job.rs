@@ -2,6 +2,7 @@
 
 use super::job_checks::{NAME, UID, validate, validate_update};
 use super::job_status::validate_status;
+use crate::gates::Gate;
 use crate::pod;
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use crate::resource::{
@@ -36,6 +37,12 @@ pub(super) const JOBS: Resource = Resource {
         reset_status: STATUS_LEAVES,
         propagation: Propagation::Orphan,
         template: &["spec", "template"],
+        drop_disabled: |object, old| {
+            if old.is_null() {
+                Gate::JobManagedBy.drop_field(object, old, &["spec", "managedBy"]);
+            }
+            Gate::JobPodReplacementPolicy.drop_field(object, old, &["spec", "podReplacementPolicy"]);
+        },
         prepare_create,
         validate,
         validate_update,
@@ -46,7 +53,7 @@ pub(super) const JOBS: Resource = Resource {
             out.extend(warnings_of_spec(object, old, &["spec"]));
             out
         },
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         delete_warning: "child pods are preserved by default when jobs are deleted; set \
                          propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress \
                          this warning",
@@ -121,12 +128,13 @@ fn default(object: &mut Value) {
     default_to(spec, "manualSelector", false);
     default_to(spec, "suspend", false);
     let replacement = if spec.has("podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
-    default_to(spec, "podReplacementPolicy", replacement);
+    if Gate::JobPodReplacementPolicy.is_enabled() {
+        default_to(spec, "podReplacementPolicy", replacement);
+    }
     default_spec(spec);
 }
 
-/// Defaults that templates of jobs have too.
-pub(super) fn default_spec(spec: &mut Value) {
+fn default_spec(spec: &mut Value) {
     if let Some(policy) = object_mut(spec, &["podFailurePolicy"]) {
         for rule in list_mut(policy, "rules") {
             for pattern in list_mut(rule, "onPodConditions") {
@@ -171,10 +179,8 @@ fn prepare_create(object: &mut Value, _: &Context<'_>) {
     let (name, uid) = (object.name().to_owned(), object.meta_str("uid").to_owned());
     let labels = object.object_entry("spec").object_entry("template").object_entry("metadata").object_entry("labels");
     for (keys, value) in [(NAME, &name), (UID, &uid)] {
-        if !labels.contains_key(keys[0]) {
-            for key in keys {
-                labels.insert(key, value.as_str());
-            }
+        for key in keys {
+            labels.get_or_insert(key, || value.as_str().into());
         }
     }
     let selector = object.object_entry("spec").object_entry("selector").object_entry("matchLabels");

@@ -84,7 +84,7 @@ fn spec(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     let labels = spec.sub("template").sub("metadata").members("labels");
     let readable = object::selector::Labels::from_object(spec.sub("selector")).is_ok();
-    if spec.has("selector") && readable && !check::selector_matches(spec.sub("selector"), labels) {
+    if (readable || !spec.has("selector")) && !check::selector_matches(spec.sub("selector"), labels) {
         crate::groups::apps::mismatch(labels, path, out);
     }
 }
@@ -134,7 +134,7 @@ pub(super) fn template_of_job(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         if indexed {
             success_policy(spec, &at, out);
         } else {
-            let shown = spec.sub("successPolicy");
+            let shown = gostruct::dump("batch.v1.SuccessPolicy", spec.sub("successPolicy"));
             out.push(FieldError::invalid(&at, shown, "requires indexed completion mode"));
         }
     }
@@ -359,7 +359,12 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
         let shown = Shown::raw(gostruct::pod_template(now.sub("template")));
         out.push(FieldError::invalid(&path.child("template"), shown, check::IMMUTABLE));
     }
-    for key in ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] {
+    for (key, ty) in [("podFailurePolicy", "batch.v1.PodFailurePolicy"), ("successPolicy", "batch.v1.SuccessPolicy")] {
+        if now.sub(key) != was.sub(key) {
+            out.push(FieldError::invalid(&path.child(key), gostruct::dump(ty, now.sub(key)), check::IMMUTABLE));
+        }
+    }
+    for key in ["completionMode", "backoffLimitPerIndex", "managedBy"] {
         check::immutable(now, was, key, &path, &mut out);
     }
     out

@@ -2,7 +2,7 @@
 
 use crate::check::{self, Errors};
 use crate::read::Read;
-use crate::resource::{Column, Resource, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::Value;
 use object::field::{ErrorKind, FieldError, Path};
@@ -17,7 +17,7 @@ pub(super) const CONFIGMAPS: Resource = Resource {
         let count = object.members("data").len() + object.members("binaryData").len();
         vec![object.name().into(), Value::Int(count as i64), table::age(object, now)]
     },
-    strategy: Strategy { validate, validate_update, ..Strategy::PLAIN },
+    strategy: Strategy { metadata: MetadataChecks::REPEATED, validate, validate_update, ..Strategy::PLAIN },
     ..Resource::new("", "ConfigMap", "configmaps", &[Version::stored("v1", "io.k8s.api.core.v1.ConfigMap")])
 };
 
@@ -40,7 +40,7 @@ fn validate(object: &Value) -> Errors {
     }
     if total > MAX_DATA {
         let why = format!("may not be more than {MAX_DATA} bytes");
-        out.push(FieldError { kind: ErrorKind::TooLong, field: String::new(), value: None, detail: why });
+        out.push(FieldError { kind: ErrorKind::TooLong, field: "[]".to_owned(), value: None, detail: why });
     }
     out
 }

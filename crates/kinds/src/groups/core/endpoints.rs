@@ -3,7 +3,7 @@
 use crate::check::{self, Errors};
 use crate::net;
 use crate::read::{Read, default_text, list_mut};
-use crate::resource::{Column, Resource, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::Value;
 use object::field::{FieldError, Path};
@@ -16,6 +16,7 @@ pub(super) const ENDPOINTS: Resource = Resource {
     cells: |object, now| vec![object.name().into(), shown(object).into(), table::age(object, now)],
     strategy: Strategy {
         create_on_update: true,
+        metadata: MetadataChecks::REPEATED,
         validate,
         validate_update: |new, _| validate(new),
         warnings,

@@ -2,7 +2,7 @@
 
 use crate::check::{self, Errors};
 use crate::read::Read;
-use crate::resource::{Column, Propagation, Resource, SelectableField, Storage, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Propagation, Resource, SelectableField, Storage, Strategy, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
@@ -17,6 +17,7 @@ pub(super) const EVENTS: Resource = Resource {
     strategy: Strategy {
         name: names::path_segment,
         create_on_update: true,
+        metadata: MetadataChecks::GENERIC,
         propagation: Propagation::Unsupported,
         validate: |object| validate(object, "reportingComponent"),
         validate_update: |object, _| validate(object, "reportingComponent"),
@@ -61,7 +62,7 @@ const EVENT_FIELDS: &[SelectableField] = &[
     SelectableField { name: "type", value: |object| object.text("type").to_owned() },
 ];
 
-pub(crate) fn source(object: &Value) -> String {
+fn source(object: &Value) -> String {
     match object.sub("source").text("component") {
         "" => object.text("reportingComponent").to_owned(),
         component => component.to_owned(),

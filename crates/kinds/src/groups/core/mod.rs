@@ -19,7 +19,7 @@ mod volume;
 mod volumeclaim;
 
 pub(crate) use endpoints::special as special_address;
-pub(crate) use event::{EVENT_COLUMNS, event_cells, source as event_source, validate as validate_event};
+pub(crate) use event::{EVENT_COLUMNS, event_cells, validate as validate_event};
 pub(crate) use volume::inline_volume;
 
 use crate::resource::Resource;

@@ -2,9 +2,10 @@
 
 use crate::check::Errors;
 use crate::finalize::finalizer_name;
-use crate::read::Read;
+use crate::read::{Read, default_text, object_mut};
 use crate::resource::{
-    CHANGE_VERBS, Column, Context, Generation, Resource, SelectableField, Strategy, Subresource, Version,
+    CHANGE_VERBS, Column, Context, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource,
+    Version,
 };
 use crate::table;
 use object::field::{FieldError, Path};
@@ -30,6 +31,7 @@ pub(super) const NAMESPACES: Resource = Resource {
     strategy: Strategy {
         name: names::dns1123_label,
         generation: Generation::None,
+        metadata: MetadataChecks::REPEATED,
         reset: &[&["status"]],
         reset_status: &[&["spec"]],
         prepare_create,
@@ -47,6 +49,9 @@ pub(super) const NAMESPACES: Resource = Resource {
 };
 
 fn default(object: &mut Value) {
+    if let Some(status) = object_mut(object, &["status"]) {
+        default_text(status, "phase", "Active");
+    }
     let name = object.name().to_owned();
     if !name.is_empty() {
         object.metadata_mut().object_entry("labels").insert(NAME_LABEL, name);

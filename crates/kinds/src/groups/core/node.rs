@@ -1,10 +1,12 @@
 //! Nodes.
 
 use crate::check::{self, Errors};
+use crate::gates::Gate;
+use crate::gostruct;
 use crate::net;
 use crate::pod::resources;
 use crate::read::{Read, object_mut};
-use crate::resource::{Column, Generation, Resource, SelectableField, Strategy, Subresource, Version};
+use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
@@ -36,6 +38,7 @@ pub(super) const NODES: Resource = Resource {
     }],
     strategy: Strategy {
         generation: Generation::None,
+        metadata: MetadataChecks::REPEATED,
         drops_on_create: false,
         drop_disabled,
         prepare_status: |object, old, _| drop_config(object, old),
@@ -133,6 +136,7 @@ fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
 
 /// Drops where a kubelet's configuration was once taken from, and what a new node says of it.
 fn drop_disabled(object: &mut Value, old: &Value) {
+    Gate::SupplementalGroupsPolicy.drop_field(object, old, &["status", "features"]);
     if object.sub("spec").has("configSource") {
         object.remove_at(&["spec", "configSource"]);
     }
@@ -165,6 +169,10 @@ fn validate(object: &Value) -> Errors {
     amounts(object, &mut out);
     let meta = Path::ROOT.child("metadata");
     taints(spec.list("taints"), &meta.child("taints"), &mut out);
+    annotated_taints(object, &mut out);
+    if let Some(capacity) = object.sub("status").sub("nodeInfo").sub("swap").opt_int("capacity").filter(|c| *c <= 0) {
+        out.push(FieldError::invalid(&meta.child("nodeSwapStatus.capacity"), capacity, "must be greater than zero"));
+    }
     let path = Path::ROOT.child("spec");
     let cidrs = path.child("podCIDRs");
     let list = spec.strings("podCIDRs");
@@ -177,9 +185,6 @@ fn validate(object: &Value) -> Errors {
             let why = "may specify no more than one CIDR for each IP family";
             let shown = Shown::raw(object::go::string_list(&list));
             out.push(FieldError::invalid(&cidrs, shown, why));
-        }
-        for (i, cidr) in list.iter().enumerate().filter(|(i, cidr)| list.iter().take(*i).any(|c| c == *cidr)) {
-            out.push(FieldError::duplicate(&cidrs.index(i), *cidr));
         }
     }
     out
@@ -198,7 +203,7 @@ fn taints(list: &[Value], path: &Path<'_>, out: &mut Errors) {
         let pair = (taint.text("key"), taint.text("effect"));
         if seen.contains(&pair) {
             let why = "taints must be unique by key and effect pair".to_owned();
-            let mut error = FieldError::duplicate(&at, taint);
+            let mut error = FieldError::duplicate(&at, gostruct::dump("core.v1.Taint", taint));
             error.detail = why;
             out.push(error);
         }
@@ -229,12 +234,23 @@ fn validate_changes(new: &Value, old: &Value) -> Errors {
         let why = "node updates may not change podCIDR except from \"\" to valid";
         out.push(FieldError::forbidden(&path.child("podCIDRs"), why));
     }
+    annotated_taints(new, &mut out);
+    if spec.text("externalID") != before.text("externalID") {
+        out.push(FieldError::forbidden(&path.child("externalID"), "may not be updated"));
+    }
     let provider = before.text("providerID");
     if !provider.is_empty() && spec.text("providerID") != provider {
         let why = "node updates may not change providerID except from \"\" to valid";
         out.push(FieldError::forbidden(&path.child("providerID"), why));
     }
     out
+}
+
+fn annotated_taints(object: &Value, out: &mut Errors) {
+    const KEY: &str = "scheduler.alpha.kubernetes.io/taints";
+    let path = Path::ROOT.child("metadata.annotations");
+    let list = check::annotation_list(object, KEY, "Taint", &path, out);
+    taints(&list, &path.child(KEY), out);
 }
 
 #[cfg(test)]

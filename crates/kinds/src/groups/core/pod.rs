@@ -5,7 +5,8 @@ use crate::check::Errors;
 use crate::pod::{self, APP_ARMOR};
 use crate::read::{Read, list_mut, object_mut};
 use crate::resource::{
-    CHANGE_VERBS, Column, Context, Ended, Generation, Resource, SelectableField, Strategy, Subresource, Version,
+    CHANGE_VERBS, Column, Context, Ended, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource,
+    Version,
 };
 use crate::table;
 use jiff::Timestamp;
@@ -65,6 +66,7 @@ pub(super) const PODS: Resource = Resource {
         reset: &[&["status"]],
         reset_status: &[&["spec"], &["metadata", "ownerReferences"], &["metadata", "deletionTimestamp"]],
         graceful: true,
+        metadata: MetadataChecks::REPEATED,
         returns_deleted: true,
         prepare_create,
         prepare_update: |object, old, _| pod::drop_disabled(object, old),
@@ -123,9 +125,6 @@ pub(super) const POD_TEMPLATES: Resource = Resource {
 
 /// `serviceAccount` is the old name of `serviceAccountName`, and always the same.
 fn default(object: &mut Value) {
-    if let Some(spec) = object.get_mut("spec").filter(|s| s.as_object().is_some()) {
-        accounts(spec);
-    }
     addresses(object);
     pod::default_pod(object);
 }
@@ -143,25 +142,11 @@ fn addresses(object: &mut Value) {
     }
 }
 
-/// Keeps the two names of the account alike.
-fn accounts(spec: &mut Value) {
-    let name = match spec.text("serviceAccountName") {
-        "" => spec.text("serviceAccount").to_owned(),
-        name => name.to_owned(),
-    };
-    if !name.is_empty() {
-        spec.set_at(&["serviceAccountName"], name.as_str().into());
-        spec.set_at(&["serviceAccount"], name.into());
-    }
-}
-
-fn prepare_create(object: &mut Value, _: &Context<'_>) {
+fn prepare_create(object: &mut Value, context: &Context<'_>) {
     pod::drop_disabled(object, &Value::Null);
     apply_match_label_keys(object);
     sync_app_armor(object);
-    if object.sub("spec").int("terminationGracePeriodSeconds") < 0 {
-        object.set_at(&["spec", "terminationGracePeriodSeconds"], Value::Int(1));
-    }
+
     let mut status = map! { "phase" => "Pending", "qosClass" => pod::qos_class(object.sub("spec")) };
     if !object.sub("spec").list("schedulingGates").is_empty() {
         status.insert(
@@ -169,7 +154,7 @@ fn prepare_create(object: &mut Value, _: &Context<'_>) {
             vec![map! {
                 "type" => "PodScheduled", "status" => "False", "reason" => "SchedulingGated",
                 "message" => "Scheduling is blocked due to non-empty scheduling gates",
-                "lastProbeTime" => Value::Null, "lastTransitionTime" => Value::Null,
+                "lastProbeTime" => Value::Null, "lastTransitionTime" => super::volume::now(context),
             }],
         );
     }

@@ -172,7 +172,7 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     let (meta, status) = (Path::ROOT.child("metadata"), Path::ROOT.child("status"));
     let (value, before) = (new.sub("status"), old.sub("status"));
     pod::annotation_updates(new, old, &meta.child("annotations"), &mut out);
-    let conditions = meta.child("conditions");
+    let conditions = status.child("conditions");
     for (i, condition) in value.list("conditions").iter().enumerate() {
         let kind = condition.text("type");
         if !matches!(kind, "PodScheduled" | "Ready" | "Initialized") {
@@ -190,7 +190,11 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     for list in ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"] {
         let policy = if list.starts_with("eph") { "Never" } else { old.sub("spec").text("restartPolicy") };
         restarts(list, policy, new, old, &status.child(list), &mut out);
+        for (i, container) in value.list(list).iter().enumerate() {
+            pod::container_user(container, new.sub("spec"), &status.child(list).index(i), &mut out);
+        }
     }
+    pod::claim_statuses(new, &mut out);
     pod_ips(value, &status, &mut out);
     host_ips(value, &status, &mut out);
     out
@@ -259,12 +263,6 @@ fn families(status: &Value, key: &str, ty: &str, path: &Path<'_>, out: &mut Erro
         let all: Vec<String> = list.iter().map(shown).collect();
         let all = Shown::raw(format!("[]{ty}{{{}}}", all.join(", ")));
         out.push(FieldError::invalid(path, all, "may specify no more than one IP for each IP family"));
-    }
-    for (i, ip) in list.iter().enumerate() {
-        if list.iter().take(i).any(|earlier| earlier.text("ip") == ip.text("ip")) {
-            let one = Shown::raw(shown(ip));
-            out.push(FieldError::duplicate(&path.index(i), one));
-        }
     }
 }
 

@@ -4,7 +4,7 @@ use crate::check::{self, Errors, quantity};
 use crate::pod::resources;
 use crate::quantity::Quantity;
 use crate::read::{Read, list_mut, object_mut};
-use crate::resource::{Column, Context, Generation, Resource, Strategy, Subresource, Version};
+use crate::resource::{Column, Context, Generation, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
@@ -24,6 +24,7 @@ pub(super) const RESOURCE_QUOTAS: Resource = Resource {
             let (now, was) = (new.sub("spec"), old.sub("spec"));
             let mut scopes = [now.strings("scopes"), was.strings("scopes")];
             scopes.iter_mut().for_each(|s| s.sort_unstable());
+            scopes.iter_mut().for_each(Vec::dedup);
             if scopes[0] != scopes[1] {
                 let path = Path::ROOT.child("spec");
                 let shown = check::go_list("core.ResourceQuotaScope", &now.strings("scopes"));
@@ -90,25 +91,13 @@ const SCOPES: [&str; 7] = [
 
 /// Whether a quota with this scope may count this resource.
 fn counts(scope: &str, resource: &str) -> bool {
-    const PODS: [&str; 9] = [
-        "cpu",
-        "memory",
-        "requests.cpu",
-        "requests.memory",
-        "limits.cpu",
-        "limits.memory",
-        "pods",
-        "ephemeral-storage",
-        "requests.ephemeral-storage",
-    ];
+    const PODS: [&str; 7] = ["cpu", "memory", "requests.cpu", "requests.memory", "limits.cpu", "limits.memory", "pods"];
     match scope {
         "BestEffort" => resource == "pods",
         "CrossNamespacePodAffinity" | "PriorityClass" | "Terminating" | "NotTerminating" | "NotBestEffort" => {
             PODS.contains(&resource)
-                || matches!(resource, "limits.ephemeral-storage" | "count/pods")
-                || resource.starts_with("hugepages-")
-                || resource.starts_with("requests.hugepages-")
         }
+        "VolumeAttributesClass" => matches!(resource, "persistentvolumeclaims" | "requests.storage"),
         _ => true,
     }
 }
@@ -117,11 +106,11 @@ fn counts(scope: &str, resource: &str) -> bool {
 const MAX_ERRORS: usize = 100;
 
 /// How many resources of a quota each of the standard scopes cannot be applied to.
-struct Misapplied([usize; 6]);
+struct Misapplied([usize; SCOPES.len()]);
 
 impl Misapplied {
     fn new(spec: &Value) -> Self {
-        let mut out = [0; 6];
+        let mut out = [0; SCOPES.len()];
         for name in spec.members("hard").keys().filter(|name| resources::is_standard_for_quota(name)) {
             for (count, scope) in out.iter_mut().zip(SCOPES) {
                 *count += usize::from(!counts(scope, name));
@@ -144,7 +133,7 @@ fn scopes(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     let shown = || check::go_list("core.ResourceQuotaScope", &list);
     let misapplied = Misapplied::new(spec);
     for scope in &list {
-        if !SCOPES[..6].contains(scope) && out.len() < MAX_ERRORS {
+        if !SCOPES.contains(scope) && out.len() < MAX_ERRORS {
             out.push(FieldError::invalid(path, shown(), "unsupported scope"));
         }
         misapplied.tell(scope, path, shown, out);
@@ -160,12 +149,15 @@ fn scope_selector(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     let misapplied = Misapplied::new(spec);
     for expression in list {
         let (scope, values) = (expression.text("scopeName"), expression.strings("values"));
-        if !SCOPES[..6].contains(&scope) {
+        if !SCOPES.contains(&scope) {
             out.push(FieldError::invalid(&at.child("scopeName"), scope, "unsupported scope"));
         }
         misapplied.tell(scope, &at, || shown_selector(list), out);
         let operator = expression.text("operator");
-        if SCOPES[..6].contains(&scope) && scope != "PriorityClass" && operator != "Exists" {
+        if SCOPES.contains(&scope)
+            && !matches!(scope, "PriorityClass" | "VolumeAttributesClass")
+            && operator != "Exists"
+        {
             let why = "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, \
                        ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
                        ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
@@ -220,6 +212,7 @@ pub(super) const LIMIT_RANGES: Resource = Resource {
     strategy: Strategy {
         create_on_update: true,
         prepare_create: name_limits,
+        metadata: MetadataChecks { update: false, ..MetadataChecks::REPEATED },
         validate: validate_limits,
         validate_update: |new, _| validate_limits(new),
         ..Strategy::PLAIN

@@ -4,7 +4,7 @@ use crate::check::{self, Errors};
 use crate::groups::apps::{Workload, available_are_ready, mismatch, replica_status, validate_workload_template};
 use crate::pod;
 use crate::read::{Read, default_to, object_mut};
-use crate::resource::{Column, Propagation, Resource, SelectableField, Strategy, Subresource, Version};
+use crate::resource::{Column, MetadataChecks, Propagation, Resource, SelectableField, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
@@ -31,6 +31,7 @@ pub(super) const REPLICATION_CONTROLLERS: Resource = Resource {
     }],
     strategy: Strategy {
         propagation: Propagation::Orphan,
+        metadata: MetadataChecks::REPEATED,
         template: &["spec", "template"],
         validate,
         // Upstream runs the same checks twice, and reports what they find as often.

@@ -4,7 +4,7 @@ use super::configmap::{MAX_DATA, decoded_length, unchanged_if_immutable};
 use crate::check::{self, Errors};
 use crate::pem;
 use crate::read::{Read, default_text};
-use crate::resource::{Column, Resource, SelectableField, Strategy, Version};
+use crate::resource::{Column, MetadataChecks, Resource, SelectableField, Strategy, Version};
 use crate::table;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -18,7 +18,7 @@ pub(super) const SECRETS: Resource = Resource {
         vec![object.name().into(), object.text("type").into(), Value::Int(count), table::age(object, now)]
     },
     selectable: &[SelectableField { name: "type", value: |object| object.text("type").to_owned() }],
-    strategy: Strategy { validate, validate_update, warnings, ..Strategy::PLAIN },
+    strategy: Strategy { metadata: MetadataChecks::REPEATED, validate, validate_update, warnings, ..Strategy::PLAIN },
     ..Resource::new(
         "",
         "Secret",

@@ -3,7 +3,7 @@
 use super::service_checks::{status_warnings, validate, validate_status, validate_update, warnings};
 use super::service_given::{prepare_create, prepare_update};
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
-use crate::resource::{Column, Generation, Resource, SelectableField, Strategy, Subresource, Version};
+use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::{Value, names};
@@ -32,6 +32,7 @@ pub(super) const SERVICES: Resource = Resource {
     strategy: Strategy {
         name: names::dns1035_label,
         create_on_update: true,
+        metadata: MetadataChecks::REPEATED,
         generation: Generation::None,
         prepare_create,
         prepare_update,

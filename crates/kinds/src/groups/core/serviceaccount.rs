@@ -1,7 +1,7 @@
 //! ServiceAccounts.
 
 use crate::read::{Read, list_mut};
-use crate::resource::{Column, Resource, Strategy, Subresource, Version};
+use crate::resource::{Column, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use object::{Map, Value};
 
@@ -19,6 +19,7 @@ pub(super) const SERVICE_ACCOUNTS: Resource = Resource {
     },
     strategy: Strategy {
         returns_deleted: true,
+        metadata: MetadataChecks::REPEATED,
         prepare_create: |object, _| keep_names(object),
         prepare_update: |object, _, _| keep_names(object),
         warnings,

@@ -2,10 +2,11 @@
 
 use crate::check::{self, Errors};
 use crate::claim;
+use crate::gates::Gate;
 use crate::gostruct;
 use crate::pod;
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
-use crate::resource::{Column, Context, Generation, Resource, Strategy, Subresource, Version};
+use crate::resource::{Column, Context, Generation, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
@@ -45,6 +46,7 @@ pub(super) const PERSISTENT_VOLUMES: Resource = Resource {
     selectable: &[],
     strategy: Strategy {
         generation: Generation::None,
+        metadata: MetadataChecks { anew: 2, update: false, ..MetadataChecks::ONCE },
         returns_deleted: true,
         drop_disabled: drop_attributes_class,
         prepare_create: |object, context| {
@@ -67,7 +69,7 @@ pub(super) const PERSISTENT_VOLUMES: Resource = Resource {
 
 pub(super) const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
 
-fn now(context: &Context<'_>) -> String {
+pub(super) fn now(context: &Context<'_>) -> String {
     context.now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
@@ -77,6 +79,8 @@ fn prepare_status(object: &mut Value, old: &Value, context: &Context<'_>) {
     let same_time = status.sub("lastPhaseTransitionTime") == before.sub("lastPhaseTransitionTime");
     if status.text("phase") != before.text("phase") && (same_time || !status.has("lastPhaseTransitionTime")) {
         object.set_at(&["status", "lastPhaseTransitionTime"], now(context).into());
+    } else if !status.has("lastPhaseTransitionTime") {
+        crate::resource::restore(object, old, &[&["status", "lastPhaseTransitionTime"]]);
     }
 }
 
@@ -140,10 +144,21 @@ pub(super) fn capacity(part: &Value) -> &str {
 
 /// Drops the class of attributes, which is off, from a volume or a claim.
 pub(super) fn drop_attributes_class(object: &mut Value, old: &Value) {
-    const CLASS: &str = "volumeAttributesClassName";
-    if object.sub("spec").has(CLASS) && !old.sub("spec").has(CLASS) {
-        object.remove_at(&["spec", CLASS]);
-    }
+    Gate::VolumeAttributesClass.drop_field(object, old, &["spec", "volumeAttributesClassName"]);
+}
+
+/// Validates a change of `volumeAttributesClassName` between two specs.
+pub(super) fn attributes_class_update(spec: &Value, old: &Value, out: &mut Errors) {
+    let why = match [old, spec].map(|spec| spec.sub("volumeAttributesClassName").as_str()) {
+        [was, now] if was == now => return,
+        _ if !Gate::VolumeAttributesClass.is_enabled() => {
+            "update is forbidden when the VolumeAttributesClass feature gate is disabled"
+        }
+        [Some(_), None] => "update from non-nil value to nil is forbidden",
+        [Some(_), Some("")] => "update from non-nil value to an empty string is forbidden",
+        _ => return,
+    };
+    out.push(FieldError::forbidden(&Path::ROOT.child("spec.volumeAttributesClassName"), why));
 }
 
 fn volume_cells(object: &Value, time: Timestamp) -> Vec<Value> {
@@ -267,6 +282,19 @@ fn volume_spec(spec: &Value, name: &str, path: &Path<'_>, out: &mut Errors) {
     if spec.has("volumeMode") {
         check::one_of(spec, "volumeMode", &["Block", "Filesystem"], path, out);
     }
+    if let Some(class) = spec.sub("volumeAttributesClassName").as_str() {
+        let at = path.child("volumeAttributesClassName");
+        match class {
+            "" => out.push(FieldError::required(&at, "an empty string is disallowed")),
+            _ => check::name(names::dns1123_subdomain, class, &at, out),
+        }
+        if !spec.has("csi") {
+            out.push(FieldError::required(
+                &path.child("csi"),
+                "has to be specified when using volumeAttributesClassName",
+            ));
+        }
+    }
 }
 
 /// Checks that a volume has one source, and that.
@@ -374,6 +402,8 @@ fn resource_list(spec: &Value) -> Shown {
 
 fn validate_volume_update(new: &Value, old: &Value) -> Errors {
     let mut out = validate_volume(new);
+    out.extend_from_within(..);
+    attributes_class_update(new.sub("spec"), old.sub("spec"), &mut out);
     let path = Path::ROOT.child("spec");
     let (spec, before) = (new.sub("spec"), old.sub("spec"));
     let mut same = spec.clone();
@@ -391,7 +421,11 @@ fn validate_volume_update(new: &Value, old: &Value) -> Errors {
     check::immutable(spec, before, "volumeMode", &Path::ROOT, &mut out);
     if before.has("nodeAffinity") && !same_affinity(spec.sub("nodeAffinity"), before.sub("nodeAffinity")) {
         let why = "field is immutable, except for updating from beta label to GA";
-        out.push(FieldError::invalid(&Path::ROOT.child("nodeAffinity"), spec.sub("nodeAffinity"), why));
+        out.push(FieldError::invalid(
+            &Path::ROOT.child("nodeAffinity"),
+            gostruct::dump("core.v1.VolumeNodeAffinity", spec.sub("nodeAffinity")),
+            why,
+        ));
     }
     out
 }

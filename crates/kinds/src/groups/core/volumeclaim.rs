@@ -1,14 +1,16 @@
 //! PersistentVolumeClaims.
 
 use super::volume::{
-    CLASS_ANNOTATION, basic_resource, capacity, class, class_warning, drop_attributes_class, modes, unset,
+    CLASS_ANNOTATION, attributes_class_update, basic_resource, capacity, class, class_warning, drop_attributes_class,
+    modes, unset,
 };
 use crate::check::{self, Errors};
 use crate::claim;
+use crate::gates::Gate;
 use crate::gostruct;
 use crate::pod::{self, resources};
 use crate::read::{Read, default_text, object_mut};
-use crate::resource::{Column, Generation, Resource, Strategy, Subresource, Version};
+use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
@@ -31,6 +33,7 @@ pub(super) const PERSISTENT_VOLUME_CLAIMS: Resource = Resource {
     cells: claim_cells,
     strategy: Strategy {
         generation: Generation::None,
+        metadata: MetadataChecks { anew: 2, ..MetadataChecks::ONCE },
         returns_deleted: true,
         drop_disabled: |object, old| {
             drop_attributes_class(object, old);
@@ -96,9 +99,10 @@ fn match_sources(object: &mut Value, old: &Value) {
 /// Drops from a claim's status which class its volume has, or is to get.
 fn drop_modification(object: &mut Value, old: &Value) {
     for key in ["currentVolumeAttributesClassName", "modifyVolumeStatus"] {
-        if object.sub("status").has(key) && !old.sub("status").has(key) {
-            object.remove_at(&["status", key]);
-        }
+        Gate::VolumeAttributesClass.drop_field(object, old, &["status", key]);
+    }
+    for key in ["allocatedResources", "allocatedResourceStatuses"] {
+        Gate::RecoverVolumeExpansionFailure.drop_field(object, old, &["status", key]);
     }
 }
 
@@ -151,6 +155,7 @@ fn copy(from: &Value, to: &mut Value, path: &[&str]) {
 /// After the creation only the request may grow, and a class may be filled in.
 fn validate_claim_update(new: &Value, old: &Value) -> Errors {
     let mut out = validate_claim(new);
+    out.extend_from_within(..);
     let path = Path::ROOT.child("spec");
     let (spec, before) = (new.sub("spec"), old.sub("spec"));
     let bound = new.sub("status").text("phase") == "Bound";
@@ -180,7 +185,9 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
     if bound && spec.sub("resources").has("requests") {
         copy(before, &mut now, &["resources", "requests", "storage"]);
     }
-    copy(before, &mut now, &["volumeAttributesClassName"]);
+    if bound && spec.has("volumeAttributesClassName") {
+        copy(before, &mut now, &["volumeAttributesClassName"]);
+    }
     if now != was {
         let difference = gostruct::diff(&gostruct::CLAIM, &was, &now);
         let why = format!(
@@ -192,20 +199,18 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
     let storage = |v: &Value| check::quantity(v.sub("storage"));
     let request = |s: &Value| storage(s.sub("resources").sub("requests"));
     let capacity = storage(old.sub("status").sub("capacity"));
-    if let (Some(now), Some(was)) = (request(spec), request(before))
+    let recovers = Gate::RecoverVolumeExpansionFailure.is_enabled() || old.sub("status").has("allocatedResources");
+    if let (Some(now), Some(was)) = (request(spec).or_else(|| check::quantity(&"0".into())), request(before))
         && now < was
-        && capacity.map_or(!now.sign().is_gt(), |capacity| now <= capacity)
+        && (!recovers || capacity.map_or(!now.sign().is_gt(), |capacity| now <= capacity))
     {
         let resources = path.child("resources");
         let requests = resources.child("requests");
-        let why = "field can not be less than status.capacity";
+        let why = format!("field can not be less than {}", if recovers { "status.capacity" } else { "previous value" });
         out.push(FieldError::forbidden(&requests.child("storage"), why));
     }
     check::immutable(spec, before, "volumeMode", &Path::ROOT, &mut out);
-    if spec.sub("volumeAttributesClassName") != before.sub("volumeAttributesClassName") {
-        let why = "update is forbidden when the VolumeAttributesClass feature gate is disabled";
-        out.push(FieldError::forbidden(&path.child("volumeAttributesClassName"), why));
-    }
+    attributes_class_update(spec, before, &mut out);
     out
 }
 

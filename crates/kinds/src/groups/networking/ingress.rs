@@ -3,7 +3,7 @@
 use crate::check::{self, Errors};
 use crate::net;
 use crate::read::Read;
-use crate::resource::{Column, Parts, Resource, Strategy, Subresource, Version};
+use crate::resource::{Column, MetadataChecks, Parts, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
@@ -26,6 +26,7 @@ pub(super) const INGRESSES: Resource = Resource {
     cells,
     strategy: Strategy {
         reset_status: STATUS_LEAVES,
+        metadata: MetadataChecks::REPEATED,
         validate: |object| {
             let mut out = validate(object, &Value::Null);
             class_conflict(object, &mut out);
@@ -108,7 +109,7 @@ fn validate(object: &Value, old: &Value) -> Errors {
     let path = Path::ROOT.child("spec");
     let spec = object.sub("spec");
     if spec.list("rules").is_empty() && !spec.has("defaultBackend") {
-        let shown = Shown::raw("[]networking.IngressRule(nil)");
+        let shown = Shown::raw(format!("[]networking.IngressRule{}", if spec.has("rules") { "{}" } else { "(nil)" }));
         out.push(FieldError::invalid(&path, shown, "either `defaultBackend` or `rules` must be specified"));
     }
     if spec.has("defaultBackend") {

@@ -2,7 +2,7 @@
 
 use crate::check::{self, Errors};
 use crate::read::{Read, default_to, object_mut};
-use crate::resource::{Column, Generation, Resource, Strategy, Version};
+use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::field::{FieldError, Path};
 use object::{Value, names};
@@ -21,6 +21,7 @@ pub(super) const INGRESS_CLASSES: Resource = Resource {
         vec![object.name().into(), spec.text("controller").into(), shown.into(), table::age(object, now)]
     },
     strategy: Strategy {
+        metadata: MetadataChecks::REPEATED,
         generation: Generation::Counts(&[&["spec"]]),
         validate,
         validate_update: |new, old| {
@@ -71,7 +72,7 @@ fn validate(object: &Value) -> Errors {
     if spec.has("parameters") {
         let at = path.child("parameters");
         reference(parameters, &at, &mut out);
-        check::required_one_of(parameters, "scope", &["Cluster", "Namespace"], &at, &mut out);
+        check::one_of(parameters, "scope", &["Cluster", "Namespace"], &at, &mut out);
         match (parameters.text("scope"), parameters.has("namespace")) {
             ("Namespace", false) => {
                 let why = "`parameters.scope` is set to 'Namespace'";

@@ -25,7 +25,7 @@ pub(super) const IP_ADDRESSES: Resource = Resource {
     },
     strategy: Strategy {
         name: address_name,
-        metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::REPEATED,
         validate: validate_address,
         validate_update: |new, old| {
             let mut out = validate_address(new);
@@ -100,15 +100,7 @@ pub(super) const SERVICE_CIDRS: Resource = Resource {
             restore(object, old, METADATA_OF_OTHERS);
         },
         validate: validate_cidrs,
-        validate_update: |new, old| {
-            let mut out = Errors::new();
-            if new.sub("spec").sub("cidrs") != old.sub("spec").sub("cidrs") {
-                let path = Path::ROOT.child("spec");
-                let shown = Shown::raw(go::string_list(&new.sub("spec").strings("cidrs")));
-                out.push(FieldError::invalid(&path.child("cidrs"), shown, check::IMMUTABLE));
-            }
-            out
-        },
+        validate_update: validate_cidrs_update,
         ..Strategy::WITH_STATUS
     },
     ..Resource::new(
@@ -130,14 +122,32 @@ fn validate_cidrs(object: &Value) -> Errors {
         out.push(FieldError::required(&path, "at least one CIDR required"));
     } else if list.len() > 2 {
         out.push(FieldError::invalid(&path, shown(), "may only hold up to 2 values"));
-    } else if list.len() == 2 && !matches!(families[..], [true, false] | [false, true]) {
-        let why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64";
-        out.push(FieldError::invalid(&path, shown(), why));
     } else {
+        if matches!(families[..], [a, b] if a == b) {
+            let why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64";
+            out.push(FieldError::invalid(&path, Shown::raw(go::string_list(&list)), why));
+        }
         for (i, cidr) in list.iter().enumerate() {
             let complaints = net::canonical_cidr(cidr);
             out.extend(complaints.into_iter().map(|why| FieldError::invalid(&path.index(i), *cidr, why)));
         }
+    }
+    out
+}
+
+/// The CIDRs are immutable, except that a second one may be added to make the range dual-stack.
+fn validate_cidrs_update(new: &Value, old: &Value) -> Errors {
+    let path = Path::ROOT.child("spec.cidrs");
+    let [now, was] = [new, old].map(|object| object.sub("spec").strings("cidrs"));
+    let extended = (was.len(), now.len()) == (1, 2);
+    if now.len() != was.len() && !extended {
+        return vec![FieldError::invalid(&path, Shown::raw(go::string_list(&now)), check::IMMUTABLE)];
+    }
+    let changed = now.iter().zip(&was).enumerate().filter(|(_, (now, was))| now != was);
+    let mut out: Errors =
+        changed.map(|(i, (now, _))| FieldError::invalid(&path.index(i), *now, check::IMMUTABLE)).collect();
+    if extended {
+        out.extend(validate_cidrs(new));
     }
     out
 }

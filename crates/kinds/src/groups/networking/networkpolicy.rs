@@ -3,7 +3,7 @@
 use crate::check::{self, Errors};
 use crate::net;
 use crate::read::{Read, default_to, list_mut, object_mut};
-use crate::resource::{Column, Generation, Resource, Strategy, Version};
+use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::Value;
 use object::field::{FieldError, Path};
@@ -18,7 +18,8 @@ pub(super) const NETWORK_POLICIES: Resource = Resource {
     strategy: Strategy {
         generation: Generation::Counts(&[&["spec"]]),
         validate,
-        validate_update: |new, _| validate(new),
+        validate_update: |new, _| [validate(new), validate(new)].concat(),
+        metadata: MetadataChecks::REPEATED,
         warnings,
         ..Strategy::PLAIN
     },

@@ -1,6 +1,7 @@
 //! Checks of CSIDrivers, CSINodes and CSIStorageCapacities.
 
 use crate::check::{self, Errors};
+use crate::gates::Gate;
 use crate::gostruct;
 use crate::pod;
 use crate::read::Read;
@@ -46,7 +47,9 @@ pub(super) fn validate_driver(object: &Value) -> Errors {
             out.push(FieldError::not_supported(&modes, mode, &["Persistent", "Ephemeral"]));
         }
     }
-    required("seLinuxMount", "seLinuxMount", &mut out);
+    if Gate::SELinuxMountReadWriteOncePod.is_enabled() {
+        required("seLinuxMount", "seLinuxMount", &mut out);
+    }
     out
 }
 

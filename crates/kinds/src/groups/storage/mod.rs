@@ -6,6 +6,7 @@ mod csi;
 #[cfg(test)]
 mod tests;
 
+use crate::gates::Gate;
 use crate::read::{Read, default_to, object_mut};
 use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
@@ -35,6 +36,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
             generation: Generation::Later(&[&["spec"]]),
             drop_disabled: |object, old| {
                 const PERIOD: &str = "nodeAllocatableUpdatePeriodSeconds";
+                Gate::SELinuxMountReadWriteOncePod.drop_field(object, old, &["spec", "seLinuxMount"]);
                 if object.sub("spec").has(PERIOD) && !old.sub("spec").has(PERIOD) {
                     object.remove_at(&["spec", PERIOD]);
                 }
@@ -71,7 +73,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         cells: table::name_and_creation,
         strategy: Strategy {
             unconditional_update: false,
-            metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks::REPEATED,
             validate: |object| csi::validate_capacity(object, None),
             validate_update: csi::validate_capacity_update,
             warnings: csi::capacity_warnings,
@@ -97,7 +99,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         ],
         cells: class_cells,
         strategy: Strategy {
-            metadata: MetadataChecks { anew: 1, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks::REPEATED,
             validate: class::validate,
             validate_update: class::validate_update,
             warnings: class::warnings,
@@ -159,7 +161,10 @@ pub(crate) const RESOURCES: &[Resource] = &[
 fn default_driver(object: &mut Value) {
     let Some(spec) = object_mut(object, &["spec"]) else { return };
     default_to(spec, "attachRequired", true);
-    for key in ["podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"] {
+    if Gate::SELinuxMountReadWriteOncePod.is_enabled() {
+        default_to(spec, "seLinuxMount", false);
+    }
+    for key in ["podInfoOnMount", "storageCapacity", "requiresRepublish"] {
         default_to(spec, key, false);
     }
     default_to(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType");
