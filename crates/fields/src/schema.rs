@@ -274,6 +274,10 @@ impl SchemaBuilder {
         let owner = self.structure(owner);
         if let Some(map) = &mut self.atoms[owner.0 as usize].map {
             map.atomic = true;
+            // The key has a default, so a reference without it reaches validation.
+            for (_, field) in map.fields.iter_mut().filter(|(_, field)| field.name == "uid") {
+                field.default = Some("".into());
+            }
         }
         let owners = self.list(owner, ListKind::Map(vec!["uid".into()]));
         let entry = [

@@ -338,7 +338,8 @@ impl<'a, 'r> Frame<'a, 'r> {
             Value::Optional(Some(value)) if keep => Ok(Value::Optional(Some(value))),
             Value::Optional(Some(value)) => Ok(Arc::unwrap_or_clone(value)),
             Value::Optional(None) => self.eval(other),
-            _ => Err(Error::no_such_overload()),
+            // A messageExpression is compiled with an optional `oldSelf` but evaluated with a plain one.
+            plain => Ok(plain),
         }
     }
 

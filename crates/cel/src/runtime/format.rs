@@ -209,7 +209,7 @@ fn fixed(value: f64, precision: usize) -> String {
     let plain = plain.strip_suffix('.').unwrap_or(&plain);
     let (whole, fraction) = plain.split_once('.').unwrap_or((plain, ""));
     let mut text = String::with_capacity(plain.len() + whole.len() / 3 + 1);
-    if value.is_sign_negative() {
+    if value < 0.0 {
         text.push('-');
     }
     for (index, digit) in whole.chars().enumerate() {

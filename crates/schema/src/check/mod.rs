@@ -127,7 +127,10 @@ impl Checker<'_> {
             Fact::Format(Some(format), name) => Some((*format, &**name)),
             _ => None,
         });
-        if node.typ().is_some() || node.int_or_string() && !self.int_or_string.is_empty() || format.is_some() {
+        if node.typ().is_some()
+            || node.int_or_string() && !self.int_or_string.is_empty()
+            || self.type_format(node).is_some()
+        {
             self.types(node, value, place, &mut verdict);
             verdict.matches += 1;
         }
@@ -176,10 +179,7 @@ impl Checker<'_> {
         let whole_float = matches!(value, Value::Float(f) if numbers::is_json_integer(*f)) && contains("integer");
         let int_for_float = matches!(value, Value::Int(_)) && contains("number");
         let fits = contains(actual) || whole_float || int_for_float;
-        let format = node.facts().iter().find_map(|f| match f {
-            Fact::Format(Some(_), name) => Some(&**name),
-            _ => None,
-        });
+        let format = self.type_format(node);
         let text_like = matches!(value, Value::String(_) | Value::Array(_));
         if let Some(format) = format {
             if !text_like && !fits {
@@ -196,6 +196,16 @@ impl Checker<'_> {
             }
         }
         if fits { verdict.matches += 1 } else { self.type_error(place, wanted, actual, verdict) }
+    }
+
+    /// Returns the format that takes part in the type check. Unknown formats are ignored, except when a default is
+    /// checked against a schema without a type.
+    fn type_format<'n>(&self, node: &'n Node) -> Option<&'n str> {
+        let any = self.int_or_string.is_empty() && node.typ().is_none() && !node.int_or_string();
+        node.facts().iter().find_map(|fact| match fact {
+            Fact::Format(known, name) if known.is_some() || any => Some(&**name),
+            _ => None,
+        })
     }
 
     fn type_error(&self, place: &Place<'_>, wanted: &str, actual: &str, verdict: &mut Verdict) {
@@ -326,7 +336,9 @@ impl Checker<'_> {
                 }
                 _ => continue,
             };
-            let pair = pair.and_then(|pair| pair.member(key));
+            // The old object was converted to the request's version, so an equal type says nothing about what is stored.
+            let is_type = matches!(place, Place::Root) && matches!(key, "apiVersion" | "kind");
+            let pair = pair.filter(|_| !is_type).and_then(|pair| pair.member(key));
             verdict.merge(self.ratcheted(schema, value, pair, &inner));
         }
         for name in node.required() {

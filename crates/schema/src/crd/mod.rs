@@ -9,8 +9,8 @@ pub use accept::{Acceptance, accept_names, established};
 pub use condition::{Condition, condition, remove_condition, set_condition};
 pub use prepare::{default, prepare_create, prepare_status_update, prepare_update};
 pub use validate::{
-    Approval, RuleCost, SchemaCost, approval_state, is_protected, rule_costs, validate, validate_status_update,
-    validate_update,
+    Approval, RuleCost, SchemaCost, approval_state, has_invalid_ca_bundle, is_protected, rule_costs, validate,
+    validate_status_update, validate_update,
 };
 
 use crate::{stack, typed};
@@ -30,6 +30,19 @@ pub struct Decoded {
 /// The error is what Go's reader says, for example `json: cannot unmarshal string into Go struct field
 /// CustomResourceDefinitionVersion.spec.versions.served of type bool`.
 pub fn decode(body: &Value) -> Result<Decoded, String> {
-    let decoded = stack::with_room(stack::depth(body), || typed::decode(body, &typed::DEFINITION))?;
+    let mut decoded = stack::with_room(stack::depth(body), || typed::decode(body, &typed::DEFINITION))?;
+    keep_metadata_requirements(body, &mut decoded.value);
     Ok(Decoded { definition: decoded.value, unknown: decoded.unknown })
+}
+
+/// Restores `required: []` in the schema of `metadata`. Decoding drops empty lists, but validation rejects this one.
+fn keep_metadata_requirements(body: &Value, decoded: &mut Value) {
+    const PATH: [&str; 5] = ["schema", "openAPIV3Schema", "properties", "metadata", "required"];
+    let sent = body.at(&["spec", "versions"]).and_then(Value::as_array).unwrap_or_default();
+    let versions = decoded.get_mut("spec").and_then(|spec| spec.get_mut("versions")?.as_array_mut());
+    for (version, sent) in versions.into_iter().flatten().zip(sent) {
+        if let Some([]) = sent.at(&PATH).and_then(Value::as_array) {
+            version.set_at(&PATH, Value::Array(Vec::new()));
+        }
+    }
 }

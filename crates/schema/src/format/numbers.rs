@@ -32,7 +32,7 @@ pub(super) fn is_isbn13(text: &str) -> bool {
 }
 
 pub(super) fn is_credit_card(text: &str) -> bool {
-    let text = compact(text);
+    let text: String = text.chars().filter(char::is_ascii_digit).collect();
     let known = regular!(
         r"^(?:4[0-9]{12}(?:[0-9]{3})?|5[1-5][0-9]{14}|(222[1-9]|22[3-9][0-9]|2[3-6][0-9]{2}|27[01][0-9]|2720)[0-9]{12}|6(?:011|5[0-9][0-9])[0-9]{12}|3[47][0-9]{13}|3(?:0[0-5]|[68][0-9])[0-9]{11}|(?:2131|1800|35\d{3})\d{11}|6[27][0-9]{14})$",
         &text

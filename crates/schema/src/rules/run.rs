@@ -279,7 +279,7 @@ impl Run {
         match evaluation.result {
             Ok(Cel::String(text)) => match text.trim() {
                 "" => Message::None,
-                text if text.len() > MAX_MESSAGE || text.contains(['\n', '\r']) => Message::None,
+                text if text.len() > MAX_MESSAGE || text.contains('\n') => Message::None,
                 text => Message::Made(text.to_owned()),
             },
             Err(error) if error.kind() != CelErrorKind::Evaluation => Message::Stop(

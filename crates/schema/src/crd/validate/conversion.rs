@@ -91,6 +91,11 @@ fn is_known_review(version: &Value) -> bool {
     matches!(version.as_str(), Some("v1" | "v1beta1"))
 }
 
+/// Returns whether a CRD has a conversion webhook whose `caBundle` is set but holds no certificate.
+pub fn has_invalid_ca_bundle(definition: &Value) -> bool {
+    definition.at(&["spec", "conversion"]).map(bundle).and_then(bundle_error).is_some()
+}
+
 fn bundle(conversion: &Value) -> &str {
     conversion.at(&["webhook", "clientConfig", "caBundle"]).and_then(Value::as_str).unwrap_or_default()
 }

@@ -12,6 +12,7 @@ mod rules;
 mod structural;
 mod versions;
 
+pub use conversion::has_invalid_ca_bundle;
 pub use rules::RuleCost;
 
 use crate::stack;
