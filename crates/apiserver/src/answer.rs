@@ -183,10 +183,10 @@ pub fn plain(code: u16, text: impl Into<String>) -> Response {
 #[derive(Debug, Default)]
 pub struct Warnings(Vec<String>);
 
-/// The most bytes that the warnings of one answer may take together before each is cut to [`CUT_WARNING`].
+/// How many characters the warnings of a response may have in total before each is cut to [`CUT_WARNING`].
 const MAX_WARNINGS: usize = 4096;
-/// The size in bytes to which warnings are cut when they are too many.
-const CUT_WARNING: usize = 1024;
+/// The number of characters to which warnings are cut.
+const CUT_WARNING: usize = 256;
 
 impl Warnings {
     /// Adds one, unless it is there or empty.
@@ -205,22 +205,18 @@ impl Warnings {
 
     /// Puts them into the answer's `Warning` headers, as much as upstream allows.
     pub fn write_to(&self, response: &mut Response) {
-        let whole: usize = self.0.iter().map(String::len).sum();
+        let whole: usize = self.0.iter().map(|text| text.chars().count()).sum();
         let mut used = 0;
         // Upstream drops what has control characters.
         for text in self.0.iter().filter(|text| !text.contains(char::is_control)) {
             let mut text = text.as_str();
             if whole > MAX_WARNINGS {
-                let mut end = text.len().min(CUT_WARNING);
-                while !text.is_char_boundary(end) {
-                    end -= 1;
-                }
-                text = &text[..end];
-                if used + text.len() > MAX_WARNINGS {
+                if used >= MAX_WARNINGS {
                     return;
                 }
+                text = text.char_indices().nth(CUT_WARNING).map_or(text, |(end, _)| &text[..end]);
             }
-            used += text.len();
+            used += text.chars().count();
             if let Ok(value) = HeaderValue::from_bytes(format!("299 - {}", quoted(text)).as_bytes()) {
                 response.headers_mut().append(header::WARNING, value);
             }

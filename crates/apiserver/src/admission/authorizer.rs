@@ -127,11 +127,15 @@ opaque! {
     Answer: "kubernetes.authorization.Decision",
 }
 
-struct Function(fn(&[Value<'_>]) -> Option<Value<'static>>);
+struct Function(&'static str, fn(&[Value<'_>]) -> Option<Value<'static>>);
 
 impl ExternalFunction for Function {
     fn call<'a>(&self, args: &[Value<'a>]) -> Result<Value<'a>> {
-        (self.0)(args).ok_or_else(Error::no_such_overload)
+        let Function(name, function) = self;
+        if matches!(*name, "path" | "resource") && text(args, 1).is_some_and(|text| text.trim().is_empty()) {
+            return Err(Error::new(format!("{name} must not be empty")));
+        }
+        function(args).ok_or_else(Error::no_such_overload)
     }
 }
 
@@ -160,7 +164,7 @@ pub(super) fn functions() -> Functions {
     ];
     let mut functions = Functions::new();
     for (name, function) in table {
-        functions.insert(name, Arc::new(Function(function)));
+        functions.insert(name, Arc::new(Function(name, function)));
     }
     functions
 }

@@ -157,6 +157,11 @@ fn wanted(server: &Server) -> Vec<First> {
         all.push(First { group, plural, object, status: Value::Null, manager: SELF });
     }
     all.extend(services(server, &now));
+    // kube-controller-manager reads this date before it cleans up unused legacy tokens.
+    let meta = map! { "name" => "kube-apiserver-legacy-service-account-token-tracking", "namespace" => "kube-system" };
+    let data = map! { "since" => now.split('T').next().unwrap_or_default() };
+    let tracking = object("v1", "ConfigMap", meta, map! { "data" => data });
+    all.push(First { group: "", plural: "configmaps", object: tracking, status: Value::Null, manager: SELF });
     if !server.options.client_ca.is_empty() {
         let meta = map! { "name" => "extension-apiserver-authentication", "namespace" => "kube-system" };
         let data = map! { "client-ca-file" => server.options.client_ca.as_str() };

@@ -57,6 +57,9 @@ pub(super) fn status(definition: &Value, taken: &Taken, now: &str) -> Option<Val
     if !holds(&conditions, "Established") {
         let (status, reason, message) = match conflict {
             Some(_) => ("False", "NotAccepted", "not all names are accepted"),
+            None if schema::crd::has_invalid_ca_bundle(definition) => {
+                ("False", "InvalidCABundle", "The conversion webhook CABundle is invalid")
+            }
             None => ("True", "InitialNamesAccepted", "the initial names have been accepted"),
         };
         set_condition(&mut conditions, "Established", status, reason, message, now);

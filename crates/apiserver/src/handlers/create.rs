@@ -3,6 +3,7 @@
 use super::Request;
 use super::incoming;
 use super::present::{self, Shown};
+use super::size;
 use super::write;
 use crate::admission::plugins::{self, Charge};
 use crate::allocation::Allocation;
@@ -10,6 +11,7 @@ use crate::answer::{Outcome, Response};
 use crate::controllers::definitions::Naming;
 use crate::ownership::restore_invalid_entries;
 use crate::registry::{self, Stored};
+use crate::request::deadline;
 use crate::request::options::{self, WriteOptions, parse_unsigned};
 use crate::strategy::{Part, Writer};
 use object::{Status, Value};
@@ -29,7 +31,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Create)?;
     let mut object = incoming::read_body(request, options.validation)?;
     write::match_namespace(request, &mut object)?;
-    write::drop_repeated_owners(request, &mut object);
+    write::drop_repeated_owners(request, &mut object, "");
     let shown = store_new(request, object, &options, true).await?;
     present::object(request, 201, &shown).await
 }
@@ -50,6 +52,10 @@ pub(crate) async fn store_new(
     }
     write::match_namespace(request, &mut object)?;
     if owns {
+        // kube-apiserver clears these before admission, and not at all when an apply creates the object.
+        for key in ["deletionTimestamp", "deletionGracePeriodSeconds"] {
+            object.remove_at(&["metadata", key]);
+        }
         let manager = request.manager(&options.field_manager);
         let sent = write::sent(request, &object);
         let mut owned = resource.strategy.ownership().created(sent, &manager, request.now.as_second());
@@ -64,7 +70,8 @@ pub(crate) async fn store_new(
         let mut sent = write::sent(request, &object);
         let mut warnings = Vec::new();
         let attributes = write::attributes(request, "CREATE", Part::Main, options, &option_values).with_name(&name);
-        let changed = server.options.admission.mutate(&server, attributes, Some(&mut sent), &mut warnings).await;
+        let changed =
+            deadline::bound(server.options.admission.mutate(&server, attributes, Some(&mut sent), &mut warnings)).await;
         request.warnings.extend(warnings);
         let changed = changed?;
         if changed {
@@ -76,6 +83,7 @@ pub(crate) async fn store_new(
             write::match_namespace(request, &mut object)?;
         }
     }
+    write::drop_repeated_owners(request, &mut object, write::AFTER_ADMISSION);
     write::check_escalation(request, None, &object).await?;
     let version = object.meta_str("resourceVersion").to_owned();
     let prefix = object.meta_str("generateName").to_owned();
@@ -84,7 +92,7 @@ pub(crate) async fn store_new(
     if generates {
         object.metadata_mut().insert("name", generate(&prefix)?);
     }
-    prepare(request, &mut object, owns)?;
+    prepare(request, &mut object)?;
     let mut charge = Charge::default();
     let named = Named { options, owns, version, prefix: generates.then_some(prefix), option_values };
     let outcome = store_named(request, object, &named, &mut charge).await;
@@ -144,7 +152,9 @@ async fn store_named(
             let mut warnings = Vec::new();
             let attributes = write::attributes(request, "CREATE", Part::Main, options, option_values);
             let attributes = attributes.with_name(&name);
-            let judged = server.options.admission.validate(&server, attributes, Some(&sent), &mut warnings).await;
+            let judged =
+                deadline::bound(server.options.admission.validate(&server, attributes, Some(&sent), &mut warnings))
+                    .await;
             request.warnings.extend(warnings);
             judged?;
         }
@@ -166,6 +176,8 @@ async fn store_named(
         if *owns && parse_unsigned(version).is_ok_and(|v| v != 0) {
             return Err(Status::unknown("resourceVersion should not be set on objects to be created").into());
         }
+        let stored = size::fit(request, stored, *owns)?;
+        deadline::check()?;
         // A definition has its names from the start; the answer is of before, as upstream's.
         let naming = Naming::start(&server, &resource).await;
         let kept = match &naming {
@@ -196,18 +208,14 @@ async fn store_named(
     Err(Status::internal("no name could be generated").into())
 }
 
-/// What the server sets, whatever the client sent; `created` is false where an apply makes the object.
-fn prepare(request: &mut Request<'_>, object: &mut Value, created: bool) -> Outcome<()> {
+/// Sets the fields that the server owns, whatever the client sent.
+fn prepare(request: &mut Request<'_>, object: &mut Value) -> Outcome<()> {
     request.warnings.extend(request.resource.strategy.warnings_before(object));
     let meta = object.metadata_mut();
     for key in ["selfLink", "resourceVersion"] {
         meta.remove(key);
     }
-    // Upstream forgets this where an apply creates.
-    if created {
-        meta.remove("deletionTimestamp");
-        meta.remove("deletionGracePeriodSeconds");
-    }
+
     // Jobs select their pods by the uid.
     meta.insert("creationTimestamp", time(request.now));
     meta.insert("uid", uid()?);

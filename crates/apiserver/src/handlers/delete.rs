@@ -11,6 +11,7 @@ use crate::answer::{Failure, Outcome, Response};
 use crate::controllers::definitions;
 use crate::registry::{self, place};
 use crate::request::Verb;
+use crate::request::deadline;
 use crate::request::delete::{DeleteOptions, Propagation};
 use crate::request::options::ListOptions;
 use crate::strategy::at_least_one;
@@ -42,7 +43,11 @@ pub(crate) async fn delete(request: &mut Request<'_>) -> Outcome<Response> {
     let deleted = remove(request, &key, &options, Some(&mut warnings)).await;
     request.warnings.extend(warnings);
     match deleted? {
-        Deleted::Going(shown) => present::object(request, 200, &shown).await,
+        Deleted::Going(shown) => {
+            // Only clients that use the deprecated option are told that the deletion is still in progress.
+            let cascades = options.object.get("orphanDependents") == Some(&Value::Bool(false));
+            present::object(request, if cascades { 202 } else { 200 }, &shown).await
+        }
         Deleted::Gone(object) => {
             let resource = &request.resource;
             if resource.strategy.returns_deleted() {
@@ -150,7 +155,7 @@ async fn remove(
         let live = server.load(&resource, &stored, entry.mod_revision).await?;
         preconditions(request, &live, options)?;
         if let Some(warnings) = warnings.as_deref_mut() {
-            admit(request, &live, &name, options, warnings).await?;
+            deadline::bound(admit(request, &live, &name, options, warnings)).await?;
         }
         let result = match mark(request, &live, options) {
             End::Later(marked) if marked != live => change(request, &entry, marked, options).await,

@@ -11,6 +11,9 @@ use object::Status;
 
 /// Answers with the object that the path names.
 pub(crate) async fn get(request: &mut Request<'_>, _part: Part) -> Outcome<Response> {
+    if request.query.flag("export") {
+        return Err(Status::bad_request("the export parameter, deprecated since v1.14, is no longer supported").into());
+    }
     let wanted = request.text("resourceVersion");
     let version = parse_version(wanted).map_err(Status::unknown)?;
     if wanted.is_empty() || components::has(request) {

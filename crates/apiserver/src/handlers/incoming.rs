@@ -133,7 +133,8 @@ fn identify(request: &Request<'_>, mut object: Value, text: &[u8], language: Lan
     if kind.is_empty() {
         object.set_at(&["kind"], Value::from(resource.kind.as_str()));
     }
-    if version.is_empty() {
+    // `/v1` spells out the empty name of the core group.
+    if version.is_empty() || resource.group.is_empty() && version.strip_prefix('/') == Some(&resource.version) {
         object.set_at(&["apiVersion"], Value::from(resource.api_version()));
     }
     check_registered(request, &object)?;

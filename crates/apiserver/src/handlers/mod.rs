@@ -13,9 +13,11 @@ mod own_kind;
 mod patch;
 mod present;
 mod proxy;
+mod quote;
 mod review_checks;
 mod reviews;
 mod scale;
+mod size;
 mod strategic;
 mod streams;
 mod token_request;
@@ -30,7 +32,7 @@ use crate::answer::{Failure, Outcome, Response, Warnings};
 use crate::auth::UserInfo;
 use crate::catalogue::{Catalogue, Resource};
 use crate::ownership::Conversions;
-use crate::request::{Form, Offer, Query, RequestInfo, Verb, negotiate};
+use crate::request::{Form, Offer, Query, RequestInfo, Shape, Verb, deadline, negotiate, negotiate_among};
 use crate::strategy::Part;
 use bytes::Bytes;
 use http::request::Parts;
@@ -108,6 +110,10 @@ pub(crate) async fn answer(
     info: &RequestInfo,
     user: &UserInfo,
 ) -> (Outcome<Response>, Warnings) {
+    let timeout = match deadline::timeout(info, query) {
+        Ok(timeout) => timeout,
+        Err(failure) => return (Err(failure), Warnings::default()),
+    };
     let catalogue = server.catalogue();
     let resource = match find(&catalogue, info) {
         Ok(resource) => resource,
@@ -115,7 +121,9 @@ pub(crate) async fn answer(
     };
     let custom = resource.is_custom();
     let offer = Offer { custom, watch: info.verb == Verb::Watch, protobuf: !custom };
-    let form = match negotiate(&parts.headers, query, offer) {
+    // Reviews and bindings are not stored and have no columns.
+    let offers = |shape| shape != Shape::Table || resource.verbs != ["create"];
+    let form = match negotiate_among(&parts.headers, query, offer, offers) {
         Ok(form) => form,
         Err(failure) => return (Err(failure), Warnings::default()),
     };
@@ -139,7 +147,7 @@ pub(crate) async fn answer(
         server.metrics.deprecated(&request.resource, known_subresource(&request));
         request.warnings.add(request.resource.deprecation.clone());
     }
-    let outcome = dispatch(&mut request).await;
+    let outcome = deadline::scope(timeout, dispatch(&mut request)).await;
     (outcome, request.warnings)
 }
 
@@ -153,6 +161,14 @@ pub(crate) fn refuse(failure: Failure, parts: &Parts, query: &Query) -> Response
     let Failure::Status(status) = failure else { return failure.into_response() };
     match negotiate(&parts.headers, query, Offer { custom: true, watch: false, protobuf: true }) {
         Ok(form) => present::status(form, &status),
+        // Without an acceptable encoding, the response is meant for a person.
+        Err(_) if status.details.is_none() => {
+            let value = status.to_value();
+            let keys = ["kind", "apiVersion", "metadata", "status", "message", "reason", "code"];
+            let line = |key: &&str| Some(format!("  \"{key}\": {}", object::json::to_string(value.get(key)?)));
+            let lines: Vec<String> = keys.iter().filter_map(line).collect();
+            crate::answer::json_bytes(status.code, format!("{{\n{}\n}}", lines.join(",\n")))
+        }
         Err(_) => Failure::Status(status).into_response(),
     }
 }
@@ -247,8 +263,9 @@ async fn dispatch(request: &mut Request<'_>) -> Outcome<Response> {
         return Box::pin(scale::handle(request)).await;
     }
     match verb {
+        Verb::Get if deadline::remaining().is_some() => Box::pin(deadline::bound(get::get(request, part))).await,
         Verb::Get => get::get(request, part).await,
-        Verb::List => Box::pin(list::list(request)).await,
+        Verb::List => Box::pin(deadline::bound(list::list(request))).await,
         Verb::Watch if request.info.names_object && !request.info.watch_path => get::get(request, part).await,
         Verb::Watch => Box::pin(watch::watch(request)).await,
         Verb::Create if part == Part::Main => Box::pin(create::create(request)).await,

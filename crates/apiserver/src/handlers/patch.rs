@@ -15,9 +15,6 @@ use object::{Map, Status, Value, go, json, yaml};
 use patch::json_patch::JsonPatch;
 use patch::strategic::ErrorKind;
 
-/// How often a patch without a version is tried again (upstream's `maxRetryWhenPatchConflicts`).
-const TRIES: usize = 5;
-
 /// The language of a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Type {
@@ -58,16 +55,14 @@ pub(crate) async fn patch(request: &mut Request<'_>, part: Part) -> Outcome<Resp
     let options = WriteOptions::read(request.query, options::Write::Patch)?;
     let text = request.body.clone();
     let validation = options.validation;
-    let mut change = Change::new(part, &options);
-    change.tries = TRIES;
+    let change = Change::new(part, &options);
     let (code, shown) = write::change(request, change, |request, live| {
         let Some(live) = live else { return Err(request.not_found()) };
         let sent = write::sent(request, live);
         let patched = patched(request, ty, &text, sent, validation)?;
-        let mut object = decode(request, patched, validation)?;
+        let mut object = decode(request, patched, ty, validation)?;
         write::match_name(request, &object)?;
         write::match_namespace(request, &mut object)?;
-        write::drop_repeated_owners(request, &mut object);
         Ok(object)
     })
     .await?;
@@ -113,6 +108,9 @@ fn json_patched(text: &[u8], object: Value) -> Outcome<Value> {
         let word = go::json_kind(&patch);
         return Err(malformed(format!("json: cannot unmarshal {word} into Go value of type []handlers.jsonPatchOp")));
     }
+    if let Some(why) = patch.as_array().unwrap_or_default().iter().find_map(mistyped_operation) {
+        return Err(malformed(why));
+    }
     let patch = JsonPatch::read(patch).map_err(malformed)?;
     if patch.len() > MAX_OPERATIONS {
         let count = patch.len();
@@ -120,6 +118,19 @@ fn json_patched(text: &[u8], object: Value) -> Outcome<Value> {
         return Err(Status::too_large(why).into());
     }
     patch.apply(object).map_err(|_| unfit())
+}
+
+/// Returns Go's error for an operation that is no object, or has a field of the wrong type.
+fn mistyped_operation(operation: &Value) -> Option<String> {
+    let error =
+        |value: &Value, target: &str| format!("json: cannot unmarshal {} into Go {target}", go::json_kind(value));
+    if !matches!(operation, Value::Object(_) | Value::Null) {
+        return Some(error(operation, "value of type handlers.jsonPatchOp"));
+    }
+    ["op", "path", "from"].iter().find_map(|key| {
+        let value = operation.get(key).filter(|value| !matches!(value, Value::String(_) | Value::Null))?;
+        Some(error(value, &format!("struct field jsonPatchOp.{key} of type string")))
+    })
 }
 
 fn merged(text: &[u8], object: Value) -> Outcome<Value> {
@@ -135,7 +146,7 @@ fn merged(text: &[u8], object: Value) -> Outcome<Value> {
 }
 
 fn strategic(request: &Request<'_>, text: &[u8], object: Value, issues: Vec<String>) -> Outcome<Patched> {
-    let malformed = |why: String| Failure::from(Status::bad_request(format!("error decoding patch: {why}")));
+    let malformed = |why: String| Failure::from(Status::bad_request(why));
     let patch = json::parse(text).map_err(|e| malformed(e.to_string()))?;
     let shown = go::plain(&patch);
     let patch = match patch {
@@ -187,11 +198,13 @@ pub(crate) fn unfit() -> Failure {
 }
 
 /// Reads a patched document as an object of the kind.
-fn decode(request: &mut Request<'_>, patched: Patched, validation: FieldValidation) -> Outcome<Value> {
+fn decode(request: &mut Request<'_>, patched: Patched, ty: Type, validation: FieldValidation) -> Outcome<Value> {
     let Patched { mut value, shown, issues } = patched;
     let track = validation != FieldValidation::Ignore;
     let custom = request.resource.is_custom();
-    let quoted = |value: &Value| shown.clone().unwrap_or_else(|| quote_document(value, custom));
+    let (resource, patch) = (request.resource.clone(), request.body.clone());
+    let quoted =
+        |value: &Value| shown.clone().unwrap_or_else(|| super::quote::patched_document(&resource, value, ty, &patch));
     if let Some(error) = body::check_type(&value).filter(|_| custom) {
         return Err(invalid_patch(quoted(&value), &error));
     }
@@ -237,24 +250,6 @@ pub(crate) fn invalid_patch(document: String, error: &str) -> Failure {
     status.into()
 }
 
-/// A document as errors quote it. Upstream's built-in kinds write managed fields in the order of their struct.
-fn quote_document(value: &Value, custom: bool) -> String {
-    let text = json::to_string(value);
-    let entries = value.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
-    if custom || entries.is_empty() {
-        return text;
-    }
-    let sorted = json::to_string(&Value::Array(entries.to_vec()));
-    let order = ["manager", "operation", "apiVersion", "time", "fieldsType", "fieldsV1", "subresource"];
-    let in_order = entries.iter().map(|entry| {
-        let members = order.iter().filter_map(|key| Some((key, entry.get(key)?)));
-        let members: Vec<String> = members.map(|(k, v)| format!("\"{k}\":{}", json::to_string(v))).collect();
-        format!("{{{}}}", members.join(","))
-    });
-    let in_order: Vec<String> = in_order.collect();
-    text.replacen(&sorted, &format!("[{}]", in_order.join(",")), 1)
-}
-
 /// Applies a configuration.
 async fn apply(request: &mut Request<'_>, part: Part) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Apply)?;
@@ -262,8 +257,8 @@ async fn apply(request: &mut Request<'_>, part: Part) -> Outcome<Response> {
     let manager = request.manager(&options.field_manager);
     let now = request.now.as_second();
     let uid = Some(config.meta_str("uid").to_owned()).filter(|uid| !uid.is_empty());
-    let mut change = Change { creates: part == Part::Main, owns: false, ..Change::new(part, &options) };
-    change.tries = if config.meta_str("resourceVersion").is_empty() { TRIES } else { 0 };
+    let change = Change { creates: part == Part::Main, owns: false, ..Change::new(part, &options) };
+
     let (code, shown) = write::change(request, change, |request, live| {
         let live = live.map(|live| write::as_sent(request, live));
         let ownership = request.resource.strategy.ownership();
@@ -283,7 +278,6 @@ async fn apply(request: &mut Request<'_>, part: Part) -> Outcome<Response> {
         if let Some(owners) = owners {
             object.metadata_mut().insert("managedFields", owners);
         }
-        write::drop_repeated_owners(request, &mut object);
         Ok(object)
     })
     .await?;

@@ -30,7 +30,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
             let object = present::sent(request, &shown).await?;
             let scale = of(request, &object, &paths)?;
             let sent = match request.form.shape {
-                Shape::Table if !request.resource.is_custom() => as_table(request, scale)?,
+                Shape::Table => as_table(request, scale)?,
                 _ => scale,
             };
             Ok(present::finish(request.form, 200, json::to_vec(&sent)))

@@ -14,15 +14,10 @@ pub(crate) async fn update(request: &mut Request<'_>, part: Part) -> Outcome<Res
     let mut object = incoming::read_body(request, options.validation)?;
     write::match_namespace(request, &mut object)?;
     write::match_name(request, &object)?;
-    write::drop_repeated_owners(request, &mut object);
+    write::drop_repeated_owners(request, &mut object, "");
     let uid = Some(object.meta_str("uid").to_owned()).filter(|uid| !uid.is_empty());
     let creates = part == Part::Main && request.resource.strategy.creates_on_update();
-    let unconditional = matches!(object.meta_str("resourceVersion"), "" | "0");
-    let mut change = Change { creates, uid, ..Change::new(part, &options) };
-    if !unconditional {
-        // The client's version cannot become the current one again.
-        change.tries = 0;
-    }
+    let change = Change { creates, uid, ..Change::new(part, &options) };
     let (code, shown) = write::change(request, change, |_, _| Ok(object.clone())).await?;
     present::object(request, code, &shown).await
 }

@@ -3,6 +3,7 @@
 use super::Request;
 use super::present::Shown;
 use super::scale::ScaleView;
+use super::size;
 use crate::admission::plugins::{self, Asked};
 use crate::admission::{self, Attributes, policies};
 use crate::allocation::{Allocation, Writing};
@@ -10,6 +11,7 @@ use crate::answer::{Failure, Outcome, Warnings};
 use crate::ownership::{keep_times_of_noop, restore_invalid_entries};
 use crate::rbac;
 use crate::registry::{self, Stored};
+use crate::request::deadline;
 use crate::request::options::{WriteOptions, parse_unsigned};
 use crate::strategy::{Checked, Part, Writer};
 use object::field::{FieldError, Path, Shown as ShownValue};
@@ -18,8 +20,8 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 use store::{Claim, Entry, Expect, Revision, WriteError};
 
-/// How often a write is tried again after somebody else was faster.
-const TRIES: usize = 100;
+/// How a warning says that a fault was found after mutating admission.
+pub(crate) const AFTER_ADMISSION: &str = " after mutating admission happens";
 
 /// A change of an object that is there, or is to be made if it is not.
 pub(crate) struct Change<'c> {
@@ -31,9 +33,6 @@ pub(crate) struct Change<'c> {
     pub creates: bool,
     /// The uid that the object has to have.
     pub uid: Option<String>,
-    /// How often it is tried again when somebody else was faster.
-    pub tries: usize,
-    /// Whether ownership is worked out here; an apply has done it.
     pub owns: bool,
     /// How admission sees a write of a scale.
     pub scale: Option<&'c ScaleView>,
@@ -42,7 +41,7 @@ pub(crate) struct Change<'c> {
 impl<'c> Change<'c> {
     /// A change of a part.
     pub fn new(part: Part, options: &'c WriteOptions) -> Self {
-        Change { part, options, creates: false, uid: None, tries: TRIES, owns: true, scale: None }
+        Change { part, options, creates: false, uid: None, owns: true, scale: None }
     }
 }
 
@@ -82,7 +81,7 @@ pub(crate) fn match_name(request: &Request<'_>, object: &Value) -> Outcome<()> {
 }
 
 /// Drops owner references that repeat another's uid, with a warning. A list without any is no list.
-pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value) {
+pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value, when: &str) {
     let Some(Value::Array(owners)) = object.get_mut("metadata").and_then(|m| m.get_mut("ownerReferences")) else {
         return;
     };
@@ -92,7 +91,7 @@ pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value
     }
     if !repeated.is_empty() {
         let uids = repeated.join(", ");
-        request.warnings.add(format!(".metadata.ownerReferences contains duplicate entries; API server dedups owner references in 1.20+, and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: {uids}"));
+        request.warnings.add(format!(".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references in 1.20+, and may reject such requests as early as 1.24; please fix your requests; duplicate UID(s) observed: {uids}"));
     }
 }
 
@@ -157,6 +156,14 @@ pub(crate) fn judge(
     if let Some(own) = object.str_at(&["kind"]).filter(|_| request.resource.is_custom()) {
         // Upstream asks the object what it is.
         kind.name = own;
+        match object.str_at(&["apiVersion"]).unwrap_or_default() {
+            "" => {
+                return Err(
+                    Status::internal("Object 'apiVersion' is missing in 'object has no apiVersion field'").into()
+                );
+            }
+            version => kind.group = version.split_once('/').map_or("", |(group, _)| group),
+        }
     }
     Err(Status::invalid(kind, name, &errors).into())
 }
@@ -168,8 +175,10 @@ where
     F: FnMut(&mut Request<'_>, Option<&Value>) -> Outcome<Value>,
 {
     let key = request.key();
-    let (mut tries, server) = (0, request.server.clone());
+    let server = request.server.clone();
+    // Losing a race is no conflict of the client's. A stale `resourceVersion` is rejected in the next round.
     loop {
+        deadline::check()?;
         let entry = server.store.get(&key, None).await.map_err(registry::read_failure)?;
         let Some(entry) = entry else {
             if let Some(uid) = &change.uid {
@@ -182,8 +191,7 @@ where
             request.server.check_creates(request.info, request.user).await?;
             let created = super::create::store_new(request, object, change.options, change.owns).await;
             match created {
-                Err(Failure::Status(status)) if status.reason == "AlreadyExists" && tries < change.tries => {
-                    tries += 1;
+                Err(Failure::Status(status)) if status.reason == "AlreadyExists" && exists(request, &key).await => {
                     continue;
                 }
                 created => return Ok((201, created?)),
@@ -193,6 +201,7 @@ where
         let live = server.load(&request.resource, &current, entry.mod_revision).await?;
         let mut object = make_with_owners(request, &change, &live, &mut make).await?;
         admit(request, &change, &live, &mut object).await?;
+        drop_repeated_owners(request, &mut object, AFTER_ADMISSION);
         check_escalation(request, Some(&live), &object).await?;
         if let Some(uid) = &change.uid {
             let live_uid = live.meta_str("uid");
@@ -202,16 +211,16 @@ where
         }
         let result = replace(request, &change, &entry, &current, &live, object).await;
         match result {
-            Err(Replace::Conflict) if tries < change.tries => tries += 1,
-            Err(Replace::Conflict) => {
-                return Err(Status::modified(request.resource.qualified(), &request.info.name).into());
-            }
-            // The other one got on, so that this ends.
-            Err(Replace::Overtaken) => {}
+            Err(Replace::Conflict | Replace::Overtaken) => {}
             Err(Replace::Failed(failure)) => return Err(failure),
             Ok(shown) => return Ok((200, shown)),
         }
     }
+}
+
+/// Returns whether an object is stored under `key`. A webhook can report `AlreadyExists` without that being so.
+async fn exists(request: &Request<'_>, key: &str) -> bool {
+    request.server.store.get(key, None).await.is_ok_and(|entry| entry.is_some())
 }
 
 /// How often ownership is worked out again with what a webhook converted meanwhile: more than there are steps in it.
@@ -324,7 +333,7 @@ async fn admit(request: &mut Request<'_>, change: &Change<'_>, live: &Value, obj
     let mut warnings = Vec::new();
     let options = options_object("UpdateOptions", change.options);
     let attributes = attributes(request, "UPDATE", change.part, change.options, &options).with_old(&old);
-    let changed = admission.mutate(&server, attributes, Some(&mut new), &mut warnings).await;
+    let changed = deadline::bound(admission.mutate(&server, attributes, Some(&mut new), &mut warnings)).await;
     request.warnings.extend(warnings);
     match (changed?, change.scale) {
         (false, _) => {}
@@ -435,6 +444,8 @@ async fn replace(
     let writer = Writer { user: request.user, now: request.now };
     keep_system_fields(&mut object, live);
     resource.strategy.prepare_update(&mut object, live, change.part, writer);
+    // Ownership was computed before fields were dropped and reset, which may have undone the only change.
+    keep_times_of_noop(&resource.strategy.comparable(live, &object), &mut object);
     let mut checked = resource.strategy.validate_update(&object, live, change.part);
     if change.part == Part::Main {
         check_reading(request, Some(live), &object, &mut checked.errors).await;
@@ -459,7 +470,8 @@ async fn replace(
         let mut warnings = Vec::new();
         let options = options_object("UpdateOptions", change.options);
         let attributes = attributes(request, "UPDATE", change.part, change.options, &options).with_old(&old);
-        let judged = server.options.admission.validate(&server, attributes, Some(&new), &mut warnings).await;
+        let judged =
+            deadline::bound(server.options.admission.validate(&server, attributes, Some(&new), &mut warnings)).await;
         request.warnings.extend(warnings);
         judged?;
     }
@@ -490,6 +502,7 @@ async fn put_in_place(
         request.warnings = Warnings::default();
     }
     let stored = saved?;
+    deadline::check()?;
     let going = !live.meta_str("deletionTimestamp").is_empty();
     let grace = live.at(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_int).unwrap_or(0);
     if going && grace == 0 && !stays {
@@ -501,6 +514,8 @@ async fn put_in_place(
     if change.options.dry_run {
         return Ok(Shown { stored, version: entry.mod_revision });
     }
+    // An object that was stored before the limit applied stays updatable.
+    let stored = if size::fits(request, current) { size::fit(request, stored, change.owns)? } else { stored };
     let write = put(request, entry.key.clone(), Expect::Revision(entry.mod_revision), &stored);
     match server.store.write_claimed(write, claim).await {
         Ok(version) => {

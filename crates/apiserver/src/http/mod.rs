@@ -154,7 +154,11 @@ impl Listener {
                     if handler.wants_peers() {
                         request.extensions_mut().insert(Peer(peer));
                     }
+                    // hyper omits the body of a response to HEAD over HTTP/1 only.
+                    let bodiless = request.method() == http::Method::HEAD && request.version() == http::Version::HTTP_2;
+                    let strip = move |body| if bodiless { Either::Right(Full::default()) } else { body };
                     answer(handler.clone(), authenticator.clone(), certified.clone(), request)
+                        .map(move |answer| answer.map(|response| response.map(strip)))
                 });
                 let connection = match io {
                     Stream::Plain(io) => {

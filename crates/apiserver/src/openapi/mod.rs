@@ -164,6 +164,9 @@ fn version_2(server: &Server, catalogue: &Catalogue, parts: &Parts) -> Response 
     // Older clients write an @ where newer ones write a dot.
     let first = accept.split(',').next().unwrap_or_default();
     let binary = first.contains("proto-openapi.spec.v2") && first.contains("protobuf");
+    if !accept.is_empty() && !["application/json", "/*", "proto-openapi.spec.v2"].iter().any(|ty| accept.contains(ty)) {
+        return bytes_of_type(406, "text/plain", Vec::new());
+    }
     let mut context = Context::new(&SHA512);
     for group in catalogue.groups() {
         group.versions.iter().for_each(|version| context.update(hash(group, version).as_bytes()));

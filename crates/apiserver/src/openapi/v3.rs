@@ -27,8 +27,10 @@ pub(super) fn document(group: &Group, version: &Version) -> Value {
             all.insert(path, item);
         }
     }
-    let (path, item) = listing(group, version);
-    all.insert(path, item);
+    if !group.custom {
+        let (path, item) = listing(group, version);
+        all.insert(path, item);
+    }
     finish(all, schemas, &texts)
 }
 

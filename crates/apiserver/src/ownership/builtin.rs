@@ -111,6 +111,9 @@ impl Conversion {
         if let Some(ty) = self.named.get(&(name, atomic)) {
             return *ty;
         }
+        if name == "io.k8s.apimachinery.pkg.runtime.RawExtension" {
+            return self.builder.untyped();
+        }
         let ty = self.builder.reserve();
         self.named.insert((name, atomic), ty);
         let atom = match definitions::definitions().get(name) {

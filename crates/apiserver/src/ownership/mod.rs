@@ -79,6 +79,13 @@ impl Kind {
     /// Gives a new object to its creator. `now` is in seconds since 1970.
     pub fn created(&self, mut object: Value, manager: &str, now: i64) -> Value {
         self.drop_empty(&mut object);
+        // A Job without labels gets those of its template once its selector is generated. Its creator owns the ones it wrote.
+        if matches!(self.source, Source::Builtin(resource, _) if resource.kind == "Job")
+            && object.at(&["metadata", "labels"]).is_none()
+            && let Some(labels) = object.at(&["spec", "template", "metadata", "labels"]).cloned()
+        {
+            object.metadata_mut().insert("labels", labels);
+        }
         self.manager(Part::Main).on_create(object, manager, now)
     }
 
@@ -111,6 +118,13 @@ impl Kind {
         now: i64,
         conversions: Option<&Arc<Conversions>>,
     ) -> Value {
+        // Built-in kinds treat an empty list like the documented reset value, a list with one empty entry.
+        const ENTRIES: [&str; 2] = ["metadata", "managedFields"];
+        if matches!(self.source, Source::Builtin(..))
+            && new.at(&ENTRIES).and_then(Value::as_array).is_some_and(<[_]>::is_empty)
+        {
+            new.set_at(&ENTRIES, vec![object::Map::new()].into());
+        }
         self.drop_empty(&mut new);
         if part == Part::Scale {
             return self.scaled(live, new, |scales, old, new| scales.on_update(old, new, manager, now));

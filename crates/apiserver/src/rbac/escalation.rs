@@ -7,7 +7,6 @@ use crate::answer::{Failure, Outcome};
 use crate::auth::{MASTERS, UserInfo};
 use crate::authorize::{Attributes, Decision};
 use crate::catalogue::Resource;
-use object::status::Qualified;
 use object::{Map, Status, Value, go};
 use std::collections::BTreeSet;
 
@@ -96,7 +95,7 @@ async fn binding(server: &Server, attempt: Attempt<'_>) -> Outcome<()> {
     }
     match server.options.authorizer.role(namespace, kind == "ClusterRole", role).await {
         Some(rules) => confirm(server, attempt, namespace, &rules).await,
-        None => Err(Status::not_found(Qualified { group: GROUP, name: plural }, role).into()),
+        None => Err(Status::not_found(attempt.resource.qualified(), role).into()),
     }
 }
 

@@ -191,6 +191,8 @@ fn has(list: &[String], wanted: &str) -> bool {
 
 fn names_resource(rule: &str, resource: &str, subresource: &str) -> bool {
     match rule.split_once('/') {
+        // An access review may name the subresource as part of the resource.
+        Some(_) if subresource.is_empty() => rule == resource,
         None => rule == "*" || subresource.is_empty() && rule == resource,
         Some(("*", sub)) => !subresource.is_empty() && sub == subresource,
         Some((plural, sub)) => plural == resource && sub == subresource && !subresource.is_empty(),

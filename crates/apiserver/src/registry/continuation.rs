@@ -20,7 +20,8 @@ impl Continuation {
         let text = decode(token).map_err(|at| format!("{BAD}: illegal base64 data at input byte {at}"))?;
         let value = json::parse(&text).map_err(|e| format!("{BAD}: {e}"))?;
         if value.str_at(&["v"]) != Some("meta.k8s.io/v1") {
-            return Err(format!("{BAD}: server does not recognize this encoded version"));
+            let version = value.str_at(&["v"]).unwrap_or_default();
+            return Err(format!("{BAD}: server does not recognize this encoded version {version}"));
         }
         let revision = value.get("rv").and_then(Value::as_int).unwrap_or(0);
         if revision == 0 {
@@ -69,7 +70,7 @@ mod tests {
         for (token, text) in [
             ("!".to_owned(), "continue key is not valid: illegal base64 data at input byte 0"),
             (encode("{"), "continue key is not valid: unexpected end of JSON input"),
-            (encode("{}"), "continue key is not valid: server does not recognize this encoded version"),
+            (encode("{}"), "continue key is not valid: server does not recognize this encoded version "),
             (encode(r#"{"v":"meta.k8s.io/v1","rv":3,"start":"../x"}"#), "continue key is not valid: ../x"),
         ] {
             assert_eq!(Continuation::read(&token).unwrap_err(), text, "{token}");

@@ -55,6 +55,16 @@ pub struct Offer {
 
 /// Chooses the form: the first acceptable one in the client's order of preference.
 pub fn negotiate(headers: &HeaderMap, query: &Query, offer: Offer) -> Outcome<Form> {
+    negotiate_among(headers, query, offer, |_| true)
+}
+
+/// Like [`negotiate`], for a resource that can be shown only in some shapes.
+pub(crate) fn negotiate_among(
+    headers: &HeaderMap,
+    query: &Query,
+    offer: Offer,
+    offers: impl Fn(Shape) -> bool,
+) -> Outcome<Form> {
     let accept: Vec<&str> = headers.get_all(header::ACCEPT).iter().filter_map(|v| v.to_str().ok()).collect();
     let accept = accept.join(",");
     let pretty = match query.get("pretty") {
@@ -77,7 +87,7 @@ pub fn negotiate(headers: &HeaderMap, query: &Query, offer: Offer) -> Outcome<Fo
             _ => continue,
         };
         known = true;
-        let Some((shape, version)) = clause.shape() else { continue };
+        let Some((shape, version)) = clause.shape().filter(|(shape, _)| offers(*shape)) else { continue };
         if encoding == Encoding::Protobuf && (shape == Shape::Table || shape == Shape::Full && !offer.protobuf) {
             continue;
         }
@@ -88,7 +98,15 @@ pub fn negotiate(headers: &HeaderMap, query: &Query, offer: Offer) -> Outcome<Fo
         let message = format!("406: Not Acceptable\n\nAvailable representations: {}", OFFERED.join(", "));
         return Err(Status { details: Some(Default::default()), ..Status::new(406, "NotAcceptable", message) }.into());
     }
-    Err(not_acceptable(&format!("only the following media types are accepted: {}", OFFERED.join(", "))))
+    if offer.watch && clauses.iter().any(|(_, clause)| clause.media_type == "application/yaml") {
+        return Err(unsupported_form(&format!("application/json;stream=watch, {PROTOBUF};stream=watch")));
+    }
+    Err(unsupported_form(&OFFERED.join(", ")))
+}
+
+/// Returns 406 for a request that accepts none of the forms that the resource offers.
+fn unsupported_form(offered: &str) -> Failure {
+    not_acceptable(&format!("only the following media types are accepted: {offered}"))
 }
 
 /// The media type of protobuf with the envelope of Kubernetes.
@@ -135,7 +153,7 @@ impl<'a> Clause<'a> {
     }
 
     fn shape(&self) -> Option<(Shape, &'static str)> {
-        if self.target.is_empty() {
+        if self.target.is_empty() && self.group.is_empty() && self.version.is_empty() {
             return Some((Shape::Full, "v1"));
         }
         let version = match (self.group, self.version) {

@@ -20,6 +20,9 @@ pub enum Language {
 pub fn media_type(headers: &HeaderMap) -> Option<String> {
     let Some(value) = headers.get(header::CONTENT_TYPE) else { return Some(String::new()) };
     let value = value.to_str().ok()?;
+    if value.split(';').skip(1).any(|parameter| !parameter.trim().is_empty() && !parameter.contains('=')) {
+        return None;
+    }
     let first = value.split(';').next()?.trim().to_ascii_lowercase();
     Some(first)
 }

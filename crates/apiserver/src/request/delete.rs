@@ -90,13 +90,22 @@ impl DeleteOptions {
         let mut errors = Vec::new();
         let dry_run = options::dry_run(query.all("dryRun"), &mut errors);
         options::refuse("DeleteOptions", &errors)?;
-        let grace = query.get("gracePeriodSeconds").and_then(|g| g.parse().ok());
+        let grace = query
+            .get("gracePeriodSeconds")
+            .map(|text| {
+                let why = |_| format!("strconv.ParseInt: parsing {}: invalid syntax", go::quote(text));
+                text.parse::<i64>().map_err(why).map_err(Status::bad_request)
+            })
+            .transpose()?;
         let mut object = object::map! { "kind" => "DeleteOptions", "apiVersion" => "meta.k8s.io/v1" };
         if dry_run {
             object.insert("dryRun", vec!["All"]);
         }
         if let Some(grace) = grace {
             object.insert("gracePeriodSeconds", Value::Int(grace));
+        }
+        if query.get("orphanDependents").is_some() {
+            object.insert("orphanDependents", query.flag("orphanDependents"));
         }
         if let Some(policy) = query.get("propagationPolicy") {
             object.insert("propagationPolicy", policy);

@@ -90,8 +90,8 @@ impl RequestInfo {
             rest: Vec::new(),
             watch_path: false,
         };
-        let trimmed = path.trim_matches('/');
-        let parts: Vec<String> = trimmed.split('/').map(percent_decoded).collect();
+        // The path is decoded first, so no part of it contains a slash.
+        let parts: Vec<String> = info.path.trim_matches('/').split('/').map(str::to_owned).collect();
         let mut parts = parts.into_iter().peekable();
         let minimum = match parts.next().as_deref() {
             Some("api") => 2,

@@ -20,6 +20,17 @@ impl Query {
         )
     }
 
+    /// Parses the query of a request. As in Go, a read ignores parameters that have a malformed percent escape. A write
+    /// keeps them and fails, because a delete without its selector would delete everything.
+    pub fn of_request(parts: &http::request::Parts) -> Self {
+        let Some(query) = parts.uri.query().filter(|query| parts.method.is_safe() && query.contains('%')) else {
+            return Self::parse(parts.uri.query());
+        };
+        let escaped = |rest: &str| rest.as_bytes().get(..2).is_some_and(|hex| hex.iter().all(u8::is_ascii_hexdigit));
+        let valid: Vec<&str> = query.split('&').filter(|pair| pair.split('%').skip(1).all(escaped)).collect();
+        Self::parse(Some(&valid.join("&")))
+    }
+
     /// The first value of a parameter.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.0.iter().find(|(k, _)| k == key).map(|(_, v)| v.as_str())

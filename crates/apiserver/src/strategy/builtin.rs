@@ -14,6 +14,8 @@ use std::borrow::Cow;
 
 /// Names the form in which this program stores built-in kinds; it changes when their decoding or defaults do.
 const FINGERPRINT: u64 = 1;
+/// The same for kinds with a Pod template. Objects stored under [`FINGERPRINT`] are upgraded when they are read.
+const TEMPLATE_FINGERPRINT: u64 = 2;
 
 /// A built-in kind in one version.
 #[derive(Debug)]
@@ -45,6 +47,10 @@ impl Builtin {
     /// Checks that an object can be converted to the kind's type, see [`kinds::conform`].
     pub(super) fn conform(&self, object: &mut Value) -> Result<Vec<String>, String> {
         self.version.definition().map_or(Ok(Vec::new()), |definition| kinds::conform(definition, object))
+    }
+
+    fn stored_fingerprint(&self) -> u64 {
+        if self.resource.strategy.template.is_empty() { FINGERPRINT } else { TEMPLATE_FINGERPRINT }
     }
 
     /// Sets the defaults of a decoded object, and brings it into the stored version; the error is Go's text.
@@ -98,16 +104,22 @@ impl Strategy for Builtin {
         self.version.convert.is_some()
     }
 
-    fn load(&self, _object: &mut Value) {}
+    fn load(&self, object: &mut Value) {
+        self.resource.upgrade(object);
+    }
+
+    fn comparable<'o>(&self, old: &'o Value, new: &Value) -> Cow<'o, Value> {
+        self.resource.comparable(old, new)
+    }
 
     fn save(&self, object: &mut Value) -> u64 {
         self.resource.finish(object);
-        FINGERPRINT
+        self.stored_fingerprint()
     }
 
     fn fingerprint(&self) -> u64 {
         // Another version's objects have to be converted: they have no stored form of their own.
-        if self.version.convert.is_some() { 0 } else { FINGERPRINT }
+        if self.version.convert.is_some() { 0 } else { self.stored_fingerprint() }
     }
 
     fn warnings_before(&self, object: &Value) -> Vec<String> {
@@ -145,8 +157,8 @@ impl Strategy for Builtin {
             Part::Main | Part::Scale => {
                 self.resource.validate_update_with(object, old, &mut WrittenExpressions::default())
             }
-            Part::Other("ephemeralcontainers") => kinds::ephemeral::validate(object, old),
-            Part::Other("resize") => kinds::resize::validate(object, old),
+            Part::Other("ephemeralcontainers") => kinds::ephemeral::validate(object, &self.comparable(old, object)),
+            Part::Other("resize") => kinds::resize::validate(object, &self.comparable(old, object)),
             Part::Other("approval") => kinds::approval::validate(object, old),
             Part::Finalize => kinds::finalize::validate(object, old),
             Part::Status | Part::Other(_) => self.resource.validate_status(object, old),

@@ -307,8 +307,6 @@ fn counts(key: &str, skip_status: bool) -> bool {
 
 /// What is odd about the names of finalizers that `old` has not: they should be names, and carry a domain.
 fn finalizer_warnings(object: &Value, old: &Value) -> Vec<String> {
-    const ADVICE: &str =
-        "prefer a domain-qualified finalizer name to avoid accidental conflicts with other finalizer writers";
     let known = old.meta_list("finalizers");
     let added: BTreeSet<&str> = object.meta_list("finalizers").into_iter().filter(|f| !known.contains(f)).collect();
     let mut out = Vec::new();
@@ -316,7 +314,10 @@ fn finalizer_warnings(object: &Value, old: &Value) -> Vec<String> {
         let mut say = |why: &str| out.push(format!("metadata.finalizers: {}: {why}", go::quote(finalizer)));
         names::qualified_name(finalizer).iter().for_each(|why| say(why));
         if !metadata::is_qualified_finalizer(finalizer) {
-            say(ADVICE);
+            let path = if finalizer.contains('.') { " including a path (/)" } else { "" };
+            say(&format!(
+                "prefer a domain-qualified finalizer name{path} to avoid accidental conflicts with other finalizer writers"
+            ));
         }
     }
     out

@@ -160,6 +160,12 @@ pub trait Strategy: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns `old`, spelled like `new` wherever the kind treats two spellings as equal.
+    fn comparable<'o>(&self, old: &'o Value, new: &Value) -> Cow<'o, Value> {
+        let _ = new;
+        Cow::Borrowed(old)
+    }
+
     /// What creation sets by itself.
     fn prepare_create(&self, object: &mut Value, writer: Writer<'_>);
 

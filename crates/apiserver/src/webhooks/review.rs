@@ -237,6 +237,15 @@ impl Decoder {
                 Ok(_) => Ok(()),
                 Err(error) => Err(base64_error(text, &error)),
             },
+            (Type::Bytes, Value::Array(items)) => {
+                let bytes: Result<Vec<u8>, &Value> =
+                    items.iter().map(|item| item.as_int().and_then(|n| u8::try_from(n).ok()).ok_or(item)).collect();
+                match bytes {
+                    Ok(bytes) => *value = STANDARD.encode(bytes).into(),
+                    Err(item) => return wrong(item, "uint8"),
+                }
+                Ok(())
+            }
             (Type::Texts, Value::Array(items)) => {
                 for item in items {
                     match item {

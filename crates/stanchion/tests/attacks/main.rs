@@ -84,7 +84,7 @@ const READING: &[Row] = &[
     (403, "GET", "NS//secrets/s", "", ""),
     (403, "GET", "NS/configmaps/../secrets/s", "", ""),
     (403, "GET", "NS/configmaps/%2e%2e/secrets/s", "", ""),
-    (400, "GET", "NS/configmaps/..%2fsecrets%2fs", "", ""),
+    (403, "GET", "NS/configmaps/..%2fsecrets%2fs", "", ""),
     (403, "GET", "NS/Secrets/s", "", ""),
     (403, "GET", "NS/secrets%00/s", "", ""),
     (403, "GET", "NS%2fsecrets/s", "", ""),

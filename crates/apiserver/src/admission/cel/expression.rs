@@ -101,10 +101,11 @@ pub(crate) fn compile(env: &Env, expression: &str, types: &[Type]) -> Result<Com
     let checked = check(env, parsed).map_err(|e| failed(e.to_string()))?;
     let ty = checked.result_type().clone();
     if !types.is_empty() && !types.contains(&ty) {
+        let name = |ty: &Type| if *ty == Type::Null { "null_type".to_owned() } else { ty.to_string() };
+        let ty = name(&ty);
         return Err(Failed::Invalid(match types {
             [wanted] => format!("must evaluate to {wanted} but got {ty}"),
             types => {
-                let name = |ty: &Type| if *ty == Type::Null { "null_type".to_owned() } else { ty.to_string() };
                 let names: Vec<String> = types.iter().map(name).collect();
                 format!("must evaluate to one of [{}] but got {ty}", names.join(" "))
             }

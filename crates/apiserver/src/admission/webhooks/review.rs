@@ -52,6 +52,11 @@ impl Call<'_> {
         let answer = answer.map_err(|why| failed(format!("failed to call webhook: {why}")))?;
         let response = verify(review, &answer, &uid, mutating)
             .map_err(|why| failed(format!("received invalid webhook response: {why}")))?;
+        // v1beta1 implies the patch type.
+        let names_type = answer.str_at(&["apiVersion"]) == Some("admission.k8s.io/v1");
+        if let Some(other) = response.str_at(&["patchType"]).filter(|ty| mutating && names_type && *ty != "JSONPatch") {
+            return Err(failed(format!("unsupported patch type {}", go::quote(other))));
+        }
         let given = response.get("warnings").and_then(Value::as_array).unwrap_or_default();
         warnings.extend(given.iter().filter_map(Value::as_str).map(str::to_owned));
         if response.get("allowed").and_then(Value::as_bool) != Some(true) {
@@ -108,7 +113,6 @@ fn verify<'a>(review: &Review, answer: &'a Value, uid: &str, mutating: bool) -> 
         (true, None) => Err("webhook returned response.patch but not response.patchType".to_owned()),
         (false, Some(_)) => Err("webhook returned response.patchType but not response.patch".to_owned()),
         (true, Some("")) => Err("webhook returned invalid response.patchType of \"\"".to_owned()),
-        (true, Some(other)) if other != "JSONPatch" => Err(format!("unsupported patch type {}", go::quote(other))),
         _ => Ok(response),
     }
 }
