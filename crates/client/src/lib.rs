@@ -36,8 +36,8 @@
 mod api;
 pub mod cache;
 mod client;
-pub mod decode;
 mod connection;
+pub mod decode;
 mod discovery;
 pub mod election;
 mod error;

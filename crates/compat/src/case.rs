@@ -31,6 +31,11 @@ impl Case {
         self.value.get("steps").and_then(Value::as_array).unwrap_or_default()
     }
 
+    /// Returns how many responses the case compares.
+    pub fn comparisons(&self) -> usize {
+        self.steps().iter().filter(|step| step.get("expect").is_some() && !crate::run::is_quiet(step)).count()
+    }
+
     /// Whether the case brings webhooks along.
     pub fn has_hooks(&self) -> bool {
         self.value.get("hooks").is_some()
@@ -41,6 +46,14 @@ impl Case {
         let patterns = self.value.get("scrub").and_then(Value::as_array).unwrap_or_default();
         patterns.iter().filter_map(Value::as_str).filter_map(|p| Regex::new(p).ok()).collect()
     }
+}
+
+/// Returns the server flags that the cases of a file need, from its optional `flags` list.
+pub fn flags(path: &Path) -> Result<Vec<String>, String> {
+    let text = std::fs::read(path).map_err(|e| format!("{}: {e}", path.display()))?;
+    let file = json::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
+    let flags = file.get("flags").and_then(Value::as_array).unwrap_or_default();
+    Ok(flags.iter().filter_map(Value::as_str).map(str::to_owned).collect())
 }
 
 /// Reads a case file.

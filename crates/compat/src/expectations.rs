@@ -58,13 +58,22 @@ impl KnownFailures {
         verdict
     }
 
-    /// Writes the list that fits the outcomes; reasons that were given stay.
-    pub fn write(&self, path: &Path, outcomes: &[Outcome], why: &str) -> std::io::Result<()> {
-        let lines: Vec<String> = outcomes
-            .iter()
-            .filter(|o| !o.differences.is_empty())
-            .map(|o| format!("{}: {}\n", o.id, self.0.get(&o.id).map_or(why, String::as_str)))
-            .collect();
+    /// Returns the listed cases that are not among `outcomes`.
+    pub fn missing(&self, outcomes: &[Outcome]) -> Vec<&str> {
+        self.0.keys().map(String::as_str).filter(|id| outcomes.iter().all(|outcome| outcome.id != *id)).collect()
+    }
+
+    /// Like [`KnownFailures::shrink`].
+    #[deprecated = "use `shrink`: new failures are never added"]
+    pub fn write(&self, path: &Path, outcomes: &[Outcome], _why: &str) -> std::io::Result<()> {
+        self.shrink(path, outcomes)
+    }
+
+    /// Rewrites the list without the cases that pass now. Never adds a case.
+    pub fn shrink(&self, path: &Path, outcomes: &[Outcome]) -> std::io::Result<()> {
+        let fixed = self.judge(outcomes).mended;
+        let lines: Vec<String> =
+            self.0.iter().filter(|(id, _)| !fixed.contains(id)).map(|(id, why)| format!("{id}: {why}\n")).collect();
         if lines.is_empty() {
             return match std::fs::remove_file(path) {
                 Err(e) if e.kind() != std::io::ErrorKind::NotFound => Err(e),
@@ -72,5 +81,25 @@ impl KnownFailures {
             };
         }
         std::fs::write(path, lines.concat())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shrinking_removes_fixed_cases_and_adds_none() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("list.txt");
+        std::fs::write(&path, "fixed: a\nflaky: sometimes b\nstill: c\n").unwrap();
+        let outcomes = [("fixed", 0), ("flaky", 0), ("still", 1), ("new", 1)].map(|(id, count)| Outcome {
+            id: id.to_owned(),
+            about: String::new(),
+            differences: vec![String::new(); count],
+        });
+        KnownFailures::read(&path).shrink(&path, &outcomes).unwrap();
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), "flaky: sometimes b\nstill: c\n");
+        assert_eq!(KnownFailures::read(&path).judge(&outcomes).unexpected, ["new"]);
     }
 }

@@ -44,7 +44,8 @@ pub async fn replay(target: &Target, cases: Vec<Case>, jobs: usize) -> Vec<Outco
     }
     let mut outcomes = Vec::new();
     for worker in workers {
-        outcomes.extend(worker.await.unwrap_or_default());
+        // The cases of a worker that panicked must not go unnoticed.
+        outcomes.extend(worker.await.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic())));
     }
     outcomes.sort_by_key(|(place, _)| *place);
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
@@ -75,13 +76,8 @@ async fn steps(
     let mut differences = Vec::new();
     let mut slept = false;
     for (number, step) in case.steps().iter().enumerate() {
-        if let Some(seconds) = step.get("sleep") {
-            let seconds = match seconds {
-                Value::Int(i) => *i as f64,
-                Value::Float(f) => *f,
-                _ => 0.0,
-            };
-            tokio::time::sleep(Duration::from_secs_f64(seconds.clamp(0.0, 60.0))).await;
+        if let Some(pause) = pause(step) {
+            tokio::time::sleep(pause).await;
             answers.push(Value::Object(Map::new()));
             slept = true;
             continue;
@@ -121,24 +117,9 @@ fn compare(
     hooks: Option<(&Hooks, &str)>,
     scrubs: &[regex::Regex],
 ) -> Vec<String> {
-    let quiet = step.get("quiet").and_then(Value::as_bool).unwrap_or(false);
-    let received = received(step, hooks);
-    let Some(want) = step.get("expect").filter(|_| !quiet) else { return Vec::new() };
-    let shown = match hooks {
-        Some((hooks, key)) => hooks.clean(key, answer),
-        None => answer.clone(),
-    };
-    let mut got = got(step, response, &shown);
-    if let Some(received) = received {
-        got.set_at(&["received"], received.into());
-    }
-    if !scrubs.is_empty() {
-        let mut text = json::to_string(&got);
-        for pattern in scrubs {
-            text = pattern.replace_all(&text, "<x>").into_owned();
-        }
-        got = json::parse(text.as_bytes()).unwrap_or(got);
-    }
+    let got = observe(step, response, answer, hooks, scrubs);
+    let Some(want) = step.get("expect").filter(|_| !is_quiet(step)) else { return Vec::new() };
+
     // Recorded answers carry the address of the server that gave them.
     let mut want = scrub_all(want);
     if let (Some(how), Some(Value::Array(wanted))) = (step.get("received"), want.remove_at(&["received"])) {
@@ -150,6 +131,45 @@ fn compare(
         lines.truncate(12);
     }
     lines
+}
+
+/// Returns whether a step only prepares others, so that its response is not compared.
+pub(crate) fn is_quiet(step: &Value) -> bool {
+    step.get("quiet") == Some(&Value::Bool(true))
+}
+
+/// Returns what a step's `expect` is compared with.
+pub(crate) fn observe(
+    step: &Value,
+    response: &Response,
+    answer: &Value,
+    hooks: Option<(&Hooks, &str)>,
+    scrubs: &[regex::Regex],
+) -> Value {
+    let shown = match hooks {
+        Some((hooks, key)) => hooks.clean(key, answer),
+        None => answer.clone(),
+    };
+    let mut got = got(step, response, &shown);
+    if let Some(received) = received(step, hooks) {
+        got.set_at(&["received"], received.into());
+    }
+    if scrubs.is_empty() {
+        return got;
+    }
+    let text =
+        scrubs.iter().fold(json::to_string(&got), |text, pattern| pattern.replace_all(&text, "<x>").into_owned());
+    json::parse(text.as_bytes()).unwrap_or(got)
+}
+
+/// Returns how long a step sleeps, if it is a pause instead of a request.
+pub(crate) fn pause(step: &Value) -> Option<Duration> {
+    let seconds = match step.get("sleep")? {
+        Value::Int(i) => *i as f64,
+        Value::Float(f) => *f,
+        _ => 0.0,
+    };
+    Some(Duration::from_secs_f64(seconds.clamp(0.0, 60.0)))
 }
 
 /// What the case's webhooks were asked, where the step compares that.
@@ -173,7 +193,7 @@ fn scrub_all(value: &Value) -> Value {
     }
 }
 
-fn request(step: &Value, answers: &[Value]) -> Result<Request, String> {
+pub(crate) fn request(step: &Value, answers: &[Value]) -> Result<Request, String> {
     let send = step.str_at(&["send"]).ok_or("a step has no request")?;
     let (method, path) = send.split_once(' ').ok_or("a request has no path")?;
     let user = step.str_at(&["as"]).unwrap_or("admin");
@@ -205,7 +225,7 @@ fn request(step: &Value, answers: &[Value]) -> Result<Request, String> {
     Ok(Request { method: method.to_owned(), path: fill_text(path, answers), headers, body })
 }
 
-fn answer(path: &str, response: &Response) -> Value {
+pub(crate) fn answer(path: &str, response: &Response) -> Value {
     let raw = || Value::Object(map! { "raw" => String::from_utf8_lossy(&response.body).into_owned() });
     if path.contains("watch=") {
         let text = String::from_utf8_lossy(&response.body);
@@ -233,7 +253,7 @@ fn got(step: &Value, response: &Response, answer: &Value) -> Value {
     Value::Object(got)
 }
 
-fn note_made(request: &Request, code: u16, answer: &Value, made: &mut Vec<String>) {
+pub(crate) fn note_made(request: &Request, code: u16, answer: &Value, made: &mut Vec<String>) {
     let path = request.path.split('?').next().unwrap_or_default();
     match (request.method.as_str(), code) {
         ("POST", 201) if !answer.name().is_empty() => made.push(format!("{path}/{}", answer.name())),
@@ -242,7 +262,7 @@ fn note_made(request: &Request, code: u16, answer: &Value, made: &mut Vec<String
     }
 }
 
-async fn clean_up(client: &mut Client, mut made: Vec<String>) -> Result<(), String> {
+pub(crate) async fn clean_up(client: &mut Client, mut made: Vec<String>) -> Result<(), String> {
     // Webhooks and policies go first, so that they hinder nothing.
     made.sort_by_key(|p| p.contains("/admissionregistration.k8s.io/"));
     let as_admin = |method: &str, path: &str| Request {

@@ -1,12 +1,14 @@
 //! Replays the recorded scenarios of real controllers: all side by side, against one server that runs the controllers.
 //!
 //! `compat/known-failures/scenarios/FILE.txt` lists the scenarios that are known to differ; one that starts to pass must
-//! leave its list. `STANCHION_COMPAT=update` rewrites the lists, `STANCHION_COMPAT_ONLY=REGEX` replays only some and
+//! leave its list. `STANCHION_COMPAT=update` removes those and never adds one.
+//! `STANCHION_COMPAT_ONLY=REGEX` replays only some and
 //! prints all their differences, `STANCHION_COMPAT_SERVER_FLAGS` are further flags for the server.
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail the test")]
 
 use compat::expectations::KnownFailures;
+use compat::retry::retry;
 use compat::run::Outcome;
 use compat::scenario::{Group, Scenario, replay, set_up, tear_down};
 use compat::server::Server;
@@ -18,6 +20,10 @@ const JOBS: usize = 40;
 const JOBS_AGAIN: usize = 8;
 /// How many differing scenarios a failing test prints.
 const SHOWN: usize = 20;
+/// How many scenarios may pass only on their second attempt.
+const MAX_RETRIED: usize = 10;
+/// The number of recorded scenarios, so that none disappears unnoticed.
+const SCENARIOS: usize = 199;
 
 const FILES: [&str; 6] = ["accounts-and-roles", "deployments", "gc", "jobs", "namespaces", "sets-and-services"];
 
@@ -47,12 +53,13 @@ fn outcomes(only: Option<&str>) -> Vec<(&'static str, Vec<Outcome>)> {
     let mut outcomes = runtime.block_on(replay(&server.target, all.clone(), JOBS));
     // A loaded machine shifts what happens between two looks; what differs unexpectedly is tried once more.
     let known: Vec<KnownFailures> = FILES.iter().map(|file| KnownFailures::read(&list(file))).collect();
-    let differs = |o: &Outcome| !o.differences.is_empty() && known.iter().all(|k| !k.names(&o.id));
-    let again: Vec<usize> = (0..outcomes.len()).filter(|i| only.is_none() && differs(&outcomes[*i])).collect();
-    let scenarios = again.iter().map(|i| all[*i].clone()).collect();
-    for (i, outcome) in again.into_iter().zip(runtime.block_on(replay(&server.target, scenarios, JOBS_AGAIN))) {
-        outcomes[i] = outcome;
-    }
+    assert!(!all.is_empty(), "no scenario matches STANCHION_COMPAT_ONLY");
+    assert_eq!(outcomes.len(), if only.is_some() { all.len() } else { SCENARIOS }, "scenarios compared");
+    let is_final = |id: &str| only.is_some() || known.iter().any(|list| list.names(id));
+    let again = |indices: &[usize]| {
+        runtime.block_on(replay(&server.target, indices.iter().map(|i| all[*i].clone()).collect(), JOBS_AGAIN))
+    };
+    retry(&mut outcomes, is_final, MAX_RETRIED, again).unwrap();
     runtime.block_on(tear_down(&server.target, &made)).unwrap();
     let mut rest = outcomes.into_iter();
     FILES.into_iter().zip(groups).map(|(file, g)| (file, rest.by_ref().take(g.scenarios.len()).collect())).collect()
@@ -64,11 +71,12 @@ fn scenarios_go_as_with_real_controllers() {
     let update = std::env::var("STANCHION_COMPAT").is_ok_and(|v| v == "update") && only.is_none();
     let (mut unexpected, mut mended) = (Vec::new(), Vec::new());
     for (file, outcomes) in outcomes(only.as_deref()) {
-        let known = KnownFailures::read(&list(file));
         if update {
-            known.write(&list(file), &outcomes, "not done yet").unwrap();
-            continue;
+            KnownFailures::read(&list(file)).shrink(&list(file), &outcomes).unwrap();
         }
+        let known = KnownFailures::read(&list(file));
+        let missing = known.missing(&outcomes);
+        assert!(only.is_some() || missing.is_empty(), "known failures that name no scenario: {missing:?}");
         let verdict = known.judge(&outcomes);
         println!("{file}: {} of {} as recorded, {} known to differ", verdict.passed, outcomes.len(), verdict.known);
         let shown = |o: &&Outcome| only.is_some() && !o.differences.is_empty() || verdict.unexpected.contains(&o.id);

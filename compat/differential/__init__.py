@@ -1,0 +1,1 @@
+"""Differential testing of Stanchion against a live kube-apiserver."""
