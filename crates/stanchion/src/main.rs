@@ -7,6 +7,7 @@ mod check;
 mod cluster;
 mod clusters;
 mod config;
+mod cue;
 mod envtest;
 mod manager;
 mod ownership;
@@ -55,6 +56,8 @@ enum Command {
     Permit(permit::Args),
     /// Show who owns each field of an object, or what an apply would do
     Ownership(ownership::Args),
+    /// Evaluate CUE, the language of KubeVela definitions
+    Cue(cue::Args),
     /// Write everything that a store holds to a file
     Export(Box<transfer::ExportArgs>),
     /// Put everything of an export into an empty store
@@ -96,6 +99,7 @@ fn main() -> ExitCode {
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),
         Command::Import(args) => transfer::import(&args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
