@@ -70,9 +70,6 @@ impl Access {
             "ServiceAccountToken" => Credential::Token(text(required(secret, "token")?, "token")?),
             other => return Err(format!("credentials of type {other:?} are not supported")),
         };
-        if !bytes(secret, "proxy-url")?.is_empty() {
-            return Err("a proxy (proxy-url) is not supported".to_owned());
-        }
         let endpoint = text(required(secret, "endpoint")?, "endpoint")?;
         if !endpoint.starts_with("https://") {
             return Err(format!("endpoint {endpoint:?} is no https URL"));
@@ -109,6 +106,32 @@ impl Access {
             "data" => data,
         }
         .into()
+    }
+}
+
+/// Optional settings of the connection to a cluster. An empty string means "not set".
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Route {
+    /// The name to verify the server's certificate against.
+    pub tls_server_name: String,
+    /// The URL of a proxy.
+    pub proxy_url: String,
+}
+
+impl Route {
+    /// Reads the settings from a cluster's Secret.
+    pub fn read(secret: &Value) -> Result<Self, String> {
+        let field = |key| text(bytes(secret, key)?, key);
+        Ok(Route { tls_server_name: field("tls-server-name")?, proxy_url: field("proxy-url")? })
+    }
+
+    /// Adds the settings to a cluster's Secret.
+    pub fn write(&self, secret: &mut Value) {
+        for (key, value) in [("tls-server-name", &self.tls_server_name), ("proxy-url", &self.proxy_url)] {
+            if !value.is_empty() {
+                secret.set_at(&["data", key], STANDARD.encode(value).into());
+            }
+        }
     }
 }
 
@@ -172,7 +195,6 @@ mod tests {
             (without(&["data", "endpoint"]), "data[endpoint]: Required value"),
             (without(&["metadata", "labels"]), "credentials of type \"\" are not supported"),
             (with("endpoint", "aHR0cDovL2E="), "endpoint \"http://a\" is no https URL"),
-            (with("proxy-url", "aGk="), "a proxy (proxy-url) is not supported"),
             (with("tls.crt", "!"), "data[tls.crt]: Invalid symbol 33, offset 0."),
         ] {
             assert_eq!(read, Err(expected.to_owned()));

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::access::{Access, former_names, names};
+use super::access::{Access, Route, former_names, names};
 use super::observed::{Listener, Observed};
 use super::remote::Remote;
 use crate::dispatch::actor::Actor;
@@ -31,6 +31,14 @@ pub trait Connector: Send + Sync {
     ///
     /// If what is said of the cluster cannot be used, for example a certificate that is none.
     fn connect(&self, access: &Access) -> Result<Arc<dyn Transport>, String>;
+
+    /// Connects with a proxy or a TLS server name. The default implementation rejects both.
+    fn connect_via(&self, access: &Access, route: &Route) -> Result<Arc<dyn Transport>, String> {
+        if *route != Route::default() {
+            return Err("proxy-url and tls-server-name are not supported".to_owned());
+        }
+        self.connect(access)
+    }
 }
 
 /// A cluster that can be worked with.
@@ -59,7 +67,7 @@ pub enum ClusterEvent {
 struct Declared {
     /// As selectors see them.
     labels: Map,
-    access: Result<Access, String>,
+    access: Result<(Access, Route), String>,
 }
 
 struct Member {
@@ -416,9 +424,9 @@ impl Fleet {
 
     fn connect(&self, name: &str, declared: &Declared) -> Result<Site, String> {
         let told = |why: &String| format!("cluster {name}: {why}");
-        let access = declared.access.as_ref().map_err(told)?;
+        let (access, route) = declared.access.as_ref().map_err(told)?;
         let connector = self.connector.as_ref().ok_or_else(|| format!("cluster {name} cannot be reached from here"))?;
-        let transport = connector.connect(access).map_err(|why| told(&why))?;
+        let transport = connector.connect_via(access, route).map_err(|why| told(&why))?;
         let remote = Arc::new(Remote::new(name, Client::new(transport).with_user_agent(MANAGER)));
         Ok(Site { cluster: remote.clone(), keeper: Keeper::new(self.options.clone()), remote: Some(remote) })
     }
@@ -488,7 +496,11 @@ fn declared(secrets: &[Arc<Value>]) -> (BTreeMap<String, Declared>, BTreeMap<Str
             secret.metadata().and_then(|m| m.get("labels")).and_then(Value::as_object).cloned().unwrap_or_default();
         labels.insert(names::CONTROL_PLANE, "false");
         let is_leaving = secret.annotation(names::DETACHING).is_some();
-        let access = if is_leaving { Err("it is being detached".to_owned()) } else { Access::read(secret) };
+        let access = if is_leaving {
+            Err("it is being detached".to_owned())
+        } else {
+            Access::read(secret).and_then(|access| Ok((access, Route::read(secret)?)))
+        };
         (secret.name().to_owned(), Declared { labels, access })
     });
     (members.collect(), renamed)

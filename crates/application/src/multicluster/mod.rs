@@ -13,7 +13,7 @@ mod observed;
 pub mod records;
 mod remote;
 
-pub use access::{Access, Credential, former_names, names};
+pub use access::{Access, Credential, Route, former_names, names};
 pub use circuit::Circuit;
 pub use fleet::{ClusterEvent, Connector, Fleet, Site};
 pub use remote::Remote;

@@ -2,6 +2,7 @@
 
 use super::Failure;
 use super::{Connection, Kubeconfig};
+use application::multicluster::Route;
 use client::Transport;
 use manager::application::clusters::{Access, Connector, Credential};
 use std::sync::Arc;
@@ -11,7 +12,13 @@ pub struct Connections;
 
 impl Connector for Connections {
     fn connect(&self, access: &Access) -> Result<Arc<dyn Transport>, String> {
-        Ok(Arc::new(Connection::new(&config(access)).map_err(|error| error.to_string())?))
+        self.connect_via(access, &Route::default())
+    }
+
+    fn connect_via(&self, access: &Access, route: &Route) -> Result<Arc<dyn Transport>, String> {
+        let Route { tls_server_name, proxy_url } = route.clone();
+        let config = Kubeconfig { tls_server_name, proxy_url, ..config(access) };
+        Ok(Arc::new(Connection::new(&config).map_err(|error| error.to_string())?))
     }
 }
 

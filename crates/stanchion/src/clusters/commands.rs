@@ -5,6 +5,7 @@ use super::probe::{self, Health};
 use super::view::{self, Row};
 use crate::cluster::{Connections, Failure, Kubeconfig, access};
 use crate::terminal::{Output, print, say};
+use application::multicluster::Route;
 use client::resources::{NAMESPACES, SECRETS};
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
 use futures_util::future::join_all;
@@ -69,7 +70,8 @@ impl Session {
             .into());
         }
         let access = access(&config)?;
-        let client = Client::new(Connections.connect(&access)?);
+        let route = Route { tls_server_name: config.tls_server_name, proxy_url: config.proxy_url };
+        let client = Client::new(Connections.connect_via(&access, &route)?);
         let version = probe::ask(&client, "/version").await.map_err(|e| format!("the cluster does not answer: {e}"))?;
         probe::ask(&client, "/apis").await.map_err(|e| format!("the cluster refuses the credentials: {e}"))?;
         let identity = identity(&client).await?;
@@ -90,6 +92,7 @@ impl Session {
             self.change(other.name(), map! { "annotations" => map! { names::FORMER_NAMES => rest.join(",") } }).await?;
         }
         let mut secret = access.to_secret(&name, &self.namespace, &labels);
+        route.write(&mut secret);
         let annotations = [
             (names::ALIAS, join.alias),
             (names::IDENTITY, identity),

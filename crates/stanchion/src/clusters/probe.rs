@@ -1,6 +1,7 @@
 //! Asking clusters how they are.
 
 use crate::cluster::Connections;
+use application::multicluster::Route;
 use client::Client;
 use manager::application::clusters::{Access, Connector, names};
 use object::Value;
@@ -29,7 +30,7 @@ pub enum Health {
 
 /// A client of the cluster of a Secret.
 pub fn client(secret: &Value) -> Result<Client, String> {
-    Ok(Client::new(Connections.connect(&Access::read(secret)?)?))
+    Ok(Client::new(Connections.connect_via(&Access::read(secret)?, &Route::read(secret)?)?))
 }
 
 /// What stands at a path of a cluster, if it answers in time.
