@@ -10,7 +10,7 @@ mod stream;
 mod text;
 mod tokens;
 
-pub use stream::{Document, decode, documents, locate};
+pub use stream::{Document, Positions, decode, documents, locate};
 
 pub use emit::{to_string, to_string_unfolded};
 

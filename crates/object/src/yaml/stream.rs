@@ -56,14 +56,28 @@ pub(super) fn read(text: &str) -> Result<Vec<Document>, String> {
 pub fn locate(text: &str, document: usize, path: &[&str]) -> Option<usize> {
     let (section, document) =
         sections(text.strip_prefix('\u{feff}').unwrap_or(text)).ok()?.into_iter().nth(document)?;
-    let mut reader = Reader::new(section.text, section.line);
-    reader.lines = Some(BTreeMap::new());
-    if reader.document().is_err() {
-        // Not all JSON is YAML.
-        return Some(document.line);
+    let path: Vec<String> = path.iter().map(|step| (*step).to_owned()).collect();
+    Some(Positions::of(section.text, section.line + 1).line(&path).unwrap_or(document.line))
+}
+
+/// The line of every value in one document, for repeated lookups.
+#[derive(Debug)]
+pub struct Positions(BTreeMap<Vec<String>, usize>);
+
+impl Positions {
+    /// Indexes the first document of `text`, which starts on `first_line` of its file.
+    pub fn of(text: &str, first_line: usize) -> Self {
+        let mut reader = Reader::new(text, first_line.saturating_sub(1));
+        reader.lines = Some(BTreeMap::new());
+        // Not all JSON is YAML; the positions before an error are still right.
+        let _ = reader.document();
+        Positions(reader.lines.unwrap_or_default())
     }
-    let (lines, path) = (reader.lines?, path.iter().map(|step| (*step).to_owned()).collect::<Vec<_>>());
-    (0..=path.len()).rev().find_map(|length| lines.get(&path[..length]).copied())
+
+    /// Returns the line of the longest prefix of `path` that exists.
+    pub fn line(&self, path: &[String]) -> Option<usize> {
+        (0..=path.len()).rev().find_map(|length| self.0.get(&path[..length]).copied())
+    }
 }
 
 /// A part of a file, with the number of lines before it.
