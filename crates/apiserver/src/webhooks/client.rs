@@ -4,7 +4,7 @@
 use super::resolve::Resolver;
 use super::review::{self, Review};
 use super::tls;
-use super::transport::{Peer, Transport, text};
+use super::transport::{Peer, Repeatable, Transport, text};
 use bytes::{Bytes, BytesMut};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HOST, LOCATION, RETRY_AFTER, USER_AGENT};
 use http::uri::Authority;
@@ -14,7 +14,7 @@ use hyper::body::Incoming;
 use hyper::{Request, Response};
 use object::{Value, go};
 use parking_lot::Mutex;
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -130,17 +130,31 @@ impl WebhookClient {
 
     /// Reads a page over TLS: the body of an answer with code 200. `bundle` as in a `clientConfig`.
     pub(crate) async fn get(&self, url: &str, bundle: &str, timeout: Duration) -> Result<Bytes, String> {
+        self.get_as(url, bundle, None, timeout).await
+    }
+
+    /// Like [`WebhookClient::get`], with a bearer token that is sent only to the URL's own host.
+    pub(crate) async fn get_as(
+        &self,
+        url: &str,
+        bundle: &str,
+        bearer: Option<&str>,
+        timeout: Duration,
+    ) -> Result<Bytes, String> {
         let uri: Uri = url.parse().map_err(|e| format!("parse {}: {e}", go::quote(url)))?;
         if uri.scheme_str() != Some("https") {
             return Err(format!("{} is no https URL", go::quote(url)));
         }
         let transport = self.transport(bundle)?;
-        let call = self.within(&transport, timeout);
+        let bearer = bearer.map(|token| HeaderValue::try_from(format!("Bearer {token}"))).transpose();
+        let bearer = bearer.map_err(|error| format!("invalid bearer token: {error}"))?;
+        let call = Call { authorization: bearer.as_ref().zip(uri.authority()), ..self.within(&transport, timeout) };
         let config = ClientConfig { target: Target::Url(url.to_owned()), bundle: bundle.to_owned() };
-        let answer = call.follow(&config, Method::GET, uri, Bytes::new()).await.map_err(|fault| match fault {
-            Fault::Request(why) | Fault::Body(why) => format!("Get {}: {why}", go::quote(url)),
-            Fault::Deadline => format!("Get {}: context deadline exceeded", go::quote(url)),
-        })?;
+        let answer =
+            call.follow(&config, Method::GET, uri.clone(), Bytes::new()).await.map_err(|fault| match fault {
+                Fault::Request(why) | Fault::Body(why) => format!("Get {}: {why}", go::quote(url)),
+                Fault::Deadline => format!("Get {}: context deadline exceeded", go::quote(url)),
+            })?;
         match answer.status.as_u16() {
             200 => Ok(answer.body),
             code => Err(format!("Get {}: the answer has code {code}", go::quote(url))),
@@ -171,18 +185,44 @@ impl WebhookClient {
     }
 }
 
-/// What URLs do not have as it is.
-const ESCAPED: &AsciiSet =
-    &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\').add(b'^').add(b'`').add(b'{').add(b'|').add(b'}');
+/// The characters that Go escapes in a URL path.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~')
+    .remove(b'$')
+    .remove(b'&')
+    .remove(b'+')
+    .remove(b',')
+    .remove(b'/')
+    .remove(b':')
+    .remove(b';')
+    .remove(b'=')
+    .remove(b'@');
 
-/// The URL with the timeout as its query, for the request and for people.
+/// Returns the request URL, parsed and as text: the path is cleaned and the timeout is the query.
 fn address(url: &str, timeout: Duration) -> Option<(Uri, String)> {
     let (scheme, rest) = url.split_once("://")?;
-    let scheme = scheme.to_ascii_lowercase();
-    let rest = utf8_percent_encode(rest.split(['?', '#']).next()?, ESCAPED).to_string();
-    let slash = if rest.contains('/') { "" } else { "/" };
-    let shown = format!("{scheme}://{rest}{slash}?timeout={}s", timeout.as_secs());
+    let rest = rest.split(['?', '#']).next()?;
+    let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let seconds = timeout.as_millis().div_ceil(1000);
+    let shown = format!("{}://{host}/{}?timeout={seconds}s", scheme.to_ascii_lowercase(), clean_path(path));
     Some((shown.parse().ok()?, shown))
+}
+
+/// Normalizes a path as client-go does: decodes it, resolves empty, `.` and `..` segments, and encodes it again.
+fn clean_path(path: &str) -> String {
+    let decoded: Vec<u8> = percent_decode_str(path).collect();
+    let mut segments = Vec::new();
+    for segment in decoded.split(|byte| *byte == b'/') {
+        match segment {
+            b"" | b"." => {}
+            b".." => drop(segments.pop()),
+            name => segments.push(percent_encode(name, ESCAPED).to_string()),
+        }
+    }
+    segments.join("/")
 }
 
 /// Why a call has no answer.
@@ -267,10 +307,10 @@ impl Call<'_> {
             request.headers_mut().insert(AUTHORIZATION, value.clone());
         }
         let sent = timeout_at(self.deadline, self.transport.send(&peer, self.resolver, &request)).await;
-        let (response, sender) = sent.map_err(|_| Fault::Deadline)?.map_err(Fault::Request)?;
+        let (response, connection) = sent.map_err(|_| Fault::Deadline)?.map_err(Fault::Request)?;
         let read = timeout_at(self.deadline, collect(response)).await;
         let answer = read.map_err(|_| Fault::Body("context deadline exceeded".to_owned()))?.map_err(Fault::Body)?;
-        self.transport.keep(&peer, sender);
+        self.transport.keep(connection);
         Ok(answer)
     }
 }
@@ -280,6 +320,7 @@ fn request(uri: &Uri, method: &Method, body: Bytes) -> Result<Request<Full<Bytes
     let mut builder = Request::builder()
         .method(method)
         .uri(path)
+        .extension(Repeatable)
         .header(HOST, uri.authority().map_or("", |a| a.as_str()))
         .header(USER_AGENT, "kube-apiserver-admission")
         .header(ACCEPT, "application/json, */*")
@@ -385,6 +426,8 @@ mod tests {
     fn addresses_have_the_timeout() {
         for (config, expected) in [
             (r#"{"url":"https://a.b:8443"}"#, "https://a.b:8443/?timeout=5s"),
+            (r#"{"url":"https://a.b//validate/"}"#, "https://a.b/validate?timeout=5s"),
+            (r#"{"url":"https://[::1]:1/../a/./b/../%63%2Fd%3F"}"#, "https://[::1]:1/a/c/d%3F?timeout=5s"),
             (r#"{"url":"HTTPS://a.b/x y"}"#, "https://a.b/x%20y?timeout=5s"),
             (r#"{"service":{"namespace":"n","name":"s"}}"#, "https://s.n.svc:443/?timeout=5s"),
             (r#"{"service":{"namespace":"n","name":"s","path":"/p","port":9}}"#, "https://s.n.svc:9/p?timeout=5s"),

@@ -1,6 +1,6 @@
 //! Connections to webhooks: opened when they are needed, kept for the next call, per authority and `caBundle`.
 
-use super::resolve::Resolver;
+use super::resolve::{Address, Resolver};
 use super::tls;
 use bytes::Bytes;
 use http_body_util::Full;
@@ -15,15 +15,19 @@ use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// How many connections to an authority are kept.
 const IDLE: usize = 32;
+/// How long an unused connection stays in the pool (Go's default).
+const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Where a request goes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Peer {
+pub(crate) enum Peer {
     /// A host and a port.
     Host(String, u16),
     /// A service: namespace, name, port.
@@ -40,83 +44,106 @@ impl Peer {
     }
 }
 
-/// The connections of one `caBundle`.
-pub(super) struct Transport {
-    tls: Arc<ClientConfig>,
-    idle: Mutex<HashMap<Peer, Vec<Sender>>>,
+/// A connection pool for one TLS configuration.
+pub(crate) struct Transport {
+    /// `None` for plain HTTP.
+    tls: Option<Arc<ClientConfig>>,
+    idle: Mutex<HashMap<Route, Vec<(Sender, Instant)>>>,
 }
 
 type Sender = SendRequest<Full<Bytes>>;
 
+/// A peer and the address that it resolved to. Pooling by address stops traffic to a removed Service endpoint.
+type Route = (Peer, Address);
+
+/// A connection with a response in flight.
+pub(crate) struct Connection(Route, Sender);
+
 impl Transport {
     pub fn new(tls: Arc<ClientConfig>) -> Self {
-        Transport { tls, idle: Mutex::default() }
+        Transport { tls: Some(tls), idle: Mutex::default() }
     }
 
-    /// Sends a request and gives the answer's head; the error is Go's text. The connection is used again once the body
-    /// was read; see [`Transport::keep`].
+    /// Sends a request and returns the response head. Errors use Go's wording. Pass the connection to
+    /// [`Transport::keep`] after reading the body.
+    ///
+    /// Requests are spread over the endpoints of a Service, and one that refuses the connection is skipped.
     pub async fn send(
         &self,
         peer: &Peer,
         resolver: &Resolver,
         request: &Request<Full<Bytes>>,
-    ) -> Result<(Response<Incoming>, Sender), String> {
-        // A kept connection may have been closed by the other side meanwhile: such a one is no failure.
-        while let Some(mut sender) = self.take(peer) {
-            if sender.ready().await.is_err() {
-                continue;
-            }
-            match sender.try_send_request(request.clone()).await {
-                Ok(response) => return Ok((response, sender)),
-                Err(error) if error.message().is_some() || error.error().is_incomplete_message() => {}
-                Err(error) => return Err(text(error.error())),
-            }
-        }
-        let mut sender = self.connect(peer, resolver).await?;
-        let response = sender.send_request(request.clone()).await.map_err(|e| text(&e))?;
-        Ok((response, sender))
-    }
-
-    /// Keeps a connection for the next call.
-    pub fn keep(&self, peer: &Peer, sender: Sender) {
-        if sender.is_closed() {
-            return;
-        }
-        let mut idle = self.idle.lock();
-        let held = idle.entry(peer.clone()).or_default();
-        if held.len() < IDLE {
-            held.push(sender);
-        }
-    }
-
-    fn take(&self, peer: &Peer) -> Option<Sender> {
-        let mut idle = self.idle.lock();
-        let held = idle.get_mut(peer)?;
-        while let Some(sender) = held.pop() {
-            if !sender.is_closed() {
-                return Some(sender);
-            }
-        }
-        None
-    }
-
-    async fn connect(&self, peer: &Peer, resolver: &Resolver) -> Result<Sender, String> {
-        let stream = match peer {
-            Peer::Host(host, port) => dial(host, *port).await?,
-            Peer::Service(namespace, name, port) => {
-                let (host, port) = resolver.resolve(namespace, name, *port).await?;
-                dial(&host, port).await?
-            }
+    ) -> Result<(Response<Incoming>, Connection), String> {
+        let addresses = match peer {
+            Peer::Host(host, port) => vec![(host.clone(), *port)],
+            Peer::Service(namespace, name, port) => resolver.resolve(namespace, name, *port).await?,
         };
-        let _ = stream.set_nodelay(true);
-        let host = peer.name();
-        let name = ServerName::try_from(host.clone()).map_err(|e| format!("x509: {e}"))?;
-        let connector = TlsConnector::from(self.tls.clone());
-        let stream = connector.connect(name, stream).await.map_err(|e| tls::failure(&e, &host))?;
-        let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|e| text(&e))?;
-        tokio::spawn(connection);
-        Ok(sender)
+        let mut failure = String::new();
+        for address in addresses {
+            let route = (peer.clone(), address);
+            while let Some(mut sender) = self.take(&route) {
+                if sender.ready().await.is_err() {
+                    continue;
+                }
+                match sender.try_send_request(request.clone()).await {
+                    Ok(response) => return Ok((response, Connection(route, sender))),
+                    // The peer closed the idle connection before the request was sent, or possibly while it was.
+                    Err(error) if error.message().is_some() => {}
+                    Err(error) if error.error().is_incomplete_message() && is_repeatable(request) => {}
+                    Err(error) => return Err(text(error.error())),
+                }
+            }
+            match dial(&route.1.0, route.1.1).await {
+                Ok(stream) => {
+                    let mut sender = self.open(stream, &peer.name()).await?;
+                    let response = sender.send_request(request.clone()).await.map_err(|e| text(&e))?;
+                    return Ok((response, Connection(route, sender)));
+                }
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
     }
+
+    /// Returns a connection to the pool.
+    pub fn keep(&self, Connection(route, sender): Connection) {
+        let mut idle = self.idle.lock();
+        let pooled = idle.entry(route).or_default();
+        if pooled.len() < IDLE {
+            pooled.push((sender, Instant::now()));
+        }
+    }
+
+    fn take(&self, route: &Route) -> Option<Sender> {
+        let (mut idle, now) = (self.idle.lock(), Instant::now());
+        idle.retain(|_, pooled| {
+            pooled.retain(|(sender, since)| !sender.is_closed() && now - *since < IDLE_TIMEOUT);
+            !pooled.is_empty()
+        });
+        idle.get_mut(route)?.pop().map(|(sender, _)| sender)
+    }
+
+    async fn open(&self, stream: TcpStream, host: &str) -> Result<Sender, String> {
+        let _ = stream.set_nodelay(true);
+        let Some(config) = &self.tls else { return start_http(stream).await };
+        let name = ServerName::try_from(host.to_owned()).map_err(|e| format!("x509: {e}"))?;
+        let stream = TlsConnector::from(config.clone()).connect(name, stream).await;
+        start_http(stream.map_err(|e| tls::failure(&e, host))?).await
+    }
+}
+
+/// Marks a request that may be sent twice although its method is not safe, such as a review.
+#[derive(Clone, Copy)]
+pub(super) struct Repeatable;
+
+fn is_repeatable<B>(request: &Request<B>) -> bool {
+    request.method().is_safe() || request.extensions().get::<Repeatable>().is_some()
+}
+
+async fn start_http(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> Result<Sender, String> {
+    let (sender, connection) = handshake(TokioIo::new(stream)).await.map_err(|e| text(&e))?;
+    tokio::spawn(connection.with_upgrades());
+    Ok(sender)
 }
 
 /// Connects to the first address of a host that answers. Where none does, an IPv4 address's failure is told first.
