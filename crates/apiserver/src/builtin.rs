@@ -2,6 +2,7 @@
 
 use crate::catalogue::{Catalogue, Group, Resource, Storage, Subresource, Version};
 use crate::controllers::serial;
+use crate::settings::RuntimeConfig;
 use crate::strategy::{Builtin, Definitions, Strategy};
 use std::sync::Arc;
 
@@ -10,6 +11,23 @@ use std::sync::Arc;
 pub(crate) fn catalogue(optional: &[&str]) -> Catalogue {
     let chosen: Vec<_> = kinds::optional().iter().filter(|r| optional.contains(&r.plural)).collect();
     Catalogue::new(kinds::groups().map(|name| group(name, &chosen)))
+}
+
+/// Removes the resources that `--runtime-config` disables.
+pub(crate) fn restrict(catalogue: Catalogue, config: &RuntimeConfig) -> Catalogue {
+    if config.0.values().all(|enabled| *enabled) {
+        return catalogue;
+    }
+    let restricted = |version: &Version| {
+        let served = version.resources.iter().filter(|r| config.serves(&r.group, &r.version, &r.plural));
+        Some(Version::new(&version.name, served.cloned().collect())).filter(|version| !version.resources.is_empty())
+    };
+    let groups = catalogue.groups().map(|group| Group {
+        name: group.name.clone(),
+        custom: false,
+        versions: group.versions.iter().filter_map(restricted).collect(),
+    });
+    Catalogue::new(groups.filter(|group| !group.versions.is_empty()))
 }
 
 fn group(name: &'static str, optional: &[&'static kinds::Resource]) -> Group {

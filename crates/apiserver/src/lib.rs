@@ -21,6 +21,7 @@
 //! differ. What is stored is the JSON that is served ([`registry`]).
 
 pub mod admission;
+mod aggregator;
 mod allocation;
 pub mod answer;
 pub mod audit;
@@ -44,6 +45,7 @@ pub mod rbac;
 pub mod registry;
 pub mod request;
 mod server;
+pub mod settings;
 pub mod strategy;
 pub mod table;
 pub mod webhooks;

@@ -2,6 +2,7 @@
 
 use crate::admission::plugins::{Plugin, Plugins};
 use crate::admission::{Admission, AdmitAll};
+use crate::aggregator::{self, Backends};
 use crate::allocation;
 use crate::answer::{Body, Failure, Response, Warnings};
 use crate::audit;
@@ -17,6 +18,7 @@ use crate::metrics::{self, Metrics};
 use crate::rbac;
 use crate::registry::{BatchKey, Conversions, FrameKey, Frames};
 use crate::request::{Query, RequestInfo};
+use crate::settings::Settings;
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use http::Request;
@@ -112,6 +114,8 @@ pub enum StartError {
 pub struct Server {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) options: Options,
+    pub(crate) settings: Settings,
+    pub(crate) backends: Backends,
     pub(crate) definitions: tokio::sync::Mutex<definitions::Known>,
     /// The definitions whose instances are being removed.
     pub(crate) emptying: Mutex<HashSet<String>>,
@@ -136,7 +140,16 @@ impl Server {
     /// Opens a server on a store: reads the definitions that are there, makes the objects that every cluster has, and
     /// starts the controllers.
     pub async fn new(store: Arc<dyn Store>, options: Options) -> Result<Arc<Self>, StartError> {
-        let catalogue = crate::builtin::catalogue(&options.optional);
+        Self::with_settings(store, options, Settings::default()).await
+    }
+
+    /// Like [`Server::new`], with cluster settings other than the defaults.
+    pub async fn with_settings(
+        store: Arc<dyn Store>,
+        options: Options,
+        settings: Settings,
+    ) -> Result<Arc<Self>, StartError> {
+        let catalogue = crate::builtin::restrict(crate::builtin::catalogue(&options.optional), &settings.apis);
         let server = Arc::new(Server {
             store,
             definitions: tokio::sync::Mutex::default(),
@@ -150,6 +163,8 @@ impl Server {
             allocations: Default::default(),
             service_addresses: Mutex::default(),
             options,
+            settings,
+            backends: Backends::default(),
             aggregator: tokio::sync::Mutex::default(),
             catalogue: ArcSwap::from_pointee(catalogue),
             stop: watch::channel(false).0,
@@ -170,6 +185,7 @@ impl Server {
             started = first_objects::ensure(&server).await;
         }
         started.map_err(|failure| StartError::Objects(format!("{failure:?}")))?;
+        others::follow_api_services(&server)?;
         if server.options.shared {
             others::follow(&server, after);
         }
@@ -217,8 +233,12 @@ impl Server {
     ) -> http::Response<Body> {
         let (result, warnings) = match self.admit(parts, info, sender, acting).await {
             Err(failure) => (Err(failure), Warnings::default()),
-            Ok((user, _seat)) => {
-                if info.is_resource {
+            Ok((user, seat)) => {
+                if let Some(backend) = self.backends.route(&info.path) {
+                    // The backend calls back to authorize the request, which needs a seat too.
+                    drop(seat);
+                    (Box::pin(aggregator::forward(self, backend, parts, body, &user)).await, Warnings::default())
+                } else if info.is_resource {
                     handlers::answer(self, parts, body, query, info, &user).await
                 } else {
                     (self.page(parts, info, &body).await, Warnings::default())
@@ -270,7 +290,8 @@ impl Server {
     async fn authorize(&self, info: &RequestInfo, user: &UserInfo) -> Result<(), Failure> {
         let method = info.method.as_str().to_ascii_lowercase();
         let attributes = attributes(info, user, if info.is_resource { info.verb.name() } else { &method });
-        match self.options.authorizer.authorize(attributes).await {
+        let evaluation = self.options.authorizer.evaluate(attributes).await;
+        match evaluation.decision {
             Decision::Allow(reason) => {
                 self.metrics.identity.authorized(true);
                 audit::annotate("authorization.k8s.io/decision", || "allow".to_owned());
@@ -279,6 +300,10 @@ impl Server {
             }
             Decision::Deny(reason) => {
                 self.metrics.identity.authorized(false);
+                if let Some(error) = evaluation.error {
+                    audit::annotate("authorization.k8s.io/reason", || "internal error".to_owned());
+                    return Err(Failure::Text(500, format!("Internal Server Error: {:?}: {error}\n", info.path)));
+                }
                 audit::annotate("authorization.k8s.io/decision", || "forbid".to_owned());
                 audit::annotate("authorization.k8s.io/reason", || reason.clone());
                 Err(forbidden(&attributes, &reason).into())
@@ -328,7 +353,7 @@ impl Server {
 
     /// The address by which clients reach the server.
     pub(crate) fn advertised(&self) -> &str {
-        &self.options.advertised
+        self.settings.external_address.as_ref().unwrap_or(&self.options.advertised)
     }
 
     /// Serves a group as it is now; one without versions is served no more.

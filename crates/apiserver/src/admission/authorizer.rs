@@ -8,6 +8,7 @@ use futures_util::FutureExt;
 use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Somebody, and the authoriser that is asked about them.
 #[derive(Clone)]
@@ -23,11 +24,20 @@ impl Who {
     }
 
     fn ask(&self, attributes: Attributes<'_>) -> Answer {
-        // Authorisers that have to wait for others cannot be asked from within an expression.
-        match self.authorizer.authorize(attributes).now_or_never() {
-            Some(Decision::Allow(reason)) => Answer { allowed: true, reason: reason.to_string(), error: String::new() },
-            Some(Decision::Deny(reason)) => Answer { allowed: false, reason, error: String::new() },
-            None => Answer { allowed: false, reason: String::new(), error: "no answer at once".to_owned() },
+        let mut pending = self.authorizer.evaluate(attributes);
+        // CEL is evaluated synchronously, so a webhook authorizer is awaited while other tasks move to another thread.
+        let evaluation = (&mut pending).now_or_never().or_else(|| {
+            let runtime = Handle::try_current().ok().filter(|r| r.runtime_flavor() == RuntimeFlavor::MultiThread)?;
+            Some(tokio::task::block_in_place(|| runtime.block_on(pending)))
+        });
+        let Some(evaluation) = evaluation else {
+            let error = "a remote authorizer requires a multi-threaded runtime".to_owned();
+            return Answer { allowed: false, reason: String::new(), error };
+        };
+        let error = evaluation.error.unwrap_or_default();
+        match evaluation.decision {
+            Decision::Allow(reason) => Answer { allowed: true, reason: reason.to_string(), error },
+            Decision::Deny(reason) => Answer { allowed: false, reason, error },
         }
     }
 }

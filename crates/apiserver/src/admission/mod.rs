@@ -26,6 +26,7 @@ use crate::catalogue::Resource;
 use crate::registry;
 use jiff::Timestamp;
 use object::{Status, Value};
+use plugins::{Plugin, Plugins};
 use std::future::Future;
 use std::pin::Pin;
 
@@ -159,9 +160,14 @@ pub(crate) async fn check_namespace(server: &Server, resource: &Resource, namesp
     if !resource.namespaced || resource.group == "authorization.k8s.io" {
         return Ok(());
     }
-    let namespaces = object::status::Qualified { group: "", name: "namespaces" };
-    let entry = server.known(&format!("{NAMESPACES}{namespace}")).await?;
-    let Some(entry) = entry else { return Err(Status::not_found(namespaces, namespace).into()) };
+    let plugins = server.options.plugins;
+    let Some(entry) = server.known(&format!("{NAMESPACES}{namespace}")).await? else {
+        let is_required = requires_namespace(plugins) && !plugins.has(Plugin::NamespaceAutoProvision);
+        return if is_required { Err(namespace_not_found(namespace)) } else { Ok(()) };
+    };
+    if !plugins.has(Plugin::NamespaceLifecycle) {
+        return Ok(());
+    }
     let stored = registry::stored(&entry)?;
     let meta = stored.metadata_of(&["deletionTimestamp"]);
     if meta.get("deletionTimestamp").is_none_or(Value::is_null) {
@@ -175,15 +181,22 @@ pub(crate) async fn check_namespace(server: &Server, resource: &Resource, namesp
 
 /// Nothing is changed in a namespace that is not there. (Objects outlive a namespace that was finalized by force.)
 pub(crate) async fn check_presence(server: &Server, resource: &Resource, namespace: &str) -> Outcome<()> {
-    if !resource.namespaced {
+    if !resource.namespaced || !requires_namespace(server.options.plugins) {
         return Ok(());
     }
     let key = format!("{NAMESPACES}{namespace}");
     if server.known(&key).await?.is_none() {
-        let namespaces = object::status::Qualified { group: "", name: "namespaces" };
-        return Err(Status::not_found(namespaces, namespace).into());
+        return Err(namespace_not_found(namespace));
     }
     Ok(())
+}
+
+fn requires_namespace(plugins: Plugins) -> bool {
+    plugins.has(Plugin::NamespaceLifecycle) || plugins.has(Plugin::NamespaceExists)
+}
+
+fn namespace_not_found(name: &str) -> Failure {
+    Status::not_found(object::status::Qualified { group: "", name: "namespaces" }, name).into()
 }
 
 /// What the keys of namespaces start with.

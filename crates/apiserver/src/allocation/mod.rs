@@ -16,12 +16,13 @@ use crate::answer::{Failure, Outcome};
 use crate::auth::UserInfo;
 use crate::catalogue::Resource;
 use crate::registry;
+use kinds::admission::service_ips;
+use kinds::read::Read;
 use object::field::{FieldError, Path};
 use object::status::Qualified;
 use object::{Status, Value};
-use ranges::{Span, choose};
+use ranges::{Span, choose, choose_port};
 use std::collections::{HashMap, HashSet};
-use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use store::{Claim, ListOptions, Range, Replica};
@@ -34,14 +35,8 @@ pub(crate) const SERVICES: &str = "/registry/services/";
 /// Where IPAddresses are kept.
 pub(crate) const ADDRESSES: &str = "/registry/ipaddresses/";
 
-/// The address of the server itself, by which programs inside a cluster find it: nobody else gets it.
-pub(crate) const OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
-/// The node ports.
-const PORTS: RangeInclusive<u32> = 30000..=32767;
-/// The first of the ports that a dry run is told of: upstream does not look for something free then.
+/// The first of the ports that a dry run reports. Upstream does not search for a free one.
 const DRY_PORT: u32 = 32768;
-/// The lower ports are left to those who ask for one, as long as there are others.
-const FIRST_PORT: u32 = 30086;
 
 /// What is known of what is taken, by whoever's turn it is.
 pub(crate) type Turnstile = Arc<Mutex<Taken>>;
@@ -116,14 +111,15 @@ impl Allocation {
         let own = registry::key(writing.resource, service.namespace(), service.name());
         let mut used = turn.taken.without(writing.old.is_some().then_some(&*own));
         let mut ranges = Vec::new();
-        if wanted.address.is_some() {
+        if !wanted.addresses.is_empty() {
             // Both are as new as the services that were read for the turn: the store need not be asked again.
             ranges = ranges::ready(store.replica())?;
             used.more = kept(store.replica())?;
-            used.more.insert(OWN_ADDRESS.into());
+            used.more.insert(ranges::to_number(writing.server.settings.service_cidrs.api_server_ip()));
         }
         let updates = writing.old.is_some();
-        Chooser { ranges: &ranges, used: &used, dry_run: writing.dry_run, updates }.complete(service, wanted)
+        let ports = &writing.server.settings.node_ports.0;
+        Chooser { ports, ranges: &ranges, used: &used, dry_run: writing.dry_run, updates }.complete(service, wanted)
     }
 
     /// 409 for the IPAddress of a service that is about to be made by the server.
@@ -152,7 +148,7 @@ fn is_addresses(resource: &Resource) -> bool {
 }
 
 /// The addresses that there are IPAddresses of, whoever made them.
-fn kept(replica: &Replica) -> Outcome<HashSet<u32>> {
+fn kept(replica: &Replica) -> Outcome<HashSet<u128>> {
     let page = replica.list(&Range::prefix(ADDRESSES), &ListOptions::default()).map_err(registry::read_failure)?;
     Ok(page.entries.iter().filter_map(|entry| number(entry.key.strip_prefix(ADDRESSES)?)).collect())
 }
@@ -165,12 +161,13 @@ fn node_port(port: &Value) -> i64 {
     port.get("nodePort").and_then(Value::as_int).unwrap_or(0)
 }
 
-fn number(address: &str) -> Option<u32> {
-    address.parse::<Ipv4Addr>().ok().map(u32::from)
+fn number(address: &str) -> Option<u128> {
+    service_ips::parse(address).map(ranges::to_number)
 }
 
 /// Decides what a service gets.
 struct Chooser<'a> {
+    ports: &'a RangeInclusive<u32>,
     ranges: &'a [Span],
     used: &'a Used<'a>,
     dry_run: bool,
@@ -180,28 +177,42 @@ struct Chooser<'a> {
 
 impl Chooser<'_> {
     fn complete(&self, service: &mut Value, wanted: &Wanted) -> Outcome<()> {
-        match &wanted.address {
-            None => {}
-            Some(Some(address)) => {
-                if let Some(why) = self.refuses_address(address) {
-                    let why = format!("failed to allocate IP {address}: {why}");
-                    let all = service.at(&["spec", "clusterIPs"]).and_then(Value::as_array).unwrap_or_default();
-                    let all: Vec<String> = all.iter().filter_map(Value::as_str).map(str::to_owned).collect();
-                    let root = Path::ROOT;
-                    let error = FieldError::invalid(&root.child("spec").child("clusterIPs"), &all[..], why);
-                    return Err(invalid(service, error));
-                }
-            }
-            Some(None) => {
-                let Some(free) = self.free_address()? else {
-                    return Err(Status::internal("failed to allocate a serviceIP: range is full").into());
-                };
-                let address = Ipv4Addr::from(free).to_string();
-                service.set_at(&["spec", "clusterIP"], Value::from(address.as_str()));
-                service.set_at(&["spec", "clusterIPs"], Value::from(vec![address]));
-            }
+        for index in &wanted.addresses {
+            let family = service.sub("spec").strings("ipFamilies").get(*index).copied().unwrap_or("IPv4");
+            let ranges: Vec<Span> = self.ranges.iter().copied().filter(|range| range.family() == family).collect();
+            Chooser { ranges: &ranges, ..*self }.complete_address(service, *index)?;
         }
         self.complete_ports(service, wanted)
+    }
+
+    /// Validates the requested cluster IP at an index, or allocates it if none is requested.
+    fn complete_address(&self, service: &mut Value, index: usize) -> Outcome<()> {
+        let mut all: Vec<String> = service.sub("spec").strings("clusterIPs").into_iter().map(str::to_owned).collect();
+        if let Some(address) = all.get(index) {
+            let Some(why) = self.refuses_address(address) else { return Ok(()) };
+            let why = format!("failed to allocate IP {address}: {why}");
+            return Err(invalid(
+                service,
+                FieldError::invalid(&Path::ROOT.child("spec").child("clusterIPs"), &all[..], why),
+            ));
+        }
+        let free =
+            self.free_address()?.ok_or_else(|| Status::internal("failed to allocate a serviceIP: range is full"))?;
+        all.push(ranges::to_address(free).to_string());
+        service.set_at(&["spec", "clusterIP"], all[0].as_str().into());
+        service.set_at(&["spec", "clusterIPs"], all.into());
+        Ok(())
+    }
+
+    /// Returns why a requested node port cannot be allocated.
+    fn refuses_port(&self, port: Option<u32>, used: impl Fn(u32) -> bool) -> Option<String> {
+        let (first, last) = (self.ports.start(), self.ports.end());
+        match port.filter(|port| self.ports.contains(port)) {
+            Some(port) => used(port).then(|| "provided port is already allocated".to_owned()),
+            None => {
+                Some(format!("provided port is not in the valid range. The range of valid ports is {first}-{last}"))
+            }
+        }
     }
 
     /// Why an address that is asked for cannot be given.
@@ -222,7 +233,7 @@ impl Chooser<'_> {
     }
 
     /// An address for a service that asks for none. In a dry run upstream does not look for a free one.
-    fn free_address(&self) -> Outcome<Option<u32>> {
+    fn free_address(&self) -> Outcome<Option<u128>> {
         if self.dry_run {
             return Ok(self.ranges.first().map(|range| range.network()));
         }
@@ -241,11 +252,11 @@ impl Chooser<'_> {
         let mut dry_ports = DRY_PORT..;
         let mut free_port = |own: &Own| match self.dry_run {
             true => Ok(dry_ports.next()),
-            false => choose(PORTS, FIRST_PORT, |port| self.used.port(port) || own.has(port)),
+            false => choose_port(self.ports, |port| self.used.port(port) || own.has(port)),
         };
         let full = || Status::internal("failed to allocate a nodePort: range is full");
         let mut own = Own::of(service);
-        if own.lacking(&wanted.ports, self.updates) > PORTS.count() {
+        if own.lacking(&wanted.ports, self.updates) > self.ports.clone().count() {
             return Err(full().into());
         }
         let mut given: HashSet<u32> = HashSet::new();
@@ -255,7 +266,7 @@ impl Chooser<'_> {
                 Ok(0) => port.filter(|_| !self.updates).and_then(|port| own.of_sibling(port)),
                 asked => {
                     // Ports of the service itself that differ in their protocol share one.
-                    let why = refuses_port(asked.ok(), |port| self.used.port(port) || given.contains(&port));
+                    let why = self.refuses_port(asked.ok(), |port| self.used.port(port) || given.contains(&port));
                     let shares = own.places.get(&number).is_some_and(|first| first < index);
                     if let Some(why) = why.filter(|_| !shares) {
                         let (list, at) = (spec.child("ports"), "nodePort");
@@ -281,7 +292,8 @@ impl Chooser<'_> {
         if asked == 0 {
             let free = free_port(&own)?.ok_or_else(full)?;
             service.set_at(&["spec", "healthCheckNodePort"], Value::Int(i64::from(free)));
-        } else if let Some(why) = refuses_port(u32::try_from(asked).ok(), |port| self.used.port(port) || own.has(port))
+        } else if let Some(why) =
+            self.refuses_port(u32::try_from(asked).ok(), |port| self.used.port(port) || own.has(port))
         {
             let why = format!("failed to allocate requested HealthCheck NodePort {asked}: {why}");
             return Err(Status::internal(why).into());
@@ -345,14 +357,6 @@ impl Own {
     }
 }
 
-/// Why a port that is asked for cannot be given.
-fn refuses_port(port: Option<u32>, used: impl Fn(u32) -> bool) -> Option<&'static str> {
-    match port {
-        Some(port) if PORTS.contains(&port) => used(port).then_some("provided port is already allocated"),
-        _ => Some("provided port is not in the valid range. The range of valid ports is 30000-32767"),
-    }
-}
-
 fn invalid(service: &Value, error: FieldError) -> Failure {
     Status::invalid(Qualified { group: "", name: "Service" }, service.name(), &[error]).into()
 }
@@ -373,7 +377,9 @@ mod tests {
         let wanted = Wanted::of(&service, None);
         let ranges: Vec<Span> = ranges.iter().filter_map(|cidr| Span::parse(cidr)).collect();
         let used = taken.without(None);
-        match (Chooser { ranges: &ranges, used: &used, dry_run, updates: false }).complete(&mut service, &wanted) {
+        match (Chooser { ports: &(30000..=32767), ranges: &ranges, used: &used, dry_run, updates: false })
+            .complete(&mut service, &wanted)
+        {
             Ok(()) => Ok(service),
             Err(Failure::Status(status)) => Err(status.message),
             Err(_) => Err(String::new()),
@@ -381,7 +387,7 @@ mod tests {
     }
 
     fn allocated(service: &str, other: &str) -> Result<Value, String> {
-        from_ranges(&[ranges::DEFAULT_CIDR], service, other, false)
+        from_ranges(&["10.0.0.0/24"], service, other, false)
     }
 
     #[test]
@@ -389,7 +395,7 @@ mod tests {
         let service = r#"{"spec":{"type":"NodePort","ports":[{"port":53,"protocol":"TCP"},{"port":53,"protocol":"UDP"},{"port":80}]}}"#;
         let service = allocated(service, "{}").unwrap();
         let address = number(service.str_at(&["spec", "clusterIP"]).unwrap()).unwrap();
-        assert!((0x0a00_0011..=0x0a00_00fe).contains(&address));
+        assert!((0xffff_0a00_0011..=0xffff_0a00_00fe).contains(&address));
         let ports: Vec<i64> = ports(&service).map(node_port).collect();
         assert_eq!(ports[0], ports[1]);
         assert_ne!(ports[0], ports[2]);
@@ -404,7 +410,7 @@ mod tests {
         let taken = Taken::default();
         let used = taken.without(None);
         let wanted = Wanted::of(&service, Some(&value(r#"{"spec":{"ports":[{"nodePort":30002}]}}"#)));
-        let chooser = Chooser { ranges: &[], used: &used, dry_run: false, updates: true };
+        let chooser = Chooser { ports: &(30000..=32767), ranges: &[], used: &used, dry_run: false, updates: true };
         assert!(chooser.complete(&mut service, &wanted).is_ok());
         let ports: Vec<i64> = ports(&service).map(node_port).collect();
         assert!(ports[0] == 30002 && ports[1] != 30002 && ports[1] != 0, "{ports:?}");
@@ -413,7 +419,7 @@ mod tests {
     #[test]
     fn a_dry_run_is_told_of_something_without_a_search() {
         let service = r#"{"spec":{"type":"NodePort","ports":[{"port":1},{"port":2}]}}"#;
-        let service = from_ranges(&[ranges::DEFAULT_CIDR], service, "{}", true).unwrap();
+        let service = from_ranges(&["10.0.0.0/24"], service, "{}", true).unwrap();
         assert_eq!(service.str_at(&["spec", "clusterIP"]), Some("10.0.0.0"));
         assert_eq!(ports(&service).map(node_port).collect::<Vec<_>>(), [32768, 32769]);
     }

@@ -2,9 +2,10 @@
 
 use crate::answer::Outcome;
 use crate::registry::{self, Stored};
+use kinds::admission::service_ips::family_of;
 use kinds::net::Network;
 use object::{Status, Value};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv6Addr};
 use std::ops::RangeInclusive;
 use store::{ListOptions, Range, Replica};
 
@@ -12,57 +13,64 @@ use store::{ListOptions, Range, Replica};
 pub(crate) const SERVICE_CIDRS: &str = "/registry/servicecidrs/";
 /// The ServiceCIDR that every cluster has.
 pub(crate) const DEFAULT: &str = "kubernetes";
-/// Its range.
-pub(crate) const DEFAULT_CIDR: &str = "10.0.0.0/24";
 
-/// A range of IPv4 addresses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Span {
-    network: u32,
-    length: u32,
+/// Returns an address as a number. IPv4 addresses are mapped into the IPv6 space.
+pub(super) fn to_number(address: IpAddr) -> u128 {
+    match address {
+        IpAddr::V4(address) => address.to_ipv6_mapped().into(),
+        IpAddr::V6(address) => address.into(),
+    }
 }
 
+/// Reverses [`to_number`].
+pub(super) fn to_address(number: u128) -> IpAddr {
+    Ipv6Addr::from(number).to_canonical()
+}
+
+/// A CIDR from which cluster IPs are allocated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Span(Network);
+
 impl Span {
-    /// Reads `10.0.0.0/24`. Services have IPv4 addresses only, so that ranges of others count for nothing, as on a
-    /// single-stack server upstream.
     pub fn parse(cidr: &str) -> Option<Self> {
-        let network = Network::parse(cidr)?;
-        let IpAddr::V4(first) = network.first() else { return None };
-        Some(Span { network: first.into(), length: network.length().into() })
+        Network::parse(cidr).map(Span)
     }
 
-    /// The first address of all, which nobody gets.
-    pub fn network(self) -> u32 {
-        self.network
+    pub fn family(self) -> &'static str {
+        family_of(self.0.first())
     }
 
-    fn size(self) -> u64 {
-        1 << (32 - self.length)
+    /// Returns the network address, which is never allocated.
+    pub fn network(self) -> u128 {
+        to_number(self.0.first())
     }
 
-    /// What services can have: all but the network's own address and the last one.
-    pub fn addresses(self) -> RangeInclusive<u32> {
-        let last = u64::from(self.network) + self.size() - 1;
-        let last = u32::try_from(last).unwrap_or(u32::MAX);
-        self.network.saturating_add(1)..=last.saturating_sub(1)
+    fn host_mask(self) -> u128 {
+        let prefix = u32::from(self.0.length()) + if self.0.first().is_ipv4() { 96 } else { 0 };
+        u128::MAX.checked_shr(prefix).unwrap_or(0)
     }
 
-    /// The lower addresses are left to those who ask for one, as long as there are others: a sixteenth of the range,
-    /// 16 to 256 of them (KEP 3070).
-    pub fn first_chosen(self) -> u32 {
-        let kept = if self.size() <= 16 { 0 } else { (self.size() / 16).clamp(16, 256) };
-        self.network.saturating_add(1).saturating_add(u32::try_from(kept).unwrap_or(u32::MAX))
+    /// Returns the allocatable addresses: all except the network address and the IPv4 broadcast address.
+    pub fn addresses(self) -> RangeInclusive<u128> {
+        self.network().saturating_add(1)..=(self.network() | self.host_mask()) - u128::from(self.0.first().is_ipv4())
     }
 
-    /// Whether services can have an address.
-    pub fn holds(self, address: u32) -> bool {
+    /// Returns the start of the dynamic band. The lowest sixteenth of the range, 16 to 256 addresses, is reserved for
+    /// static allocation while other addresses are free (KEP 3070).
+    pub fn first_chosen(self) -> u128 {
+        let reserved = if self.host_mask() < 16 { 0 } else { (self.host_mask() / 16 + 1).clamp(16, 256) };
+        self.network().saturating_add(1 + reserved)
+    }
+
+    /// Returns whether an address is allocatable.
+    pub fn holds(self, address: u128) -> bool {
         self.addresses().contains(&address)
     }
 }
 
 impl std::fmt::Display for Span {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", Ipv4Addr::from(self.network), self.length)
+        write!(f, "{}/{}", self.0.first(), self.0.length())
     }
 }
 
@@ -88,16 +96,24 @@ fn is_ready(range: &Value) -> bool {
 }
 
 /// A number that is free, from `first` on if there is one.
-pub(super) fn choose(range: RangeInclusive<u32>, first: u32, used: impl Fn(u32) -> bool) -> Outcome<Option<u32>> {
+pub(super) fn choose(range: RangeInclusive<u128>, first: u128, used: impl Fn(u128) -> bool) -> Outcome<Option<u128>> {
     let (start, end) = range.into_inner();
     let first = first.max(start);
     if first > end {
         return Ok((start..=end).find(|n| !used(*n)));
     }
-    let mut random = [0u8; 4];
+    let mut random = [0u8; 16];
     getrandom::fill(&mut random).map_err(Status::internal)?;
-    let begin = first + u32::from_le_bytes(random) % (end - first + 1);
+    let begin = first + u128::from_le_bytes(random) % (end - first + 1);
     Ok((begin..=end).chain(first..begin).chain(start..first).find(|n| !used(*n)))
+}
+
+/// Returns a free node port. The lowest thirty-second of the range, 16 to 128 ports, is used last (KEP 3668).
+pub(super) fn choose_port(range: &RangeInclusive<u32>, used: impl Fn(u32) -> bool) -> Outcome<Option<u32>> {
+    let (start, end) = (u128::from(*range.start()), u128::from(*range.end()));
+    let reserved = ((end - start + 1) / 32).clamp(16, 128);
+    let port = choose(start..=end, start + reserved, |port| u32::try_from(port).map_or(true, &used))?;
+    Ok(port.and_then(|port| port.try_into().ok()))
 }
 
 #[cfg(test)]
@@ -112,17 +128,19 @@ mod tests {
             ("10.0.0.0/27", "10.0.0.1..10.0.0.30", "10.0.0.17"),
             ("10.96.0.0/12", "10.96.0.1..10.111.255.254", "10.96.1.1"),
             ("0.0.0.0/0", "0.0.0.1..255.255.255.254", "0.0.1.1"),
+            ("fd00::/112", "fd00::1..fd00::ffff", "fd00::101"),
+            ("::/0", "::1..ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "::101"),
             ("10.0.0.7/24", "10.0.0.1..10.0.0.254", "10.0.0.17"),
         ] {
             let span = Span::parse(cidr).unwrap();
             let (first, last) = span.addresses().into_inner();
-            assert_eq!(format!("{}..{}", Ipv4Addr::from(first), Ipv4Addr::from(last)), addresses, "{cidr}");
-            assert_eq!(Ipv4Addr::from(span.first_chosen()).to_string(), chosen, "{cidr}");
+            assert_eq!(format!("{}..{}", to_address(first), to_address(last)), addresses, "{cidr}");
+            assert_eq!(to_address(span.first_chosen()).to_string(), chosen, "{cidr}");
         }
         for cidr in ["10.0.0.4/31", "10.0.0.4/32", "255.255.255.255/32"] {
             assert!(Span::parse(cidr).unwrap().addresses().is_empty(), "{cidr}");
         }
-        for cidr in ["fd00::/108", "10.0.0.0", "10.0.0.0/33", "x/8"] {
+        for cidr in ["10.0.0.0", "10.0.0.0/33", "x/8"] {
             assert_eq!(Span::parse(cidr), None, "{cidr}");
         }
     }

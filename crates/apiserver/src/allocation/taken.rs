@@ -4,6 +4,7 @@ use super::{node_port, number, ports};
 use crate::registry::Stored;
 use object::Value;
 use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 use store::{Entry, Key, Revision};
 
 /// The addresses and node ports of all services. Reading anew costs only what changed.
@@ -11,7 +12,7 @@ use store::{Entry, Key, Revision};
 pub(crate) struct Taken {
     services: HashMap<Key, Held>,
     /// How many services have an address.
-    addresses: HashMap<u32, u32>,
+    addresses: HashMap<u128, u32>,
     /// How often a port is somebody's.
     ports: HashMap<u32, u32>,
     /// Counts the readings.
@@ -24,7 +25,7 @@ struct Held {
     revision: Revision,
     /// In which reading it was there.
     round: u64,
-    addresses: Vec<u32>,
+    addresses: Vec<u128>,
     ports: Vec<u32>,
 }
 
@@ -77,7 +78,7 @@ impl Taken {
     }
 
     /// Whether a service has an address.
-    pub fn has_address(&self, address: u32) -> bool {
+    pub fn has_address(&self, address: u128) -> bool {
         self.addresses.contains_key(&address)
     }
 
@@ -87,7 +88,7 @@ impl Taken {
     }
 }
 
-fn drop_one(counts: &mut HashMap<u32, u32>, number: u32) {
+fn drop_one<N: Eq + Hash>(counts: &mut HashMap<N, u32>, number: N) {
     if let Some(count) = counts.get_mut(&number) {
         *count -= 1;
         if *count == 0 {
@@ -103,12 +104,12 @@ pub(crate) struct Used<'a> {
     /// What the service has already, which is no hindrance.
     own: Option<&'a Held>,
     /// Addresses that nobody else gets for another reason.
-    pub more: HashSet<u32>,
+    pub more: HashSet<u128>,
 }
 
 impl Used<'_> {
     /// Whether an address is somebody else's.
-    pub fn address(&self, address: u32) -> bool {
+    pub fn address(&self, address: u128) -> bool {
         let own = self.own.map_or(&[][..], |held| &held.addresses);
         self.more.contains(&address) || is_others(&self.taken.addresses, own, address)
     }
@@ -120,7 +121,7 @@ impl Used<'_> {
 }
 
 /// Whether somebody has a number more often than oneself.
-fn is_others(counts: &HashMap<u32, u32>, own: &[u32], number: u32) -> bool {
+fn is_others<N: Eq + Hash>(counts: &HashMap<N, u32>, own: &[N], number: N) -> bool {
     let own = own.iter().filter(|n| **n == number).count();
     counts.get(&number).is_some_and(|count| usize::try_from(*count).is_ok_and(|count| count > own))
 }

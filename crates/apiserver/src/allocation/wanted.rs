@@ -1,13 +1,14 @@
 //! What a service needs.
 
 use super::{node_port, ports};
+use kinds::read::Read;
 use object::Value;
 
 /// What a service lacks, or asks for anew.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
-    /// An address: the one asked for, or any.
-    pub address: Option<Option<String>>,
+    /// The indexes of the cluster IPs that are missing or new.
+    pub addresses: Vec<usize>,
     /// The places of the ports whose node ports are missing or new.
     pub ports: Vec<usize>,
     /// The port for health checks: the one asked for, or 0 for any.
@@ -24,12 +25,11 @@ impl Wanted {
         if !matches!(kind.as_str(), "ClusterIP" | "NodePort" | "LoadBalancer") {
             return wanted;
         }
-        let address = text(service, "clusterIP");
-        let had = old.map(|old| text(old, "clusterIP")).unwrap_or_default();
-        if address.is_empty() {
-            wanted.address = Some(None);
-        } else if address != "None" && address != had {
-            wanted.address = Some(Some(address));
+        if text(service, "clusterIP") != "None" {
+            let (spec, before) = (service.sub("spec"), old.map(|old| old.sub("spec").list("clusterIPs")));
+            let is_kept = |address: &Value| before.is_some_and(|before| before.contains(address));
+            let indexes = 0..spec.list("ipFamilies").len().max(1);
+            wanted.addresses = indexes.filter(|i| !spec.list("clusterIPs").get(*i).is_some_and(is_kept)).collect();
         }
         let allocates = service.at(&["spec", "allocateLoadBalancerNodePorts"]).and_then(Value::as_bool) != Some(false);
         let before: Vec<i64> = old.map(|old| ports(old).map(node_port).collect()).unwrap_or_default();
@@ -50,7 +50,7 @@ impl Wanted {
 
     /// Whether it needs nothing.
     pub fn is_nothing(&self) -> bool {
-        self.address.is_none() && self.ports.is_empty() && self.health.is_none()
+        self.addresses.is_empty() && self.ports.is_empty() && self.health.is_none()
     }
 }
 

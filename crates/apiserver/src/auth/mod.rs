@@ -14,7 +14,7 @@ pub use certificate_request::{check_request, request_der};
 pub(crate) use issued_certificates::check_certificates;
 pub use oidc::{Oidc, OidcOptions};
 pub(crate) use pages::respond;
-pub use service_accounts::{Bound, Claims, KeyError, ServiceAccounts};
+pub use service_accounts::{Bound, Claims, KeyError, ServiceAccounts, SigningKey, TokenOptions, VerifyingKey};
 pub use tokens::{StaticTokens, TokenFileError};
 
 use std::collections::BTreeMap;

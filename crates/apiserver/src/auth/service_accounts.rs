@@ -1,5 +1,9 @@
 //! Tokens of service accounts: signed by the server, bound to objects, good for a time.
 
+mod keys;
+
+pub use keys::{KeyError, SigningKey, VerifyingKey};
+
 use super::{UserInfo, service_account_groups};
 use crate::registry::Stored;
 use crate::server::Clock;
@@ -9,10 +13,9 @@ use object::{Map, Value, json, map};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use ring::rand::SystemRandom;
-use ring::signature::{
-    ECDSA_P256_SHA256_FIXED, ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair, UnparsedPublicKey,
-};
-use std::collections::HashMap;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use rustls_pki_types::PrivateKeyDer;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use store::Store;
 
@@ -22,28 +25,31 @@ const LEGACY_ISSUER: &str = "kubernetes/serviceaccount";
 const LEEWAY: i64 = 60;
 /// How many tokens are remembered whose signature was found good.
 const REMEMBERED: usize = 4096;
-/// What a P-256 key starts with in its DER form.
-const KEY_HEAD: [u8; 26] = [
-    0x30, 0x59, 0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce,
-    0x3d, 0x03, 0x01, 0x07, 0x03, 0x42, 0x00,
-];
 
 /// Signs and checks the tokens of a store's service accounts.
 pub struct ServiceAccounts {
     store: Arc<dyn Store>,
     clock: Clock,
     issuer: String,
-    key: EcdsaKeyPair,
-    key_id: String,
-    random: SystemRandom,
+    key: SigningKey,
+    options: TokenOptions,
     /// The claims of tokens whose signature is good, by the digest of the token.
     good: Mutex<HashMap<[u8; 32], Arc<Value>>>,
 }
 
-/// A key that cannot be used or made.
-#[derive(Debug, thiserror::Error)]
-#[error("the key for service account tokens cannot be used: {0}")]
-pub struct KeyError(String);
+/// Optional settings for service account tokens.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct TokenOptions {
+    /// Issuers that are accepted in addition to the one that signs.
+    pub other_issuers: Vec<String>,
+    /// Keys that are accepted in addition to the signing key.
+    pub verifying_keys: Vec<VerifyingKey>,
+    /// The maximum lifetime of a requested token, in seconds.
+    pub max_seconds: Option<i64>,
+    /// The key set's URL in the discovery document. The default is this server's.
+    pub jwks_uri: Option<String>,
+}
 
 /// An object that a token lives and dies with.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,13 +90,27 @@ impl ServiceAccounts {
 
     /// Signs with a key in PKCS #8 form, as `issuer`.
     pub fn new(store: Arc<dyn Store>, clock: Clock, issuer: &str, key: &[u8]) -> Result<Self, KeyError> {
-        let random = SystemRandom::new();
-        let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, key, &random)
-            .map_err(|e| KeyError(e.to_string()))?;
-        let mut der = KEY_HEAD.to_vec();
-        der.extend_from_slice(key.public_key().as_ref());
-        let key_id = BASE64.encode(digest(&SHA256, &der));
-        Ok(ServiceAccounts { store, clock, issuer: issuer.to_owned(), key, key_id, random, good: Mutex::default() })
+        let key = SigningKey::from_der(&PrivateKeyDer::Pkcs8(key.into()))?;
+        Ok(Self::with_options(store, clock, issuer, key, TokenOptions::default()))
+    }
+
+    /// Signs with `key` as `issuer`, and also accepts the issuers and keys in `options`.
+    pub fn with_options(
+        store: Arc<dyn Store>,
+        clock: Clock,
+        issuer: &str,
+        key: SigningKey,
+        mut options: TokenOptions,
+    ) -> Self {
+        let mut seen = HashSet::new();
+        options.verifying_keys.insert(0, key.public.clone());
+        options.verifying_keys.retain(|key| seen.insert(key.id.clone()));
+        ServiceAccounts { store, clock, issuer: issuer.to_owned(), key, options, good: Mutex::default() }
+    }
+
+    /// Returns the maximum lifetime of a requested token, in seconds.
+    pub(crate) fn max_seconds(&self) -> Option<i64> {
+        self.options.max_seconds
     }
 
     /// Signs a token.
@@ -131,10 +151,10 @@ impl ServiceAccounts {
 
     /// A signed token with these claims.
     fn seal(&self, body: &Value) -> Result<String, KeyError> {
-        let head = Value::Object(map! { "alg" => "ES256", "kid" => self.key_id.as_str() });
+        let head = Value::Object(map! { "alg" => self.key.public.algorithm, "kid" => self.key.public.id.as_str() });
         let encode = |value: &Value| BASE64.encode(json::to_string(value));
         let text = format!("{}.{}", encode(&head), encode(body));
-        let signature = self.key.sign(&self.random, text.as_bytes()).map_err(|e| KeyError(e.to_string()))?;
+        let signature = self.key.sign(text.as_bytes())?;
         Ok(format!("{text}.{}", BASE64.encode(signature)))
     }
 
@@ -168,17 +188,14 @@ impl ServiceAccounts {
         let (head, body) = text.split_once('.')?;
         let decode = |part: &str| json::parse(&BASE64.decode(part).ok()?).ok();
         let claims = decode(body)?;
-        if claims.str_at(&["iss"]).is_none_or(|iss| iss != self.issuer && iss != LEGACY_ISSUER) {
+        let issuer = claims.str_at(&["iss"])?;
+        if issuer != self.issuer && issuer != LEGACY_ISSUER && !self.options.other_issuers.iter().any(|i| i == issuer) {
             return None;
         }
-        let bad = || Some(Err("failed to verify signature".to_owned()));
-        if decode(head).is_none_or(|head| head.str_at(&["alg"]) != Some("ES256")) {
-            return bad();
-        }
-        let Ok(signature) = BASE64.decode(signature) else { return bad() };
-        let public = UnparsedPublicKey::new(&ECDSA_P256_SHA256_FIXED, self.key.public_key().as_ref());
-        if public.verify(text.as_bytes(), &signature).is_err() {
-            return bad();
+        let (head, signature) = (decode(head).unwrap_or_default(), BASE64.decode(signature).unwrap_or_default());
+        let algorithm = head.str_at(&["alg"]).unwrap_or_default();
+        if !self.options.verifying_keys.iter().any(|key| key.verifies(algorithm, text.as_bytes(), &signature)) {
+            return Some(Err("failed to verify signature".to_owned()));
         }
         let claims = Arc::new(claims);
         let mut good = self.good.lock();
@@ -318,13 +335,7 @@ impl ServiceAccounts {
 
     /// `/openid/v1/jwks`: the key that others check tokens with.
     pub fn key_set(&self) -> Value {
-        let point = self.key.public_key().as_ref();
-        let half = |from: usize| BASE64.encode(point.get(from..from + 32).unwrap_or_default());
-        let key = Value::Object(map! {
-            "use" => "sig", "kty" => "EC", "kid" => self.key_id.as_str(), "crv" => "P-256", "alg" => "ES256",
-            "x" => half(1), "y" => half(33),
-        });
-        Value::Object(map! { "keys" => Value::Array(vec![key]) })
+        map! { "keys" => self.options.verifying_keys.iter().map(VerifyingKey::to_jwk).collect::<Vec<_>>() }.into()
     }
 
     /// `/.well-known/openid-configuration`; `address` is where clients reach the server.
@@ -332,10 +343,14 @@ impl ServiceAccounts {
         let one = |text: &str| Value::Array(vec![Value::from(text)]);
         let mut out = Map::new();
         out.insert("issuer", self.issuer.as_str());
-        out.insert("jwks_uri", format!("https://{address}/openid/v1/jwks"));
+        out.insert(
+            "jwks_uri",
+            self.options.jwks_uri.clone().unwrap_or_else(|| format!("https://{address}/openid/v1/jwks")),
+        );
         out.insert("response_types_supported", one("id_token"));
         out.insert("subject_types_supported", one("public"));
-        out.insert("id_token_signing_alg_values_supported", one("ES256"));
+        let algorithms: BTreeSet<_> = self.options.verifying_keys.iter().map(|key| key.algorithm).collect();
+        out.insert("id_token_signing_alg_values_supported", Vec::from_iter(algorithms));
         Value::Object(out)
     }
 }

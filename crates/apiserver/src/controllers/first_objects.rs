@@ -6,6 +6,7 @@ use crate::Server;
 use crate::answer::Failure;
 use crate::handlers::time;
 use crate::registry::{self, Stored};
+use kinds::read::Read;
 use object::{Map, Value, map};
 use std::sync::Arc;
 use store::{Expect, Write};
@@ -13,7 +14,6 @@ use store::{Expect, Write};
 const FLOW: &str = "flowcontrol.apiserver.k8s.io";
 /// Says whether the server may bring a specification back to what it was.
 const AUTOUPDATE: [&str; 3] = ["metadata", "annotations", "apf.kubernetes.io/autoupdate-spec"];
-const CLIENT_CA: [&str; 2] = ["data", "client-ca-file"];
 
 /// How the specifications of local APIServices order groups and versions: group, version, the two numbers.
 const PRIORITIES: [(&str, &str, i64, i64); 22] = [
@@ -40,6 +40,15 @@ const PRIORITIES: [(&str, &str, i64, i64); 22] = [
     ("scheduling.k8s.io", "v1", 16_600, 15),
     ("storage.k8s.io", "v1", 16_800, 15),
 ];
+
+/// Returns the group and version priorities of a local API. The fallback is that of CRDs.
+pub(crate) fn priorities(group: &str, version: &str) -> (i64, i64) {
+    match PRIORITIES.iter().find(|entry| (entry.0, entry.1) == (group, version)) {
+        Some(entry) => (entry.2, entry.3),
+        None if group == "apiregistration.k8s.io" => (i64::MAX, 15),
+        None => (1000, 100),
+    }
+}
 
 /// An object that is to be there.
 struct First {
@@ -106,15 +115,20 @@ fn mended(group: &str, live: Value, wanted: &Value) -> Option<Value> {
             live.metadata_mut().insert("generation", generation + 1);
         }
         "" => {
-            // Other servers may know clients by other authorities.
-            let own = wanted.str_at(&CLIENT_CA).unwrap_or_default();
-            let held = live.str_at(&CLIENT_CA).unwrap_or_default();
-            if held.contains(own.trim()) {
+            let before = live.clone();
+            // The start date of token tracking is written once.
+            for (key, own) in wanted.members("data").iter().filter(|(key, _)| *key != "since") {
+                let (own, held) = (own.as_str().unwrap_or_default(), before.sub("data").text(key).trim_end());
+                if held.is_empty() || !key.ends_with("-ca-file") {
+                    live.set_at(&["data", key], own.into());
+                } else if !held.contains(own.trim()) {
+                    // Other servers on the same store may use other CAs.
+                    live.set_at(&["data", key], format!("{held}\n{own}").into());
+                }
+            }
+            if live == before {
                 return None;
             }
-            let held = held.trim_end();
-            let both = if held.is_empty() { own.to_owned() } else { format!("{held}\n{own}") };
-            live.set_at(&CLIENT_CA, both.into());
         }
         _ => return None,
     }
@@ -162,13 +176,33 @@ fn wanted(server: &Server) -> Vec<First> {
     let data = map! { "since" => now.split('T').next().unwrap_or_default() };
     let tracking = object("v1", "ConfigMap", meta, map! { "data" => data });
     all.push(First { group: "", plural: "configmaps", object: tracking, status: Value::Null, manager: SELF });
-    if !server.options.client_ca.is_empty() {
+    let data = authentication_data(server);
+    if !data.is_empty() {
         let meta = map! { "name" => "extension-apiserver-authentication", "namespace" => "kube-system" };
-        let data = map! { "client-ca-file" => server.options.client_ca.as_str() };
         let object = object("v1", "ConfigMap", meta, map! { "data" => data });
         all.push(First { group: "", plural: "configmaps", object, status: Value::Null, manager: SELF });
     }
     all
+}
+
+/// Returns the settings with which extension API servers authenticate clients and proxied requests.
+fn authentication_data(server: &Server) -> Map {
+    let (mut data, proxy) = (Map::new(), &server.settings.front_proxy);
+    if !server.options.client_ca.is_empty() {
+        data.insert("client-ca-file", server.options.client_ca.as_str());
+    }
+    if !proxy.client_ca.is_empty() {
+        let encode = |list: &[String]| object::json::to_string(&list.to_vec().into());
+        data.insert("requestheader-client-ca-file", proxy.client_ca.as_str());
+        data.insert("requestheader-allowed-names", encode(&proxy.allowed_names));
+        data.insert("requestheader-username-headers", encode(&proxy.username_headers));
+        data.insert("requestheader-group-headers", encode(&proxy.group_headers));
+        data.insert("requestheader-extra-headers-prefix", encode(&proxy.extra_header_prefixes));
+        if !proxy.uid_headers.is_empty() {
+            data.insert("requestheader-uid-headers", encode(&proxy.uid_headers));
+        }
+    }
+    data
 }
 
 /// The APIServices of the built-in groups.
@@ -223,7 +257,7 @@ mod tests {
             ("A\nB", None),
         ] {
             let mended = mended("", with(held), &with("B\n"));
-            assert_eq!(mended.as_ref().and_then(|m| m.str_at(&CLIENT_CA)), expected, "{held:?}");
+            assert_eq!(mended.as_ref().and_then(|m| m.str_at(&["data", "client-ca-file"])), expected, "{held:?}");
         }
     }
 }

@@ -4,10 +4,10 @@
 
 use super::definitions;
 use crate::Server;
-use crate::admission;
+use crate::{admission, aggregator};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use store::{Event, ListOptions, Range, Revision, Watch, WatchError};
+use store::{Event, ListOptions, Range, ReadError, Revision, Watch, WatchError};
 
 /// How long to wait when the store cannot be followed.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -16,6 +16,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 enum Topic {
     Definitions,
+    ApiServices,
     /// What admission is configured by, of these keys.
     Admission(&'static str),
 }
@@ -28,10 +29,17 @@ pub(crate) fn follow(server: &Arc<Server>, after: Revision) {
     }
 }
 
+/// Loads the APIServices and follows their changes, including this server's own.
+pub(crate) fn follow_api_services(server: &Arc<Server>) -> Result<(), ReadError> {
+    tokio::spawn(Topic::ApiServices.run(Arc::downgrade(server), server.store.revision()));
+    aggregator::reload(server)
+}
+
 impl Topic {
     fn range(self) -> Range {
         Range::prefix(match self {
             Topic::Definitions => definitions::PREFIX,
+            Topic::ApiServices => aggregator::PREFIX,
             Topic::Admission(prefix) => prefix,
         })
     }
@@ -72,7 +80,7 @@ impl Topic {
                         definition(&server, event).await;
                     }
                 }
-                Topic::Admission(_) => drop(self.reload(&server).await),
+                Topic::Admission(_) | Topic::ApiServices => drop(self.reload(&server).await),
             }
         }
     }
@@ -80,6 +88,7 @@ impl Topic {
     /// Reads everything; false if that fails.
     async fn reload(self, server: &Arc<Server>) -> bool {
         match self {
+            Topic::ApiServices => aggregator::reload(server).is_ok(),
             Topic::Admission(_) => {
                 let configured = server.options.admission.configure(server).await;
                 configured.inspect_err(|failure| tracing::error!(?failure, "admission cannot be configured")).is_ok()

@@ -2,10 +2,10 @@
 
 use super::service_addresses;
 use crate::Server;
-use crate::allocation::OWN_ADDRESS;
 use crate::answer::Failure;
 use crate::handlers::{time, uid};
 use crate::registry::{self, Stored};
+use kinds::admission::service_ips::family_of;
 use object::{Map, Value, map};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,13 +21,14 @@ pub(crate) async fn ensure(server: &Arc<Server>) -> Result<(), Failure> {
 }
 
 async fn ensure_service(server: &Arc<Server>, address: SocketAddr) -> Result<(), Failure> {
-    let cluster_ip = OWN_ADDRESS.to_string();
+    let cluster_ip = server.settings.service_cidrs.api_server_ip();
+    let (family, cluster_ip) = (family_of(cluster_ip), cluster_ip.to_string());
     let port = i64::from(address.port());
     let service = map! {
         "clusterIP" => cluster_ip.as_str(),
         "clusterIPs" => vec![cluster_ip.as_str()],
         "internalTrafficPolicy" => "Cluster",
-        "ipFamilies" => vec!["IPv4"],
+        "ipFamilies" => vec![family],
         "ipFamilyPolicy" => "SingleStack",
         "ports" => vec![map! { "name" => "https", "port" => 443i64, "protocol" => "TCP", "targetPort" => port }],
         "sessionAffinity" => "None",

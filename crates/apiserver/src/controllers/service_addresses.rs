@@ -10,9 +10,9 @@ use crate::answer::{Failure, Outcome};
 use crate::handlers::time;
 use crate::registry::{self, Stored};
 use http::Method;
+use kinds::admission::service_ips;
 use object::{Map, Value, map};
 use std::collections::{BTreeMap, HashMap};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Expect, ListOptions, Range, ReadError, Write};
@@ -27,6 +27,7 @@ const INTERVAL: Duration = Duration::from_secs(180);
 /// Makes the range that is missing, brings addresses in order, and goes on doing so.
 pub(super) async fn ensure(server: &Arc<Server>) -> Result<(), Failure> {
     ensure_range(server).await?;
+    reconcile_range(server).await?;
     repair(server).await?;
     let (held, mut stop) = (Arc::downgrade(server), server.stop_signal());
     tokio::spawn(async move {
@@ -38,6 +39,27 @@ pub(super) async fn ensure(server: &Arc<Server>) -> Result<(), Failure> {
         }
     });
     Ok(())
+}
+
+/// Adds a newly configured secondary range to the default ServiceCIDR. Services depend on the stored ranges, so any other
+/// difference is only reported.
+async fn reconcile_range(server: &Server) -> Outcome<()> {
+    let configured = server.settings.service_cidrs.cidrs();
+    let upgrade = |range: &Value| {
+        let stored: Vec<String> = ranges::cidrs(range).map(str::to_owned).collect();
+        if !configured.starts_with(&stored) {
+            tracing::warn!(
+                ?stored,
+                ?configured,
+                "the ServiceCIDR \"kubernetes\" takes precedence over --service-cluster-ip-range; delete it to apply the flag"
+            );
+            return None;
+        }
+        let mut upgraded = range.clone();
+        upgraded.set_at(&["spec", "cidrs"], configured.clone().into());
+        (stored != configured).then_some(upgraded)
+    };
+    server.rewrite(&format!("{}{}", ranges::SERVICE_CIDRS, ranges::DEFAULT), upgrade).await.map(drop)
 }
 
 /// Makes the ServiceCIDR that every cluster has, unless it is there.
@@ -52,7 +74,7 @@ pub(super) async fn ensure_range(server: &Arc<Server>) -> Outcome<()> {
         "apiVersion" => "networking.k8s.io/v1",
         "kind" => "ServiceCIDR",
         "metadata" => map! { "name" => ranges::DEFAULT },
-        "spec" => map! { "cidrs" => vec![ranges::DEFAULT_CIDR] },
+        "spec" => map! { "cidrs" => server.settings.service_cidrs.cidrs() },
     });
     let mut range = server.new_object(resource, range, "kube-apiserver")?;
     let condition = map! {
@@ -188,7 +210,7 @@ fn plan<'a>(held: &'a [Value], services: &[Value]) -> Repair<'a> {
 /// The addresses that a service has.
 fn addresses(service: &Value) -> impl Iterator<Item = String> {
     let list = service.at(&["spec", "clusterIPs"]).and_then(Value::as_array).unwrap_or_default();
-    list.iter().filter_map(|a| Some(a.as_str()?.parse::<IpAddr>().ok()?.to_string()))
+    list.iter().filter_map(|a| Some(service_ips::parse(a.as_str()?)?.to_string()))
 }
 
 fn owner(service: &Value) -> Owner {

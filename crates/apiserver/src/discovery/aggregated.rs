@@ -1,17 +1,21 @@
 //! The aggregated form of discovery (`apidiscovery.k8s.io/v2`).
 
-use super::in_order;
-use crate::catalogue::{Catalogue, Group, Resource, Version};
+use super::merged::{Listed, Source};
+use crate::aggregator::Backend;
+use crate::catalogue::{Catalogue, Resource, Version};
+use kinds::read::Read;
 use object::{Map, Value, map};
+use std::collections::BTreeMap;
 
 /// `/api`
 pub(super) fn core(catalogue: &Catalogue) -> Value {
-    list(catalogue.group("").into_iter().map(|g| group(g)).collect())
+    let versions = catalogue.group("").map(|core| core.versions.iter().map(Source::Local).collect());
+    groups(versions.map(|versions| Listed { name: "", versions }).as_slice())
 }
 
 /// `/apis`
-pub(super) fn groups(catalogue: &Catalogue) -> Value {
-    list(in_order(catalogue).map(|g| group(g)).collect())
+pub(super) fn groups(groups: &[Listed<'_>]) -> Value {
+    list(groups.iter().map(group).collect())
 }
 
 fn list(items: Vec<Map>) -> Value {
@@ -23,12 +27,48 @@ fn list(items: Vec<Map>) -> Value {
     })
 }
 
-fn group(group: &Group) -> Map {
+fn group(group: &Listed<'_>) -> Map {
     let mut metadata = map! { "creationTimestamp" => Value::Null };
     if !group.name.is_empty() {
-        metadata.insert("name", group.name.as_str());
+        metadata.insert("name", group.name);
     }
-    map! { "metadata" => metadata, "versions" => group.versions.iter().map(version).collect::<Vec<Map>>() }
+    let versions = group.versions.iter().map(|source| match source {
+        Source::Local(local) => version(local),
+        Source::Remote(backend) => remote_version(backend),
+    });
+    map! { "metadata" => metadata, "versions" => versions.collect::<Vec<Map>>() }
+}
+
+/// Converts the APIResourceList of an extension API server. Fields are copied by type, because a malformed one would
+/// make the whole document unreadable for clients.
+fn remote_version(backend: &Backend) -> Map {
+    let observed = backend.observed.load();
+    let mut resources: BTreeMap<&str, Map> = BTreeMap::new();
+    for entry in observed.resources.list("resources") {
+        let (name, subresource) = entry.text("name").split_once('/').unwrap_or((entry.text("name"), ""));
+        let kind: Map = ["group", "version", "kind"].into_iter().map(|field| (field, entry.text(field))).collect();
+        let scope = if entry.flag("namespaced") { "Namespaced" } else { "Cluster" };
+        let resource = resources.entry(name).or_insert_with(|| {
+            map! { "resource" => name, "scope" => scope, "singularResource" => "", "verbs" => Value::Null, "responseKind" => Map::new() }
+        });
+        if subresource.is_empty() {
+            resource.insert("responseKind", kind);
+            resource.insert("singularResource", entry.text("singularName"));
+            for field in ["verbs", "shortNames", "categories"].into_iter().filter(|field| entry.has(field)) {
+                resource.insert(field, entry.strings(field));
+            }
+        } else if let Value::Array(list) = resource.get_or_insert("subresources", || Value::Array(Vec::new())) {
+            list.push(
+                map! { "subresource" => subresource, "responseKind" => kind, "verbs" => entry.strings("verbs") }.into(),
+            );
+        }
+    }
+    let freshness = if observed.available && !observed.resources.is_null() { "Current" } else { "Stale" };
+    let mut out = map! { "version" => backend.version.as_str(), "freshness" => freshness };
+    if !resources.is_empty() {
+        out.insert("resources", resources.into_values().collect::<Vec<Map>>());
+    }
+    out
 }
 
 fn version(version: &Version) -> Map {

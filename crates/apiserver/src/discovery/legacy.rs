@@ -1,8 +1,9 @@
 //! The old form of discovery: versions, groups, and a document for each group and version.
 
-use super::{in_order, storage_version_hash};
+use super::merged::{Listed, Source};
+use super::storage_version_hash;
 use crate::Server;
-use crate::catalogue::{Catalogue, Group, Resource, Version, api_version};
+use crate::catalogue::{Group, Resource, Version, api_version};
 use object::{Map, Value, map};
 
 /// `/api`
@@ -16,17 +17,16 @@ pub(super) fn versions(server: &Server) -> Value {
 }
 
 /// `/apis`
-pub(super) fn groups(catalogue: &Catalogue) -> Value {
-    let groups: Vec<Value> = in_order(catalogue).map(|g| group(g, false)).collect();
+pub(super) fn groups(groups: &[Listed<'_>]) -> Value {
+    let groups: Vec<Value> = groups.iter().map(|g| group(g, false)).collect();
     Value::Object(map! { "apiVersion" => "v1", "kind" => "APIGroupList", "groups" => groups })
 }
 
 /// `/apis/GROUP`, or its entry in the list of groups.
-pub(super) fn group(group: &Group, alone: bool) -> Value {
-    let version =
-        |v: &Version| map! { "groupVersion" => api_version(&group.name, &v.name), "version" => v.name.as_str() };
+pub(super) fn group(group: &Listed<'_>, alone: bool) -> Value {
+    let version = |v: &Source<'_>| map! { "groupVersion" => api_version(group.name, v.name()), "version" => v.name() };
     let mut out = map! {
-        "name" => group.name.as_str(),
+        "name" => group.name,
         "versions" => group.versions.iter().map(version).collect::<Vec<Map>>(),
     };
     if let Some(preferred) = group.versions.first() {

@@ -3,6 +3,7 @@
 
 mod aggregated;
 mod legacy;
+mod merged;
 
 use crate::Server;
 use crate::answer::{Body, Failure, Response, bytes_of_type, json_value};
@@ -12,7 +13,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use object::Status;
+use object::{Status, Value};
 use ring::digest::{SHA256, SHA512, digest};
 use std::fmt::Write;
 use std::sync::{Arc, OnceLock};
@@ -38,43 +39,59 @@ struct Page {
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/');
     let steps: Vec<&str> = path.strip_prefix('/')?.split('/').collect();
-    let catalogue = server.catalogue();
+    let (catalogue, backends) = (server.catalogue(), server.backends.all());
+    let groups = || merged::groups(&catalogue, &backends);
+    // The catalogue's cache does not cover extension API servers.
+    let uncached = OnceLock::new();
+    let cache = if backends.is_empty() { &catalogue.pages().groups } else { &uncached };
+    let respond = |document: Value| encode(&document, negotiate(&parts.headers).is_ok_and(|format| format.yaml));
     let answer = match steps[..] {
-        ["api"] => root(&catalogue, parts, &catalogue.pages().core, aggregated::core, |_| legacy::versions(server)),
-        ["apis"] => root(&catalogue, parts, &catalogue.pages().groups, aggregated::groups, legacy::groups),
-        ["api", version] => resources(&catalogue, "", version),
-        ["apis", group] => match catalogue.group(group) {
-            Some(group) => Ok(json_value(200, &legacy::group(group, true))),
+        ["api"] => root(parts, &catalogue.pages().core, || aggregated::core(&catalogue), || legacy::versions(server)),
+        ["apis"] => root(parts, cache, || aggregated::groups(&groups()), || legacy::groups(&groups())),
+        ["api", version] => resources(&catalogue, "", version).map(respond),
+        ["apis", name] => match groups().iter().find(|group| group.name == name) {
+            Some(group) => Ok(respond(legacy::group(group, true))),
             None => Err(Failure::page_not_found()),
         },
-        ["apis", group, version] => resources(&catalogue, group, version),
+        ["apis", group, version] => resources(&catalogue, group, version).map(respond),
         _ => return None,
     };
     Some(answer.unwrap_or_else(Failure::into_response))
 }
 
-fn resources(catalogue: &Catalogue, group: &str, version: &str) -> Result<Response, Failure> {
+fn encode(document: &Value, yaml: bool) -> Response {
+    if yaml {
+        bytes_of_type(200, "application/yaml", object::yaml::to_string(document))
+    } else {
+        json_value(200, document)
+    }
+}
+
+fn resources(catalogue: &Catalogue, group: &str, version: &str) -> Result<Value, Failure> {
     let Some(group) = catalogue.group(group) else { return Err(Failure::page_not_found()) };
     match group.version(version) {
-        Some(found) => Ok(json_value(200, &legacy::resources(group, found))),
+        Some(found) => Ok(legacy::resources(group, found)),
         None if group.custom => Err(Failure::page_not_found()),
         None => Err(Failure::no_such_resource()),
     }
 }
 
-/// `/api` and `/apis`: in the form that the client prefers.
+/// Returns `/api` or `/apis` in the format that the client prefers.
 fn root(
-    catalogue: &Catalogue,
     parts: &Parts,
     page: &OnceLock<Page>,
-    aggregated: fn(&Catalogue) -> object::Value,
-    legacy: impl Fn(&Catalogue) -> object::Value,
+    aggregated: impl Fn() -> Value,
+    legacy: impl Fn() -> Value,
 ) -> Result<Response, Failure> {
-    if !prefers_aggregated(&parts.headers)? {
-        return Ok(json_value(200, &legacy(catalogue)));
+    let format = negotiate(&parts.headers)?;
+    if !format.aggregated {
+        return Ok(encode(&legacy(), format.yaml));
+    }
+    if format.yaml {
+        return Ok(bytes_of_type(200, &AGGREGATED.replace("json", "yaml"), object::yaml::to_string(&aggregated())));
     }
     let page = page.get_or_init(|| {
-        let bytes = Bytes::from(object::json::to_vec(&aggregated(catalogue)));
+        let bytes = Bytes::from(object::json::to_vec(&aggregated()));
         let tag = format!("\"{}\"", hexadecimal(digest(&SHA512, &bytes).as_ref()));
         Page { bytes, tag }
     });
@@ -93,26 +110,29 @@ fn root(
     Ok(response)
 }
 
-/// Whether the first form that the client takes, and that there is, is the aggregated one.
-fn prefers_aggregated(headers: &HeaderMap) -> Result<bool, Status> {
+#[derive(Default)]
+struct Format {
+    aggregated: bool,
+    yaml: bool,
+}
+
+/// Returns the first supported format in the `Accept` header.
+fn negotiate(headers: &HeaderMap) -> Result<Format, Status> {
     let accept: Vec<&str> = headers.get_all(header::ACCEPT).iter().filter_map(|v| v.to_str().ok()).collect();
     let accept = accept.join(",");
     if accept.trim().is_empty() {
-        return Ok(false);
+        return Ok(Format::default());
     }
     for clause in accept.split(',') {
         let mut words = clause.split(';').map(str::trim);
         let media_type = words.next().unwrap_or_default();
         let parameters: Vec<&str> = words.filter(|w| !w.starts_with("q=")).collect();
         let is = |wanted: &str| parameters.contains(&wanted);
-        match media_type {
-            "application/json" if is("g=apidiscovery.k8s.io") && is("v=v2") && is("as=APIGroupDiscoveryList") => {
-                return Ok(true);
-            }
-            "application/json" | "application/*" | "*/*" if !parameters.iter().any(|p| p.starts_with("as=")) => {
-                return Ok(false);
-            }
-            _ => {}
+        let aggregated = is("g=apidiscovery.k8s.io") && is("v=v2") && is("as=APIGroupDiscoveryList");
+        if matches!(media_type, "application/json" | "application/yaml" | "application/*" | "*/*")
+            && (aggregated || !parameters.iter().any(|p| p.starts_with("as=")))
+        {
+            return Ok(Format { aggregated, yaml: media_type == "application/yaml" });
         }
     }
     let types = "application/json, application/yaml, application/vnd.kubernetes.protobuf";
@@ -157,7 +177,9 @@ mod tests {
     use super::*;
 
     fn prefers(accept: &'static str) -> Option<bool> {
-        prefers_aggregated(&HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static(accept))])).ok()
+        negotiate(&HeaderMap::from_iter([(header::ACCEPT, HeaderValue::from_static(accept))]))
+            .ok()
+            .map(|format| format.aggregated)
     }
 
     #[test]

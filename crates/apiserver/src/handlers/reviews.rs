@@ -72,7 +72,8 @@ pub(crate) async fn admitted(
     }
     let given = write::options_object("CreateOptions", options);
     let mut warnings = Vec::new();
-    let attributes = write::attributes(request, "CREATE", part, options, &given);
+    let name = if request.info.name.is_empty() { object.name() } else { &request.info.name }.to_owned();
+    let attributes = write::attributes(request, "CREATE", part, options, &given).with_name(&name);
     let mut outcome = admission.mutate(&server, attributes, Some(&mut object), &mut warnings).await.map(drop);
     if outcome.is_ok() {
         outcome = admission.validate(&server, attributes, Some(&object), &mut warnings).await;
@@ -200,7 +201,8 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
             path: "",
         }
     };
-    let (allowed, reason) = match request.server.options.authorizer.authorize(attributes).await {
+    let evaluation = request.server.options.authorizer.evaluate(attributes).await;
+    let (allowed, reason) = match evaluation.decision {
         Decision::Allow(reason) => (true, reason.to_string()),
         Decision::Deny(reason) => (false, reason),
     };
@@ -208,9 +210,13 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
     if !reason.is_empty() {
         status.insert("reason", reason);
     }
-    let ignored = review_checks::ignored_selectors(&object);
-    if !ignored.is_empty() {
-        status.insert("evaluationError", ignored);
+    if evaluation.denied {
+        status.insert("denied", true);
+    }
+    let ignored = Some(review_checks::ignored_selectors(&object)).filter(|ignored| !ignored.is_empty());
+    let errors: Vec<String> = evaluation.error.into_iter().chain(ignored).collect();
+    if !errors.is_empty() {
+        status.insert("evaluationError", errors.join("; "));
     }
     object.set_at(&["status"], Value::Object(status));
     object

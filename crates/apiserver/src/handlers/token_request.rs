@@ -75,8 +75,13 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
         id: super::uid()?,
     };
     bind(request, &object, &name, &mut claims).await?;
+    if let Some(limit) = signer.max_seconds().filter(|limit| seconds > *limit) {
+        request.warnings.add(format!("requested expiration of {seconds} seconds shortened to {limit} seconds"));
+        object.set_at(&["spec", "expirationSeconds"], limit.into());
+        claims.seconds = limit;
+    }
     let token = signer.sign(&claims).map_err(Status::internal)?;
-    let end = request.now.as_second().saturating_add(seconds);
+    let end = request.now.as_second().saturating_add(claims.seconds);
     let end = jiff::Timestamp::from_second(end).unwrap_or(request.now);
     object.set_at(&["status"], Value::Object(map! { "expirationTimestamp" => super::time(end), "token" => token }));
     // Not of the resource's version: the answer says what it is itself.

@@ -24,7 +24,7 @@ pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Res
     let catalogue = server.catalogue();
     Some(match path.split_once('/').map_or((path, ""), |(a, b)| (a, b)) {
         ("v2", "") => version_2(server, &catalogue, parts),
-        ("v3", "") => json_value(200, &index(&catalogue, pages(server))),
+        ("v3", "") => json_value(200, &index(server, &catalogue)),
         ("v3", place) => version_3(server, &catalogue, place, parts),
         _ => return None,
     })
@@ -45,12 +45,12 @@ pub(crate) fn published(resource: &Resource) -> (String, Map) {
 }
 
 /// `/openapi/v3`: where the documents are, each with the hash of its present content.
-fn index(catalogue: &Catalogue, pages: impl Iterator<Item = &'static str>) -> Value {
+fn index(server: &Server, catalogue: &Catalogue) -> Value {
     let entry = |place: &str, hash: &str| {
         let url = format!("/openapi/v3/{place}?hash={hash}");
         (place.to_owned(), Value::Object(map! { "serverRelativeURL" => url }))
     };
-    let mut paths: Map = pages.map(|place| entry(place, &built_in_hash(place))).collect();
+    let mut paths: Map = pages(server).map(|place| entry(place, &built_in_hash(place))).collect();
     for group in catalogue.groups() {
         if !group.name.is_empty() {
             let place = format!("apis/{}", group.name);
@@ -61,6 +61,12 @@ fn index(catalogue: &Catalogue, pages: impl Iterator<Item = &'static str>) -> Va
             let (place, value) = entry(&place_of(group, version), &hash(group, version));
             paths.insert(place, value);
         }
+    }
+    for backend in server.backends.all().iter() {
+        match backend.observed.load().openapi.clone() {
+            Some(entry) => paths.insert(backend.path(), entry),
+            None => paths.remove(&backend.path()),
+        };
     }
     Value::Object(map! { "paths" => paths })
 }

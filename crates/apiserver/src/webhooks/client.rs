@@ -240,7 +240,8 @@ pub(super) struct Answer {
     /// The code.
     pub status: StatusCode,
     headers: HeaderMap,
-    body: Bytes,
+    /// The body.
+    pub body: Bytes,
 }
 
 /// A call, with all that it takes to get its answer.
@@ -293,7 +294,8 @@ impl Call<'_> {
     }
 
     async fn exchange(&self, config: &ClientConfig, uri: &Uri, method: &Method, body: Bytes) -> Result<Answer, Fault> {
-        let (host, port) = (uri.host().unwrap_or_default().to_owned(), uri.port_u16().unwrap_or(443));
+        let default_port = if uri.scheme_str() == Some("http") { 80 } else { 443 };
+        let (host, port) = (uri.host().unwrap_or_default().to_owned(), uri.port_u16().unwrap_or(default_port));
         let peer = match &config.target {
             Target::Service { namespace, name, port: own, .. }
                 if host == format!("{name}.{namespace}.svc") && port == *own =>

@@ -33,6 +33,12 @@ impl Endpoint {
         Ok(Endpoint { client, transport: Transport::new(tls), config, uri })
     }
 
+    /// Creates an endpoint for an `http` URL, which is called without TLS.
+    pub fn plain(client: Arc<WebhookClient>, uri: Uri) -> Self {
+        let config = ClientConfig { target: Target::Url(uri.to_string()), bundle: String::new() };
+        Endpoint { client, transport: Transport::plain(), config, uri }
+    }
+
     /// Posts JSON; gives the code of the answer. The header `Authorization` goes to the URL's own host only.
     ///
     /// # Errors
@@ -44,6 +50,16 @@ impl Endpoint {
         body: Bytes,
         timeout: Duration,
     ) -> Result<u16, String> {
+        self.exchange(authorization, body, timeout).await.map(|(code, _)| code)
+    }
+
+    /// Like [`Endpoint::post`], but also returns the response body.
+    pub async fn exchange(
+        &self,
+        authorization: Option<&HeaderValue>,
+        body: Bytes,
+        timeout: Duration,
+    ) -> Result<(u16, Bytes), String> {
         let call = Call {
             transport: &self.transport,
             resolver: self.client.resolver(),
@@ -55,7 +71,7 @@ impl Endpoint {
             Fault::Deadline => "context deadline exceeded".to_owned(),
         });
         answer
-            .map(|answer| answer.status.as_u16())
+            .map(|answer| (answer.status.as_u16(), answer.body))
             .map_err(|why| format!("Post {}: {why}", go::quote(&self.uri.to_string())))
     }
 }

@@ -13,4 +13,7 @@ mod transport;
 
 pub use client::{ClientConfig, Target, WebhookClient};
 pub use endpoint::Endpoint;
+pub(crate) use resolve::Resolver;
 pub(crate) use review::Review;
+pub(crate) use tls::trust;
+pub(crate) use transport::{Connection, Peer, Transport};

@@ -26,9 +26,9 @@ impl Resolver {
     }
 
     /// Returns the ready addresses of a Service port, starting at a random one. Errors use upstream's wording.
-    pub async fn resolve(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<Address>, String> {
+    pub fn resolve(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<Address>, String> {
         let quoted = go::quote(name);
-        let service = self.get(&format!("{SERVICES}{namespace}/{name}")).await?;
+        let service = self.get(&format!("{SERVICES}{namespace}/{name}"))?;
         let Some(service) = service else { return Err(format!("service {quoted} not found")) };
         match service.str_at(&["spec", "type"]).unwrap_or("ClusterIP") {
             "ExternalName" => {
@@ -45,10 +45,11 @@ impl Resolver {
         let found = ports.iter().find(|p| p.get("port").and_then(Value::as_int) == Some(i64::from(port)));
         let Some(found) = found else { return Err(format!("no service port {port} found for service {quoted}")) };
         let port_name = found.str_at(&["name"]).unwrap_or_default();
-        let endpoints = self.get(&format!("{ENDPOINTS}{namespace}/{name}")).await?;
+        let endpoints = self.get(&format!("{ENDPOINTS}{namespace}/{name}"))?;
         let mut addresses = endpoints.map(|endpoints| of_endpoints(&endpoints, port_name)).unwrap_or_default();
         if addresses.is_empty() {
-            let page = self.store.list(&Range::prefix(format!("{SLICES}{namespace}/")), ListOptions::default()).await;
+            let page =
+                self.store.replica().list(&Range::prefix(format!("{SLICES}{namespace}/")), &ListOptions::default());
             let slices = page.map_err(|e| e.to_string())?.entries;
             let slices = slices.iter().filter_map(|entry| Stored::read(entry.value.clone()));
             let of_service = |slice: &Stored| {
@@ -61,8 +62,8 @@ impl Resolver {
         Ok(addresses)
     }
 
-    async fn get(&self, key: &str) -> Result<Option<Value>, String> {
-        let entry = self.store.get(key, None).await.map_err(|e| e.to_string())?;
+    fn get(&self, key: &str) -> Result<Option<Value>, String> {
+        let entry = self.store.replica().get(key, None).map_err(|e| e.to_string())?;
         let stored = entry.as_ref().and_then(|entry| registry::stored(entry).ok());
         Ok(stored.map(|stored| stored.value(0)))
     }

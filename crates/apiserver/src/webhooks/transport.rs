@@ -36,7 +36,7 @@ pub(crate) enum Peer {
 
 impl Peer {
     /// The name that the certificate has to have.
-    fn name(&self) -> String {
+    pub fn name(&self) -> String {
         match self {
             Peer::Host(host, _) => host.trim_start_matches('[').trim_end_matches(']').to_owned(),
             Peer::Service(namespace, name, _) => format!("{name}.{namespace}.svc"),
@@ -64,6 +64,11 @@ impl Transport {
         Transport { tls: Some(tls), idle: Mutex::default() }
     }
 
+    /// Creates a pool of unencrypted connections.
+    pub fn plain() -> Self {
+        Transport { tls: None, idle: Mutex::default() }
+    }
+
     /// Sends a request and returns the response head. Errors use Go's wording. Pass the connection to
     /// [`Transport::keep`] after reading the body.
     ///
@@ -76,7 +81,7 @@ impl Transport {
     ) -> Result<(Response<Incoming>, Connection), String> {
         let addresses = match peer {
             Peer::Host(host, port) => vec![(host.clone(), *port)],
-            Peer::Service(namespace, name, port) => resolver.resolve(namespace, name, *port).await?,
+            Peer::Service(namespace, name, port) => resolver.resolve(namespace, name, *port)?,
         };
         let mut failure = String::new();
         for address in addresses {

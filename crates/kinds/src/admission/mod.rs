@@ -7,4 +7,6 @@ pub mod pod_security;
 pub mod quota;
 mod quota_usage;
 pub mod service_account;
+pub mod service_ips;
+pub mod tolerations;
 mod totals;

@@ -34,15 +34,21 @@ impl Request<'_> {
     pub fn counts(&self) -> bool {
         match self.old {
             None => self.subresource.is_empty(),
-            Some(_) => self.counted().changes(self.subresource),
+            Some(old) => self.counted().changes(self.subresource) || self.changes_scope(old),
         }
     }
 
+    /// Returns whether a pod moves between the Terminating and NotTerminating scopes.
+    fn changes_scope(&self, old: &Value) -> bool {
+        let terminating = |pod| in_scope(pod, "Terminating", "Exists", &[]);
+        (self.group, self.plural, self.subresource) == ("", "pods", "") && terminating(old) != terminating(self.object)
+    }
+
     /// What the request takes in addition to what the object takes already; what is given back is negative.
-    fn delta(&self) -> Amounts {
+    fn delta(&self, quota: &Value) -> Amounts {
         let counted = self.counted();
         let mut out = counted.usage(self.object, self.now);
-        if let Some(old) = self.old {
+        if let Some(old) = self.old.filter(|old| within_scopes(quota, self.group, self.plural, old)) {
             for (name, before) in counted.usage(old, self.now) {
                 let held = out.get(&name).copied().unwrap_or(Quantity::of_integer(0));
                 out.insert(name, held.minus(before));
@@ -88,7 +94,7 @@ pub fn charge(quota: &Value, request: &Request<'_>) -> Result<Option<Map>, Strin
     if names.is_empty() || !within_scopes(quota, request.group, request.plural, request.object) {
         return Ok(None);
     }
-    let quota = quota.name();
+    let (delta, quota) = (request.delta(quota), quota.name());
     if request.group.is_empty()
         && request.plural == "pods"
         && let Some(missing) = unsaid(request.object, &names)
@@ -98,7 +104,6 @@ pub fn charge(quota: &Value, request: &Request<'_>) -> Result<Option<Map>, Strin
     if names.iter().any(|name| !used.contains_key(*name)) {
         return Err(format!("status unknown for quota: {quota}, resources: {}", names.join(",")));
     }
-    let delta = request.delta();
     let requested: Amounts = delta.into_iter().filter(|(name, _)| hard.contains_key(name)).collect();
     if requested.is_empty() {
         return Ok(None);
@@ -126,7 +131,7 @@ pub fn charge(quota: &Value, request: &Request<'_>) -> Result<Option<Map>, Strin
 /// The `status.used` of a quota after a request that [`charge`] charged did not take place.
 pub fn refund(quota: &Value, request: &Request<'_>) -> Map {
     let mut used = amounts(quota.sub("status").members("used"));
-    for (name, amount) in request.delta() {
+    for (name, amount) in request.delta(quota) {
         if let Some(held) = used.get_mut(&name) {
             *held = held.minus(amount);
         }

@@ -3,15 +3,24 @@
 
 mod certificates;
 mod classes;
+mod configuration;
+mod event_rate;
+mod image_pulls;
 mod limits;
+mod node_selector;
 mod pod_security;
 mod pods;
+mod provision;
 mod quota;
+mod restrictions;
 mod runtime_class;
 mod service_account;
 mod storage;
+mod tolerations;
 
+pub use configuration::{Configuration, ConfigurationError, decode_kind};
 pub(crate) use quota::Charge;
+pub use restrictions::DenyAll;
 
 use super::Phase::{self, Mutate, Validate};
 use crate::Server;
@@ -49,10 +58,22 @@ pub enum Plugin {
     TaintNodesByCondition,
     ValidatingAdmissionPolicy,
     ValidatingAdmissionWebhook,
+    NamespaceLifecycle,
+    AlwaysAdmit,
+    AlwaysDeny,
+    AlwaysPullImages,
+    DenyServiceExternalIPs,
+    EventRateLimit,
+    ExtendedResourceToleration,
+    LimitPodHardAntiAffinityTopology,
+    NamespaceAutoProvision,
+    NamespaceExists,
+    PodNodeSelector,
+    PodTolerationRestriction,
 }
 
 /// All of them, with upstream's names.
-const PLUGINS: [(Plugin, &str); 21] = [
+const PLUGINS: [(Plugin, &str); 33] = [
     (Plugin::CertificateApproval, "CertificateApproval"),
     (Plugin::CertificateSigning, "CertificateSigning"),
     (Plugin::CertificateSubjectRestriction, "CertificateSubjectRestriction"),
@@ -74,6 +95,18 @@ const PLUGINS: [(Plugin, &str); 21] = [
     (Plugin::TaintNodesByCondition, "TaintNodesByCondition"),
     (Plugin::ValidatingAdmissionPolicy, "ValidatingAdmissionPolicy"),
     (Plugin::ValidatingAdmissionWebhook, "ValidatingAdmissionWebhook"),
+    (Plugin::NamespaceLifecycle, "NamespaceLifecycle"),
+    (Plugin::AlwaysAdmit, "AlwaysAdmit"),
+    (Plugin::AlwaysDeny, "AlwaysDeny"),
+    (Plugin::AlwaysPullImages, "AlwaysPullImages"),
+    (Plugin::DenyServiceExternalIPs, "DenyServiceExternalIPs"),
+    (Plugin::EventRateLimit, "EventRateLimit"),
+    (Plugin::ExtendedResourceToleration, "ExtendedResourceToleration"),
+    (Plugin::LimitPodHardAntiAffinityTopology, "LimitPodHardAntiAffinityTopology"),
+    (Plugin::NamespaceAutoProvision, "NamespaceAutoProvision"),
+    (Plugin::NamespaceExists, "NamespaceExists"),
+    (Plugin::PodNodeSelector, "PodNodeSelector"),
+    (Plugin::PodTolerationRestriction, "PodTolerationRestriction"),
 ];
 
 impl Plugin {
@@ -83,34 +116,34 @@ impl Plugin {
     }
 }
 
-/// Plugins of upstream that are always on here, or have nothing to do without nodes.
-const FIXED: [&str; 3] = ["ClusterTrustBundleAttest", "NamespaceLifecycle", "PodTopologyLabels"];
+/// Upstream plugins that only act behind a feature gate that is not supported.
+const INERT: [&str; 2] = ["ClusterTrustBundleAttest", "PodTopologyLabels"];
 
-/// Plugins of upstream that are off by default, and not there.
-const ABSENT: [&str; 13] = [
-    "AlwaysAdmit",
-    "AlwaysDeny",
-    "AlwaysPullImages",
-    "DenyServiceExternalIPs",
-    "EventRateLimit",
-    "ExtendedResourceToleration",
-    "ImagePolicyWebhook",
-    "LimitPodHardAntiAffinityTopology",
-    "NamespaceAutoProvision",
-    "NamespaceExists",
-    "PodNodeSelector",
-    "PodTolerationRestriction",
-    "SecurityContextDeny",
-];
+/// Upstream plugins that are disabled by default and not implemented.
+const ABSENT: [&str; 2] = ["ImagePolicyWebhook", "SecurityContextDeny"];
 
 /// Which plugins are on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Plugins(u32);
+pub struct Plugins(u64);
 
 impl Default for Plugins {
     /// Those that are on by default in 1.33.
     fn default() -> Self {
-        let off = [Plugin::NodeRestriction, Plugin::OwnerReferencesPermissionEnforcement];
+        let off = [
+            Plugin::NodeRestriction,
+            Plugin::OwnerReferencesPermissionEnforcement,
+            Plugin::AlwaysAdmit,
+            Plugin::AlwaysDeny,
+            Plugin::AlwaysPullImages,
+            Plugin::DenyServiceExternalIPs,
+            Plugin::EventRateLimit,
+            Plugin::ExtendedResourceToleration,
+            Plugin::LimitPodHardAntiAffinityTopology,
+            Plugin::NamespaceAutoProvision,
+            Plugin::NamespaceExists,
+            Plugin::PodNodeSelector,
+            Plugin::PodTolerationRestriction,
+        ];
         off.into_iter().fold(Plugins((1 << PLUGINS.len()) - 1), |plugins, plugin| plugins.switched(plugin, false))
     }
 }
@@ -123,17 +156,18 @@ impl Plugins {
             for name in names {
                 match PLUGINS.iter().find(|(_, known)| known == name) {
                     Some((plugin, _)) => plugins = plugins.switched(*plugin, on),
-                    None if FIXED.contains(&name.as_str()) => {
-                        if !on {
-                            tracing::warn!(plugin = %name, "this admission plugin cannot be switched off");
-                        }
-                    }
+                    None if INERT.contains(&name.as_str()) => {}
                     None if ABSENT.contains(&name.as_str()) && !on => {}
-                    None => return Err(format!("there is no admission plugin {name:?}")),
+                    None => return Err(format!("admission plugin {name:?} is unknown or not supported")),
                 }
             }
         }
         Ok(plugins)
+    }
+
+    /// Returns the names of the enabled plugins.
+    pub fn names(self) -> impl Iterator<Item = &'static str> {
+        PLUGINS.into_iter().filter(move |(plugin, _)| self.has(*plugin)).map(|(_, name)| name)
     }
 
     /// With one plugin on or off.
@@ -172,6 +206,16 @@ pub(crate) struct Asked<'a> {
 impl Asked<'_> {
     fn has(&self, plugin: Plugin) -> bool {
         self.server.options.plugins.has(plugin)
+    }
+
+    fn configuration(&self) -> &Configuration {
+        &self.server.settings.admission
+    }
+
+    /// Returns the request's Namespace, or 404.
+    async fn namespace_object(&self) -> Outcome<Value> {
+        let namespace = self.get(&format!("{}{}", super::NAMESPACES, self.namespace)).await?;
+        namespace.ok_or_else(|| super::namespace_not_found(self.namespace))
     }
 
     /// Does what a plugin does, and counts how long that takes.
@@ -222,12 +266,18 @@ fn objects(page: Result<Page, ReadError>) -> Outcome<Vec<Value>> {
 
 /// Completes an object that is to be written, or refuses it.
 pub(crate) async fn mutate(asked: Asked<'_>, object: &mut Value) -> Outcome<()> {
+    if asked.has(Plugin::NamespaceAutoProvision) && asked.creates() && asked.resource.namespaced {
+        Box::pin(provision::ensure_namespace(asked, object)).await?;
+    }
     match (asked.resource.group.as_str(), asked.resource.plural.as_str()) {
         ("", "pods") => {
             asked.during(Plugin::LimitRanger, Mutate, limits::set_defaults(asked, object)).await?;
             asked.during(Plugin::ServiceAccount, Mutate, service_account::complete(asked, object)).await?;
+            image_pulls::force(asked, object);
+            node_selector::merge(asked, object).await?;
             asked.during(Plugin::Priority, Mutate, pods::prioritise(asked, object)).await?;
             pods::tolerate(asked, object);
+            tolerations::merge(asked, object).await?;
             asked.during(Plugin::RuntimeClass, Mutate, runtime_class::complete(asked, object)).await
         }
         ("", "nodes") => {
@@ -254,10 +304,16 @@ pub(crate) async fn mutate(asked: Asked<'_>, object: &mut Value) -> Outcome<()> 
 pub(crate) async fn validate(asked: Asked<'_>, object: &Value, warnings: &mut Vec<String>) -> Outcome<()> {
     match (asked.resource.group.as_str(), asked.resource.plural.as_str()) {
         ("", "pods") => {
+            restrictions::check_anti_affinity(asked, object)?;
             asked.during(Plugin::LimitRanger, Validate, limits::check(asked, object)).await?;
             asked.during(Plugin::ServiceAccount, Validate, service_account::check(asked, object)).await?;
-            asked.during(Plugin::PodSecurity, Validate, pod_security::check_pod(asked, object, warnings)).await
+            image_pulls::check(asked, object)?;
+            asked.during(Plugin::PodSecurity, Validate, pod_security::check_pod(asked, object, warnings)).await?;
+            node_selector::check(asked, object).await?;
+            tolerations::check(asked, object).await
         }
+        ("", "services") => restrictions::check_external_ips(asked, object),
+        ("", "events") => event_rate::check(asked, object),
         ("", "persistentvolumeclaims") => {
             asked.during(Plugin::LimitRanger, Validate, limits::check(asked, object)).await?;
             asked.during(Plugin::PersistentVolumeClaimResize, Validate, storage::check_resize(asked, object)).await
@@ -293,7 +349,7 @@ mod tests {
         assert!(!plugins.has(Plugin::ServiceAccount) && !plugins.has(Plugin::LimitRanger));
         assert!(plugins.has(Plugin::ResourceQuota) && plugins.has(Plugin::TaintNodesByCondition));
         assert!(Plugins::new(&[], &names(&["NamespaceLifecycle", "AlwaysPullImages"])).is_ok());
-        assert!(Plugins::new(&names(&["AlwaysPullImages"]), &[]).is_err());
+        assert!(Plugins::new(&names(&["ImagePolicyWebhook"]), &[]).is_err());
         assert!(Plugins::new(&names(&["Nonsense"]), &[]).unwrap_err().contains("\"Nonsense\""));
     }
 }

@@ -5,6 +5,7 @@ use crate::answer::Outcome;
 use crate::audit;
 use crate::registry::Stored;
 use kinds::admission::pod_security::{Level, Policy, Standard, describe, is_significant, reasons, violations};
+use object::field::FieldError;
 use object::{Map, Status, Value};
 use std::collections::BTreeMap;
 
@@ -21,7 +22,44 @@ async fn policy(asked: Asked<'_>) -> Outcome<Policy> {
     let key = format!("{}{}", crate::admission::NAMESPACES, asked.namespace);
     let entry = asked.server.known(&key).await?;
     let labels = entry.and_then(|e| Stored::read(e.value)).and_then(|s| s.labels());
-    Ok(Policy::of_labels(&labels.unwrap_or_default()).0)
+    Ok(effective(asked, &labels.unwrap_or_default()).0)
+}
+
+/// Returns the policy of a namespace's labels, completed with the configured defaults, and the errors in the labels.
+fn effective(asked: Asked<'_>, labels: &Map) -> (Policy, Vec<FieldError>) {
+    let (labelled, errors) = Policy::of_labels(labels);
+    let defaults = asked.configuration().pod_security;
+    let has = |name: &str| labels.keys().any(|key| key.strip_prefix("pod-security.kubernetes.io/") == Some(name));
+    let choose = |level, version, labelled: Standard, default: Standard| Standard {
+        level: if has(level) { labelled.level } else { default.level },
+        version: if has(version) { labelled.version } else { default.version },
+    };
+    let enforce = choose("enforce", "enforce-version", labelled.enforce, defaults.enforce);
+    let audit = choose("audit", "audit-version", labelled.audit, defaults.audit);
+    // Without a label of its own, the warning level is that of a valid `enforce` label, if that is stricter.
+    let implied = if !has("warn") && labelled.warn.level > defaults.warn.level { enforce } else { defaults.warn };
+    (Policy { enforce, audit, warn: choose("warn", "warn-version", labelled.warn, implied) }, errors)
+}
+
+/// Returns whether the configuration exempts a pod or pod template, and records the reason for the audit log.
+fn is_exempt(asked: Asked<'_>, pod: &Value) -> bool {
+    let exemptions = &asked.configuration().exemptions;
+    let reason = if exemptions.namespaces.iter().any(|name| name == asked.namespace) {
+        "namespace"
+    } else if exemptions.usernames.contains(&asked.user.name) {
+        "user"
+    } else if has_exempt_runtime(asked, pod) {
+        "runtimeClass"
+    } else {
+        return false;
+    };
+    audit::annotate("pod-security.kubernetes.io/exempt", || reason.to_owned());
+    true
+}
+
+fn has_exempt_runtime(asked: Asked<'_>, pod: &Value) -> bool {
+    let class = pod.str_at(&["spec", "runtimeClassName"]);
+    asked.configuration().exemptions.runtime_classes.iter().any(|name| Some(name.as_str()) == class)
 }
 
 /// Refuses a pod that violates what the namespace enforces; warns of what it is to be warned of.
@@ -29,6 +67,7 @@ pub(super) async fn check_pod(asked: Asked<'_>, pod: &Value, warnings: &mut Vec<
     if !concerns(asked.subresource)
         || asked.old.is_some_and(|old| !is_significant(pod, old))
         || !asked.has(Plugin::PodSecurity)
+        || is_exempt(asked, pod)
     {
         return Ok(());
     }
@@ -77,6 +116,9 @@ pub(super) async fn check_template(asked: Asked<'_>, object: &Value, warnings: &
     else {
         return Ok(());
     };
+    if is_exempt(asked, template) {
+        return Ok(());
+    }
     let policy = policy(asked).await?;
     note(policy.audit, template);
     warn(policy.warn, template, warnings);
@@ -91,10 +133,20 @@ pub(super) async fn check_namespace(asked: Asked<'_>, namespace: &Value, warning
     let labels = |object: &Value| -> Map {
         object.metadata().and_then(|m| m.get("labels")).and_then(Value::as_object).cloned().unwrap_or_default()
     };
-    let (new, errors) = Policy::of_labels(&labels(namespace));
-    let old = asked.old.map(|old| Policy::of_labels(&labels(old)));
+    let (new, errors) = effective(asked, &labels(namespace));
+    let old = asked.old.map(|old| effective(asked, &labels(old)));
     if !errors.is_empty() && old.as_ref().is_none_or(|(_, before)| *before != errors) {
         return Err(Status::invalid(asked.resource.qualified_kind(), namespace.name(), &errors).into());
+    }
+    if asked.configuration().exemptions.namespaces.iter().any(|name| name == namespace.name()) {
+        let changed = old.as_ref().is_none_or(|(old, _)| old.enforce != new.enforce);
+        if changed && new != asked.configuration().pod_security && new.enforce.level != Level::Privileged {
+            let (name, policy) = (object::go::quote(namespace.name()), new.enforce);
+            warnings.push(format!(
+                "namespace {name} is exempt from Pod Security, and the policy (enforce={policy}) will be ignored"
+            ));
+        }
+        return Ok(());
     }
     let Some((old, _)) = old else { return Ok(()) };
     let relaxed = new.enforce.version == old.enforce.version && new.enforce.level <= old.enforce.level;
@@ -102,6 +154,7 @@ pub(super) async fn check_namespace(asked: Asked<'_>, namespace: &Value, warning
         return Ok(());
     }
     let mut pods = asked.list(&format!("/registry/pods/{}/", namespace.name()))?;
+    pods.retain(|pod| !has_exempt_runtime(asked, pod));
     pods.truncate(MAX_PODS);
     let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in &pods {

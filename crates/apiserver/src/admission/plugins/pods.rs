@@ -3,6 +3,7 @@
 use super::{Asked, Plugin};
 use crate::answer::Outcome;
 use kinds::admission::additions;
+use kinds::read::{Read, list_mut};
 use object::{Value, map};
 
 /// What the keys of priority classes start with.
@@ -65,7 +66,16 @@ pub(super) async fn check_class(asked: Asked<'_>, class: &Value) -> Outcome<()> 
 /// Lets a pod stay for a while on a node that is not ready or not reachable.
 pub(super) fn tolerate(asked: Asked<'_>, pod: &mut Value) {
     if asked.subresource.is_empty() && asked.has(Plugin::DefaultTolerationSeconds) {
+        let own = pod.sub("spec").list("tolerations").len();
         additions::tolerate(pod);
+        let Some(spec) = pod.get_mut("spec") else { return };
+        for added in list_mut(spec, "tolerations").iter_mut().skip(own) {
+            let seconds = match added.text("key") {
+                "node.kubernetes.io/not-ready" => asked.configuration().not_ready_toleration_seconds,
+                _ => asked.configuration().unreachable_toleration_seconds,
+            };
+            added.set_at(&["tolerationSeconds"], seconds.into());
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::endpoints::special;
 use super::service::{externally_accessible, headless};
 use super::service_given::{needs_health_check, prefers_as_before, stands_for_any};
+use crate::admission::service_ips;
 use crate::check::{self, Errors};
 use crate::net;
 use crate::read::Read;
@@ -57,20 +58,23 @@ fn stacks(spec: &Value, before: &Value, path: &Path<'_>, out: &mut Errors) {
     let (list, at) = (spec.strings("clusterIPs"), path.child("clusterIPs"));
     let missing = list.iter().enumerate().skip(spec.list("ipFamilies").len());
     for (i, address) in missing.take_while(|(_, address)| **address != "None") {
-        if net::parse_ip(address).is_some_and(|address| !address.to_canonical().is_ipv4()) {
-            out.push(FieldError::invalid(&at.index(i), shown_list(&list), "IPv6 is not configured on this cluster"));
+        let family = service_ips::parse(address).map(service_ips::family_of);
+        if let Some(family) = family.filter(|family| !service_ips::families().contains(family)) {
+            let why = format!("{family} is not configured on this cluster");
+            out.push(FieldError::invalid(&at.index(i), shown_list(&list), why));
         }
     }
 }
 
-/// Checks that the cluster has what is asked for: it has IPv4 only.
+/// Checks that the cluster has the requested IP families.
 fn of_cluster(spec: &Value, path: &Path<'_>, out: &mut Errors) {
-    if spec.text("ipFamilyPolicy") == "RequireDualStack" {
+    let configured = service_ips::families();
+    if spec.text("ipFamilyPolicy") == "RequireDualStack" && configured.len() < 2 {
         let why = "this cluster is not configured for dual-stack services";
         out.push(FieldError::invalid(&path.child("ipFamilyPolicy"), "RequireDualStack", why));
     }
     let families = path.child("ipFamilies");
-    for (i, family) in spec.strings("ipFamilies").into_iter().enumerate().filter(|(_, f)| *f == "IPv6") {
+    for (i, family) in spec.strings("ipFamilies").into_iter().enumerate().filter(|(_, f)| !configured.contains(f)) {
         out.push(FieldError::invalid(&families.index(i), family, "not configured on this cluster"));
     }
 }
@@ -443,6 +447,9 @@ pub(super) fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     lists("loadBalancerSourceRanges", net::cidr_warning, &mut out);
     if spec.text("type") == "ExternalName" && !spec.list("externalIPs").is_empty() {
         out.push("spec.externalIPs is ignored when spec.type is \"ExternalName\"".to_owned());
+    }
+    if spec.text("type") != "ExternalName" && !spec.text("externalName").is_empty() {
+        out.push("spec.externalName is ignored when spec.type is not \"ExternalName\"".to_owned());
     }
     out
 }

@@ -1,15 +1,15 @@
 //! What the server gives to a Service: the families of its addresses, and on updates what it was given before.
 
 use super::service::{externally_accessible, headless};
+use crate::admission::service_ips;
 use crate::read::{Read, default_to, list_mut, object_mut};
 use crate::resource::Context;
 use object::{Map, Value, map};
 use std::collections::{HashMap, HashSet};
-use std::net::IpAddr;
 
 /// The policy of families that a Service without a second address follows.
 const SINGLE: &str = "SingleStack";
-/// The families of addresses; a cluster has the first one only.
+/// All IP families.
 const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 
 pub(super) fn prepare_create(object: &mut Value, _: &Context<'_>) {
@@ -116,7 +116,7 @@ pub(super) fn stands_for_any(spec: &Value) -> bool {
     headless(spec) && spec.members("selector").is_empty()
 }
 
-/// The policy and the families of addresses, on a cluster with IPv4 only; `before` is null for a new Service.
+/// The policy and the families of addresses; `before` is null for a new Service.
 fn families(spec: &mut Value, before: &Value) {
     if !needs_address(spec) || prefers_as_before(spec, before) {
         return;
@@ -140,16 +140,13 @@ fn families(spec: &mut Value, before: &Value) {
     let reduced = !list.is_empty() && list.len() < before.list("ipFamilies").len();
     // What has no family here, or is no address, is left for the checks.
     let addresses = spec.strings("clusterIPs");
-    for address in addresses.iter().skip(list.len()) {
-        if !crate::net::parse_ip(address).is_some_and(|address| matches!(address.to_canonical(), IpAddr::V4(_))) {
-            break;
-        }
-        list.push(FAMILIES[0].to_owned());
-    }
+    let configured = service_ips::families();
+    let inferred = addresses.iter().skip(list.len()).map_while(|ip| service_ips::parse(ip).map(service_ips::family_of));
+    list.extend(inferred.take_while(|family| configured.contains(family)).map(str::to_owned));
     if list.is_empty() && (addresses.is_empty() || headless(spec)) {
-        list.push(FAMILIES[0].to_owned());
+        list.extend(configured.first().copied().map(str::to_owned));
     }
-    if let ([first], true) = (&list[..], stands_for_any(spec) && !single && !reduced)
+    if let ([first], true) = (&list[..], (stands_for_any(spec) || configured.len() > 1) && !single && !reduced)
         && let Some(other) = FAMILIES.iter().position(|family| family == first).map(|at| FAMILIES[1 - at])
     {
         list.push(other.to_owned());

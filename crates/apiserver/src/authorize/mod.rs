@@ -1,5 +1,9 @@
 //! Who may do what: the seam between requests and an authoriser.
 
+mod webhook;
+
+pub use webhook::{ReviewClient, WebhookAuthorizer, WebhookOptions};
+
 use crate::auth::{MASTERS, UserInfo};
 use crate::rbac::{Granted, Rule};
 use object::go;
@@ -95,6 +99,23 @@ pub enum Decision {
     Deny(String),
 }
 
+/// A decision with the details that a chain of authorizers needs.
+#[derive(Clone, Debug)]
+pub struct Evaluation {
+    /// The decision.
+    pub decision: Decision,
+    /// Whether the request is explicitly denied, so that later authorizers are not consulted.
+    pub denied: bool,
+    /// Why an authorizer failed to decide.
+    pub error: Option<String>,
+}
+
+impl From<Decision> for Evaluation {
+    fn from(decision: Decision) -> Self {
+        Evaluation { decision, denied: false, error: None }
+    }
+}
+
 /// The rules of a user, as far as an authoriser can tell them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resolved {
@@ -113,6 +134,11 @@ pub type Answer<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 pub trait Authorizer: Send + Sync + 'static {
     /// Whether the request is allowed.
     fn authorize<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Decision>;
+
+    /// Like [`Authorizer::authorize`], but distinguishes an explicit denial and a failure from having no opinion.
+    fn evaluate<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Evaluation> {
+        Box::pin(async move { self.authorize(attributes).await.into() })
+    }
 
     /// The rules of a user in a namespace, and in the cluster.
     fn rules<'a>(&'a self, user: &'a UserInfo, namespace: &'a str) -> Answer<'a, Resolved> {
@@ -155,7 +181,7 @@ impl Authorizer for AlwaysDeny {
     }
 }
 
-/// Authorisers that are asked in turn until one allows. The group `system:masters` may do everything, whatever they say.
+/// Authorizers that are consulted in order until one allows or explicitly denies. `system:masters` is always allowed.
 pub struct Union(Vec<Arc<dyn Authorizer>>);
 
 impl Union {
@@ -173,19 +199,25 @@ impl fmt::Debug for Union {
 
 impl Authorizer for Union {
     fn authorize<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Decision> {
-        if attributes.user.in_group(MASTERS) {
-            return Box::pin(std::future::ready(Decision::Allow(Reason::NONE)));
-        }
+        Box::pin(async move { self.evaluate(attributes).await.decision })
+    }
+
+    fn evaluate<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Evaluation> {
         Box::pin(async move {
-            let mut reasons: Vec<String> = Vec::new();
+            if attributes.user.in_group(MASTERS) {
+                return Decision::Allow(Reason::NONE).into();
+            }
+            let (mut reasons, mut error) = (Vec::new(), None);
             for authorizer in &self.0 {
-                match authorizer.authorize(attributes).await {
-                    Decision::Deny(reason) if reason.is_empty() => {}
-                    Decision::Deny(reason) => reasons.push(reason),
-                    allowed => return allowed,
+                match authorizer.evaluate(attributes).await {
+                    Evaluation { decision: Decision::Deny(reason), denied: false, error: failure } => {
+                        reasons.extend(Some(reason).filter(|reason| !reason.is_empty()));
+                        error = error.or(failure);
+                    }
+                    decided => return decided,
                 }
             }
-            Decision::Deny(reasons.join("\n"))
+            Evaluation { decision: Decision::Deny(reasons.join("\n")), denied: false, error }
         })
     }
 
