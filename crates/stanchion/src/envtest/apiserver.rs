@@ -1,78 +1,29 @@
-//! The flags of `kube-apiserver`, and what they mean here.
+//! Translates the flags of `kube-apiserver` into those of `stanchion server`.
 
-use super::Error;
 use super::flags::Flags;
+use super::scratch::Scratch;
+use super::{Error, ignored};
 use crate::server;
+use crate::server::flag_values::parse_bool;
 use crate::terminal::say;
-use clap::{CommandFactory, FromArgMatches, Parser};
+use apiserver::admission::plugins::Plugins;
+use apiserver::auth::{SigningKey, VerifyingKey};
+use clap::{Arg, ArgAction, Command, CommandFactory, Parser};
+use std::any::TypeId;
 use std::path::Path;
 
-/// Flags of kube-apiserver that need nothing here: what they set up is not there, or is always so.
-const WITHOUT_MEANING: &[&str] = &[
-    "advertise-address",
-    "allow-privileged",
-    "alsologtostderr",
+/// Flags that are handled here and have no flag of the same name in `stanchion server`.
+const TRANSLATED: [&str; 8] = [
+    "admission-control",
+    "bind-address",
     "cert-dir",
-    "default-watch-cache-size",
-    "delete-collection-workers",
-    "enable-aggregator-routing",
-    "enable-bootstrap-token-auth",
-    "enable-garbage-collector",
-    "enable-logs-handler",
-    "enable-priority-and-fairness",
-    "endpoint-reconciler-type",
-    "etcd-cafile",
-    "etcd-certfile",
-    "etcd-compaction-interval",
-    "etcd-count-metric-poll-period",
-    "etcd-healthcheck-timeout",
-    "etcd-keyfile",
-    "etcd-prefix",
     "etcd-servers",
-    "etcd-servers-overrides",
-    "event-ttl",
-    "external-hostname",
-    "goaway-chance",
-    "http2-max-streams-per-connection",
-    "insecure-port",
-    "kubelet-certificate-authority",
-    "kubelet-client-certificate",
-    "kubelet-client-key",
-    "kubelet-preferred-address-types",
-    "kubelet-timeout",
-    "log-flush-frequency",
+    "help",
     "logging-format",
-    "logtostderr",
-    "min-request-timeout",
-    "profiling",
-    "proxy-client-cert-file",
-    "proxy-client-key-file",
-    "request-timeout",
-    "requestheader-allowed-names",
-    "requestheader-client-ca-file",
-    "requestheader-extra-headers-prefix",
-    "requestheader-group-headers",
-    "requestheader-username-headers",
-    "service-account-key-file",
-    "service-account-lookup",
-    "service-account-max-token-expiration",
-    "service-account-signing-key-file",
-    "service-cluster-ip-range",
-    "service-node-port-range",
-    "storage-backend",
-    "storage-media-type",
-    "stderrthreshold",
-    "tls-cipher-suites",
-    "tls-min-version",
-    "vmodule",
-    "watch-cache",
-    "watch-cache-sizes",
+    "secure-port",
+    "version",
 ];
 
-/// Flags that are read here and become others.
-const READ: &[&str] = &["bind-address", "secure-port", "cert-dir", "help", "version"];
-
-/// `stanchion server` by itself, to read its flags and to know their names.
 #[derive(Debug, Parser)]
 #[command(name = "kube-apiserver", disable_version_flag = true)]
 struct Server {
@@ -80,10 +31,10 @@ struct Server {
     args: server::Args,
 }
 
-/// Serves as the flags say, with its data in memory.
+/// Runs the API server until it is signalled or its parent exits.
 pub fn run(words: &[String]) -> Result<(), Error> {
     let mut flags = Flags::read(words)?;
-    if flags.has("help") {
+    if flags.has("help") || flags.has("h") {
         help();
         return Ok(());
     }
@@ -91,52 +42,132 @@ pub fn run(words: &[String]) -> Result<(), Error> {
         say!("Kubernetes v1.33.13+stanchion-{}", env!("CARGO_PKG_VERSION"));
         return Ok(());
     }
-    let command = Server::command();
-    let own: Vec<&str> = command.get_arguments().filter_map(|a| a.get_long()).collect();
-    let words = translate(&mut flags, &own)?;
-    let matches = command.try_get_matches_from(words)?;
-    let args = server::Args::from_arg_matches(&matches)?;
+    super::parent::exit_with_parent();
+    let (etcd, prefix) = (flags.take("etcd-servers"), flags.take("etcd-prefix"));
+    let mut translation = Translation::new(flags, &Server::command());
+    let mut args = Server::try_parse_from(&translation.words)?.args;
+    let scratch = etcd.and_then(|servers| {
+        let reserved = Scratch::reserve(&servers, prefix.as_deref().unwrap_or("/registry"));
+        reserved.map_err(|why| translation.ignore("etcd-servers", format!("{why}; storing data in memory"))).ok()
+    });
+    args.scratch_store = scratch.as_ref().map(|scratch| scratch.directory.clone());
+    for (name, why) in translation.ignored {
+        eprintln!("kube-apiserver: warning: ignoring --{name}: {why}");
+        args.ignored_flags.push(name);
+    }
     server::run(args)
 }
 
-/// The flags of `stanchion server` that mean what these flags of kube-apiserver do. `own` are those that there are.
-fn translate(flags: &mut Flags, own: &[&str]) -> Result<Vec<String>, Error> {
-    let address = flags.take("bind-address").unwrap_or_else(|| "127.0.0.1".to_owned());
-    let port = flags.take("secure-port").unwrap_or_else(|| "6443".to_owned());
-    let address = if address.contains(':') { format!("[{address}]") } else { address };
-    let mut out: Vec<String> =
-        ["kube-apiserver", "--in-memory", &format!("--listen={address}:{port}")].map(str::to_owned).to_vec();
-    // Test environments put the certificate where kube-apiserver looks by itself.
-    let folder = flags.take("cert-dir").unwrap_or_else(|| "/var/run/kubernetes".to_owned());
-    let (certificate, key) = (Path::new(&folder).join("apiserver.crt"), Path::new(&folder).join("apiserver.key"));
-    if !flags.has("tls-cert-file") && certificate.is_file() && key.is_file() {
-        out.push(format!("--tls-cert-file={}", certificate.display()));
-        out.push(format!("--tls-private-key-file={}", key.display()));
-    }
-    // Beside a kube-apiserver alone no controllers run.
-    if std::env::var_os("STANCHION_CONTROLLERS").is_none() && !flags.has("controllers") {
-        out.push("--controllers=-*".to_owned());
-    }
-    for (name, values) in std::mem::take(flags).rest() {
-        if own.contains(&name.as_str()) {
-            let values: Vec<String> = values.into_iter().filter(|v| !v.is_empty()).collect();
-            if !values.is_empty() {
-                out.push(format!("--{name}={}", values.join(",")));
-            }
-        } else if !WITHOUT_MEANING.contains(&name.as_str()) {
-            eprintln!("kube-apiserver: the flag --{name} is not known to Stanchion and is left out");
-        }
-    }
-    Ok(out)
+/// A command line for `stanchion server`, and the flags that were left out of it, with the reasons.
+struct Translation {
+    words: Vec<String>,
+    ignored: Vec<(String, String)>,
 }
 
-/// Test environments look into the help to learn which flags there are.
+impl Translation {
+    fn new(mut flags: Flags, server: &Command) -> Self {
+        let mut out = Translation { words: vec!["kube-apiserver".into(), "--in-memory".into()], ignored: Vec::new() };
+        out.serving(&mut flags);
+        out.admission_control(&mut flags);
+        if flags.take("logging-format").as_deref() == Some("json") && !flags.has("log-format") {
+            out.set("log-format", "json");
+        }
+        // envtest runs no controller manager.
+        if std::env::var_os("STANCHION_CONTROLLERS").is_none() && !flags.has("controllers") {
+            out.set("controllers", "-*");
+        }
+        for (name, mut values) in flags.rest() {
+            values.retain(|value| !value.is_empty());
+            let Some(last) = values.last() else { continue };
+            match server.get_arguments().find(|flag| flag.get_long() == Some(&name)) {
+                Some(flag) if matches!(flag.get_action(), ArgAction::Append) => out.pass(flag, &name, &values),
+                Some(flag) => out.pass(flag, &name, std::slice::from_ref(last)),
+                None if ignored::is_harmless(&name, last) => {}
+                None => out.ignore(&name, "Stanchion does not support this flag or value".to_owned()),
+            }
+        }
+        out
+    }
+
+    fn serving(&mut self, flags: &mut Flags) {
+        let address = flags.take("bind-address").unwrap_or_else(|| "127.0.0.1".to_owned());
+        let port = flags.take("secure-port").unwrap_or_else(|| "6443".to_owned());
+        let address = if address.contains(':') { format!("[{address}]") } else { address };
+        self.set("listen", format!("{address}:{port}"));
+        let given = flags.take("cert-dir");
+        let directory = Path::new(given.as_deref().unwrap_or("/var/run/kubernetes"));
+        let (certificate, key) = (directory.join("apiserver.crt"), directory.join("apiserver.key"));
+        if flags.has("tls-cert-file") {
+            return;
+        }
+        if certificate.is_file() && key.is_file() {
+            self.set("tls-cert-file", certificate.display());
+            self.set("tls-private-key-file", key.display());
+        } else if given.is_some() {
+            self.ignore("cert-dir", "it has no apiserver.crt and apiserver.key; using a temporary certificate".into());
+        }
+    }
+
+    /// Translates the deprecated flag that lists all enabled plugins.
+    fn admission_control(&mut self, flags: &mut Flags) {
+        let listed: Vec<String> = flags.values("admission-control").join(",").split(',').map(str::to_owned).collect();
+        if flags.take("admission-control").is_none() {
+            return;
+        }
+        if let Err(why) = Plugins::new(&listed, &[]) {
+            return self.ignore("admission-control", why);
+        }
+        self.set("enable-admission-plugins", listed.join(","));
+        for name in Plugins::default().names().filter(|name| !listed.iter().any(|listed| listed == name)) {
+            self.set("disable-admission-plugins", name);
+        }
+    }
+
+    fn pass(&mut self, flag: &Arg, name: &str, values: &[String]) {
+        if let Err(why) = values.iter().try_for_each(|value| check_credential(name, Path::new(value))) {
+            return self.ignore(name, why.to_string());
+        }
+        for value in values {
+            let boolean = parse_bool(value).filter(|_| flag.get_value_parser().type_id() == TypeId::of::<bool>());
+            match (flag.get_action(), boolean) {
+                (ArgAction::SetTrue, Some(true)) => self.words.push(format!("--{name}")),
+                (ArgAction::SetTrue, Some(false)) => {}
+                (_, Some(boolean)) => self.set(name, boolean),
+                _ => self.set(name, value),
+            }
+        }
+    }
+
+    fn set(&mut self, name: &str, value: impl std::fmt::Display) {
+        self.words.push(format!("--{name}={value}"));
+    }
+
+    fn ignore(&mut self, name: &str, why: String) {
+        self.ignored.push((name.to_owned(), why));
+    }
+}
+
+/// Checks a key or certificate without which the server can still run safely. Test harnesses often pass placeholders
+/// for these, so an unusable one is a warning rather than an error.
+fn check_credential(flag: &str, path: &Path) -> Result<(), Error> {
+    match flag {
+        "service-account-signing-key-file" => drop(SigningKey::from_pem(&std::fs::read(path)?)?),
+        "service-account-key-file" => drop(VerifyingKey::all_from_pem(&std::fs::read(path)?)?),
+        "proxy-client-cert-file" | "proxy-client-key-file" | "requestheader-client-ca-file" => {
+            drop(std::fs::read(path)?)
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Prints the flag names, which envtest reads to detect what the server supports.
 fn help() {
-    say!("The API server of Stanchion, called by the name of kube-apiserver. It takes these flags:\n");
+    say!("Stanchion's API server, running as kube-apiserver. Flags:\n");
     let command = Server::command();
-    let mut names: Vec<&str> = command.get_arguments().filter_map(|a| a.get_long()).collect();
-    // A flag that releases long gone took away is accepted, but not offered.
-    names.extend(WITHOUT_MEANING.iter().chain(READ).filter(|n| **n != "insecure-port"));
+    // envtest would pass --insecure-port if it were listed.
+    let mut names: Vec<&str> = ignored::names().chain(TRANSLATED).filter(|name| *name != "insecure-port").collect();
+    names.extend(command.get_arguments().filter_map(Arg::get_long));
     names.sort_unstable();
     names.dedup();
     names.iter().for_each(|name| say!("      --{name}"));
@@ -146,32 +177,33 @@ fn help() {
 mod tests {
     use super::*;
 
-    fn translated(words: &[&str]) -> Vec<String> {
-        let words: Vec<String> = words.iter().map(|w| (*w).to_owned()).collect();
-        let mut flags = Flags::read(&words).unwrap();
-        translate(&mut flags, &["authorization-mode", "client-ca-file", "tls-cert-file"]).unwrap()
+    fn translate(line: &str) -> Translation {
+        let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let translation = Translation::new(Flags::read(&words).unwrap(), &Server::command());
+        Server::try_parse_from(&translation.words).unwrap();
+        translation
     }
 
     #[test]
-    fn what_a_test_environment_passes_is_understood() {
-        let words = translated(&[
-            "--secure-port=4443",
-            "--bind-address=127.0.0.1",
-            "--authorization-mode=RBAC",
-            "--client-ca-file=/x/ca.crt",
-            "--etcd-servers=http://127.0.0.1:1",
-            "--allow-privileged=true",
-        ]);
-        assert!(words.contains(&"--listen=127.0.0.1:4443".to_owned()));
-        assert!(words.contains(&"--authorization-mode=RBAC".to_owned()));
-        assert!(words.contains(&"--client-ca-file=/x/ca.crt".to_owned()));
-        assert!(!words.iter().any(|w| w.contains("etcd") || w.contains("privileged")));
+    fn flags_follow_the_rules_of_go() {
+        for (line, expected) in [
+            ("--bind-address=::1 --secure-port 4443", "--listen=[::1]:4443"),
+            ("--authorization-mode=Node --authorization-mode=RBAC", "=Node --authorization-mode=RBAC"),
+            ("--event-ttl=1m --event_ttl=2m", "--event-ttl=2m"),
+            ("--allow-privileged=F", "--allow-privileged=false"),
+            ("--manager=true --v=1", "--manager --v=1"),
+            ("--admission-control=AlwaysAdmit", "--disable-admission-plugins=LimitRanger"),
+        ] {
+            let words = translate(line).words.join(" ");
+            assert!(words.contains(expected), "{line}: {words}");
+        }
     }
 
     #[test]
-    fn version_6_addresses_and_repeated_flags_are_joined() {
-        let words = translated(&["--bind-address=::1", "--authorization-mode=Node", "--authorization-mode=RBAC"]);
-        assert!(words.contains(&"--listen=[::1]:6443".to_owned()));
-        assert!(words.contains(&"--authorization-mode=Node,RBAC".to_owned()));
+    fn only_flags_that_would_change_behavior_are_reported() {
+        let line =
+            "--watch-cache=false --profiling=0 --emulated-version=1.32 --misspelt --service-account-key-file=/dev/null";
+        let ignored: Vec<String> = translate(line).ignored.into_iter().map(|(name, _)| name).collect();
+        assert_eq!(ignored, ["emulated-version", "misspelt", "service-account-key-file"]);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Error;
 use super::flags::Flags;
+use super::scratch::DATA_DIR_PATH;
 use crate::terminal::say;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
@@ -9,7 +10,7 @@ use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use std::convert::Infallible;
-use std::path::PathBuf;
+use std::os::unix::ffi::OsStringExt;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -24,9 +25,7 @@ const FLAGS: [&str; 6] =
 pub fn run(words: &[String]) -> Result<(), Error> {
     let mut flags = Flags::read(words)?;
     if flags.has("help") || flags.has("h") {
-        say!(
-            "Stanchion, called by the name of etcd: it tells of its health and keeps no data. It takes these flags:\n"
-        );
+        say!("Stanchion's stand-in for etcd. It does not serve the etcd API. Flags:\n");
         FLAGS.iter().for_each(|name| say!("  --{name}"));
         return Ok(());
     }
@@ -34,23 +33,27 @@ pub fn run(words: &[String]) -> Result<(), Error> {
         say!("etcd Version: {VERSION}");
         return Ok(());
     }
-    if let Some(folder) = flags.take("data-dir").map(PathBuf::from) {
-        std::fs::create_dir_all(&folder).map_err(|e| format!("{}: {e}", folder.display()))?;
+    super::parent::exit_with_parent();
+    let mut data_dir = Bytes::new();
+    if let Some(directory) = flags.take("data-dir") {
+        let created = std::fs::create_dir_all(&directory).and_then(|()| std::fs::canonicalize(&directory));
+        data_dir =
+            created.map_err(|e| format!("failed to create {directory}: {e}"))?.into_os_string().into_vec().into();
     }
     let urls = flags.take("listen-client-urls").unwrap_or_else(|| "http://localhost:2379".to_owned());
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(serve(&urls))
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(serve(&urls, data_dir))
 }
 
-async fn serve(urls: &str) -> Result<(), Error> {
+async fn serve(urls: &str, data_dir: Bytes) -> Result<(), Error> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     for url in urls.split(',') {
         let address = url.strip_prefix("http://").map(|u| u.trim_end_matches('/'));
         let address = address.ok_or_else(|| format!("--listen-client-urls: {url:?} is not an http:// URL"))?;
-        let listener = TcpListener::bind(address).await.map_err(|e| format!("cannot listen on {address}: {e}"))?;
+        let listener = TcpListener::bind(address).await.map_err(|e| format!("failed to listen on {address}: {e}"))?;
         // Older test environments wait for this line.
         eprintln!("serving insecure client requests on {}", listener.local_addr()?);
-        tokio::spawn(accept(listener));
+        tokio::spawn(accept(listener, data_dir.clone()));
     }
     tokio::select! {
         _ = terminate.recv() => {}
@@ -59,21 +62,24 @@ async fn serve(urls: &str) -> Result<(), Error> {
     Ok(())
 }
 
-async fn accept(listener: TcpListener) {
+async fn accept(listener: TcpListener, data_dir: Bytes) {
     loop {
         let Ok((stream, _)) = listener.accept().await else { continue };
+        let data_dir = data_dir.clone();
+        let service = service_fn(move |request| answer(request, data_dir.clone()));
         tokio::spawn(async move {
             let connection = hyper::server::conn::http1::Builder::new();
-            let _ = connection.serve_connection(TokioIo::new(stream), service_fn(answer)).await;
+            let _ = connection.serve_connection(TokioIo::new(stream), service).await;
         });
     }
 }
 
-async fn answer(request: Request<Incoming>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn answer(request: Request<Incoming>, data_dir: Bytes) -> Result<Response<Full<Bytes>>, Infallible> {
     let (code, text) = match request.uri().path() {
         "/health" | "/health/" | "/livez" | "/readyz" => (200, r#"{"health":"true","reason":""}"#.to_owned()),
+        DATA_DIR_PATH if !data_dir.is_empty() => return Ok(Response::new(Full::new(data_dir))),
         "/version" => (200, format!(r#"{{"etcdserver":"{VERSION}","etcdcluster":"3.5.0"}}"#)),
-        _ => (404, "this stands in for etcd and keeps no data; kube-apiserver keeps its own\n".to_owned()),
+        _ => (404, "Stanchion's stand-in does not serve the etcd API\n".to_owned()),
     };
     let mut response = Response::new(Full::new(Bytes::from(text)));
     *response.status_mut() = hyper::StatusCode::from_u16(code).unwrap_or_default();

@@ -20,7 +20,7 @@ impl Flags {
                 Some((name, value)) => (name, value.to_owned()),
                 None => (flag, rest.next_if(|w| !w.starts_with('-')).cloned().unwrap_or_else(|| "true".to_owned())),
             };
-            out.0.entry(name.to_owned()).or_default().push(value);
+            out.0.entry(name.replace('_', "-")).or_default().push(value);
         }
         Ok(out)
     }
@@ -28,6 +28,11 @@ impl Flags {
     /// Takes the last value of a flag out.
     pub fn take(&mut self, name: &str) -> Option<String> {
         self.0.remove(name)?.pop().filter(|v| !v.is_empty())
+    }
+
+    /// Returns all values of a flag.
+    pub fn values(&self, name: &str) -> &[String] {
+        self.0.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// Whether a flag is given.

@@ -5,13 +5,18 @@
 //! is called.
 
 mod apiserver;
+mod assets;
 mod etcd;
 mod flags;
+mod ignored;
+mod parent;
+mod scratch;
 
+use crate::server::shell_word;
 use crate::terminal::say;
 use clap::{Args as ClapArgs, Subcommand};
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
@@ -27,19 +32,22 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Make a folder of assets with links named kube-apiserver and etcd (and kubectl, if there is one on the PATH)
+    /// Create an envtest assets directory with links for kube-apiserver, etcd and, if it is on the PATH, kubectl
     Assets {
-        /// The folder; it is made if it is not there
+        /// Assets directory; created if it does not exist
         dir: PathBuf,
+        /// Print only the absolute path of the directory, for use in a Makefile
+        #[arg(long)]
+        print_path: bool,
     },
-    /// Serve as kube-apiserver would, given its flags
+    /// Run the API server with kube-apiserver's flags
     #[command(name = "kube-apiserver", disable_help_flag = true)]
     KubeApiserver {
         /// Flags of kube-apiserver
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         flags: Vec<String>,
     },
-    /// Answer for etcd, given its flags; the data are kube-apiserver's own
+    /// Stand in for etcd: serve health checks and provide the API server's data directory
     #[command(disable_help_flag = true)]
     Etcd {
         /// Flags of etcd
@@ -51,7 +59,11 @@ enum Command {
 /// Runs `stanchion envtest`.
 pub fn run(args: Args) -> Result<(), Error> {
     match args.command {
-        Command::Assets { dir } => assets(&dir),
+        Command::Assets { dir, print_path } => {
+            let path = assets::install(&dir)?.display().to_string();
+            say!("{}", if print_path { path } else { format!("export KUBEBUILDER_ASSETS={}", shell_word(&path)) });
+            Ok(())
+        }
         Command::KubeApiserver { flags } => apiserver::run(&flags),
         Command::Etcd { flags } => etcd::run(&flags),
     }
@@ -63,36 +75,4 @@ pub fn by_name(mut words: impl Iterator<Item = OsString>) -> Option<Result<(), E
     let name = called.file_name()?.to_str().filter(|name| PROGRAMS.contains(name))?;
     let flags: Vec<String> = words.map(|w| w.to_string_lossy().into_owned()).collect();
     Some(if name == "etcd" { etcd::run(&flags) } else { apiserver::run(&flags) })
-}
-
-/// Makes the links and says how to use them.
-fn assets(dir: &Path) -> Result<(), Error> {
-    std::fs::create_dir_all(dir).map_err(|e| format!("{}: {e}", dir.display()))?;
-    let program = std::env::current_exe()?;
-    for name in PROGRAMS {
-        link(&program, &dir.join(name))?;
-    }
-    if let Some(kubectl) = on_path("kubectl") {
-        link(&kubectl, &dir.join("kubectl"))?;
-    }
-    let dir = dir.canonicalize().map_err(|e| format!("{}: {e}", dir.display()))?;
-    say!("export KUBEBUILDER_ASSETS={}", crate::server::shell_word(&dir.display().to_string()));
-    Ok(())
-}
-
-/// Makes a link; one that is there is replaced, anything else is not.
-fn link(target: &Path, place: &Path) -> Result<(), Error> {
-    let say = |e: std::io::Error| format!("{}: {e}", place.display());
-    match place.symlink_metadata() {
-        Ok(held) if held.is_symlink() => std::fs::remove_file(place).map_err(say)?,
-        Ok(_) => return Err(format!("{} is there and is no link; it is left alone", place.display()).into()),
-        Err(_) => {}
-    }
-    Ok(std::os::unix::fs::symlink(target, place).map_err(say)?)
-}
-
-/// Where a program is that shells would find.
-fn on_path(name: &str) -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join(name)).find(|p| p.is_file())
 }

@@ -1,7 +1,7 @@
 //! The admission chain of this server: what its flags switch on, in upstream's order.
 
 use super::{Args, features, manager};
-use apiserver::admission::plugins::{Plugin, Plugins};
+use apiserver::admission::plugins::{DenyAll, Plugin, Plugins};
 use apiserver::admission::policies::{MutatingPolicies, Policies};
 use apiserver::admission::webhooks::Webhooks;
 use apiserver::admission::{Chain, NodeRestriction, OwnerReferences};
@@ -32,6 +32,9 @@ pub(super) fn chain(
     chain = chain.with(Webhooks::new(webhooks.clone(), args.attribute_webhook_changes).switched(plugins));
     if plugins.has(Plugin::OwnerReferencesPermissionEnforcement) {
         chain = chain.with(OwnerReferences);
+    }
+    if plugins.has(Plugin::AlwaysDeny) {
+        chain = chain.with(DenyAll);
     }
     chain
 }

@@ -1,17 +1,24 @@
 //! `stanchion server`: flags, wiring, start and end.
 
+mod admission;
 mod audit;
+mod authorization;
 mod chain;
 mod controllers;
 mod ending;
 mod features;
+pub mod flag_values;
+mod front_proxy;
 mod gates;
 mod kubeconfig;
 pub mod logging;
 mod manager;
+mod network;
 mod oidc;
 pub mod pki;
 mod reload;
+mod runtime_config;
+mod service_accounts;
 mod work;
 
 use self::ending::Ending;
@@ -21,15 +28,13 @@ use crate::terminal::say;
 use ::controllers::{Authority, Settings, Simulated};
 use apiserver::MoreMetrics;
 use apiserver::admission::plugins::Plugins;
-use apiserver::auth::{Authenticator, ServiceAccounts, StaticTokens, Tokens};
-use apiserver::authorize::{AlwaysAllow, AlwaysDeny, Authorizer, Union};
+use apiserver::auth::{Authenticator, StaticTokens, Tokens};
 use apiserver::debug::Verbosity;
 use apiserver::http::{Listener, Tls, TlsFiles, server_config};
 use apiserver::limits::Limits;
-use apiserver::rbac::Rbac;
 use apiserver::webhooks::WebhookClient;
 use apiserver::webhooks::conversion::WebhookConverter;
-use clap::{Args as ClapArgs, ValueEnum};
+use clap::Args as ClapArgs;
 use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
@@ -50,19 +55,19 @@ const STACK: usize = 16 * 1024 * 1024;
 /// The flags of `stanchion server`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
-    /// YAML file of flags and their values, such as `in-memory: true`; flags and environment variables count more
+    /// YAML file of flag values, such as `in-memory: true`; flags and environment variables take precedence
     #[arg(long, value_name = "FILE", env = "STANCHION_CONFIG")]
     config: Option<PathBuf>,
 
-    /// Folder for the data, the certificates and admin.kubeconfig [default: stanchion in the user's data folder]
+    /// Directory for the data, certificates and admin.kubeconfig [default: stanchion in the user's data directory]
     #[arg(long, value_name = "DIR", env = "STANCHION_DATA_DIR")]
     data_dir: Option<PathBuf>,
 
-    /// Address and port to listen on; port 0 takes a free one
+    /// Address and port to listen on; port 0 selects a free port
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443", env = "STANCHION_LISTEN")]
     listen: SocketAddr,
 
-    /// Keep the data in memory only; it is gone when the server ends
+    /// Store data in memory only; it is lost when the server exits
     #[arg(long, env = "STANCHION_IN_MEMORY", conflicts_with = "storage")]
     in_memory: bool,
 
@@ -73,47 +78,35 @@ pub struct Args {
     #[arg(long, value_name = "FILE", env = "STANCHION_TOKEN_AUTH_FILE")]
     token_auth_file: Option<PathBuf>,
 
-    /// More authorities whose client certificates are accepted, in PEM form
+    /// PEM bundle of additional CAs that sign client certificates
     #[arg(long, value_name = "FILE", env = "STANCHION_CLIENT_CA_FILE")]
     client_ca_file: Option<PathBuf>,
 
-    /// Certificate to serve with, in PEM form, in place of the one that the server makes itself
+    /// PEM serving certificate to use instead of the generated one
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file", env = "STANCHION_TLS_CERT_FILE")]
     tls_cert_file: Option<PathBuf>,
 
-    /// Key of --tls-cert-file
+    /// Private key of --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file", env = "STANCHION_TLS_PRIVATE_KEY_FILE")]
     tls_private_key_file: Option<PathBuf>,
 
-    /// Further host names and addresses for the server's own certificate
+    /// Additional host names and IP addresses for the generated serving certificate
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_TLS_SAN")]
     tls_san: Vec<String>,
 
-    /// Who decides who may do what; several are asked in turn. Node has no opinion: there are no nodes
-    #[arg(
-        long,
-        value_name = "MODE,...",
-        value_enum,
-        value_delimiter = ',',
-        default_value = "RBAC",
-        env = "STANCHION_AUTHORIZATION_MODE"
-    )]
-    authorization_mode: Vec<AuthorizationMode>,
+    #[command(flatten)]
+    authorization: authorization::Args,
 
-    /// Who the tokens of service accounts are from
-    #[arg(
-        long,
-        value_name = "URL",
-        default_value = "https://kubernetes.default.svc",
-        env = "STANCHION_SERVICE_ACCOUNT_ISSUER"
-    )]
-    service_account_issuer: String,
+    #[command(flatten)]
+    service_accounts: service_accounts::Args,
 
-    /// For whom tokens have to be to be accepted [default: the issuer]
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_API_AUDIENCES")]
-    api_audiences: Vec<String>,
+    #[command(flatten)]
+    front_proxy: front_proxy::Args,
 
-    /// Controllers that run: * for all, NAME for one, -NAME for all but that one
+    #[command(flatten)]
+    network: network::Args,
+
+    /// Controllers to run: * enables all, NAME enables one, -NAME disables one
     #[arg(
         long,
         value_name = "NAME,...",
@@ -124,29 +117,32 @@ pub struct Args {
     )]
     controllers: Vec<String>,
 
-    /// Whether workloads such as Deployments and Jobs do something
+    /// How workloads such as Deployments and Jobs are reconciled
     #[arg(long, value_name = "MODE", value_enum, default_value = "off", env = "STANCHION_WORKLOADS")]
     workloads: controllers::Workloads,
 
-    /// How many nodes are pretended with --workloads simulated
+    /// Number of nodes with --workloads simulated
     #[arg(long, value_name = "NUMBER", default_value_t = 3, env = "STANCHION_SIMULATED_NODES")]
     simulated_nodes: usize,
 
-    /// How long a pretended pod takes to run and be ready, such as 500ms
+    /// Time a simulated pod takes to become ready, such as 500ms
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = object::duration::go, env = "STANCHION_SIMULATED_POD_START")]
     simulated_pod_start: std::time::Duration,
 
-    /// How long a pretended pod runs that is to end, such as a Job's
+    /// Time a simulated pod takes to complete, for example in a Job
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = object::duration::go, env = "STANCHION_SIMULATED_POD_RUN")]
     simulated_pod_run: std::time::Duration,
 
-    /// Admission plugins that are on beside the default ones
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_ENABLE_ADMISSION_PLUGINS")]
-    enable_admission_plugins: Vec<String>,
+    #[command(flatten)]
+    admission: admission::Args,
 
-    /// Admission plugins that are off though they are on by default
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_DISABLE_ADMISSION_PLUGINS")]
-    disable_admission_plugins: Vec<String>,
+    /// Allow privileged containers
+    #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, env = "STANCHION_ALLOW_PRIVILEGED")]
+    allow_privileged: bool,
+
+    /// Time to retain Events; 0 retains them indefinitely
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = object::duration::go, env = "STANCHION_EVENT_TTL")]
+    event_ttl: Duration,
 
     #[command(flatten)]
     features: features::Args,
@@ -157,61 +153,52 @@ pub struct Args {
     #[command(flatten)]
     audit: audit::Args,
 
-    /// Run the controllers of tenants, their resources and permits, and of Applications
+    /// Run the tenant, permit and Application controllers
     #[arg(long, env = "STANCHION_MANAGER")]
     manager: bool,
 
     #[command(flatten)]
     applications: crate::manager::ApplicationArgs,
 
-    /// Let requests without credentials in as system:anonymous
+    /// Accept requests without credentials as system:anonymous
     #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, env = "STANCHION_ANONYMOUS_AUTH")]
     anonymous_auth: bool,
 
-    /// Let what a mutating webhook changes be owned by the webhook, by its name, in managedFields
+    /// Record each mutating webhook in managedFields as the manager of the fields it changes
     #[arg(long, env = "STANCHION_ATTRIBUTE_WEBHOOK_CHANGES")]
     attribute_webhook_changes: bool,
 
-    /// How many requests that only read are handled at the same time; 0 for any number
+    /// Maximum number of concurrent read-only requests; 0 sets no limit
     #[arg(long, value_name = "NUMBER", default_value_t = 400, env = "STANCHION_MAX_REQUESTS_INFLIGHT")]
     max_requests_inflight: usize,
 
-    /// How many requests that change something are handled at the same time; 0 for any number
+    /// Maximum number of concurrent mutating requests; 0 sets no limit
     #[arg(long, value_name = "NUMBER", default_value_t = 200, env = "STANCHION_MAX_MUTATING_REQUESTS_INFLIGHT")]
     max_mutating_requests_inflight: usize,
 
-    /// How long the server goes on after SIGTERM while /readyz says that it ends, such as 10s; a second signal ends the wait
+    /// Time to keep serving after SIGTERM while /readyz fails, such as 10s; a second signal skips the delay
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = object::duration::go, env = "STANCHION_SHUTDOWN_DELAY_DURATION")]
     shutdown_delay_duration: std::time::Duration,
 
-    /// How much is logged, as a number as klog has it; counts more than --log-level
+    /// Log verbosity as a klog level; takes precedence over --log-level
     #[arg(short = 'v', long = "v", value_name = "NUMBER", env = "STANCHION_V")]
     verbosity: Option<u8>,
 
-    /// What is logged: error, warn, info, debug or trace, or a filter such as info,apiserver=debug
+    /// Log level: error, warn, info, debug or trace, or a filter such as info,apiserver=debug
     #[arg(long, value_name = "LEVEL", default_value = "warn", env = "STANCHION_LOG_LEVEL")]
     log_level: String,
 
-    /// How it is logged
+    /// Log format
     #[arg(long, value_name = "FORMAT", value_enum, default_value_t = logging::Format::Text, env = "STANCHION_LOG_FORMAT")]
     log_format: logging::Format,
-}
 
-/// Who decides who may do what.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum AuthorizationMode {
-    /// Roles and bindings
-    #[value(name = "RBAC", alias = "rbac")]
-    Rbac,
-    /// Nodes' rights; there are none
-    #[value(name = "Node", alias = "node")]
-    Node,
-    /// Everybody may do everything
-    #[value(name = "AlwaysAllow", alias = "alwaysallow")]
-    AlwaysAllow,
-    /// Nobody may do anything but the group system:masters
-    #[value(name = "AlwaysDeny", alias = "alwaysdeny")]
-    AlwaysDeny,
+    /// A directory that replaces the in-memory store, so that the data survive a restart under envtest.
+    #[arg(skip)]
+    pub scratch_store: Option<PathBuf>,
+
+    /// The kube-apiserver flags that were given but have no effect.
+    #[arg(skip)]
+    pub ignored_flags: Vec<String>,
 }
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -239,23 +226,29 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     // Before anything is written, too: of two servers at one address the second one leaves no traces.
     let socket = TcpListener::bind(args.listen).await.map_err(|e| format!("cannot listen on {}: {e}", args.listen))?;
     let address = socket.local_addr()?;
+    let (plugins, mut cluster) = cluster_settings(&args)?;
+    args.network.apply(&mut cluster, address.port());
     let folder = Folder::of(&args)?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
-    let storage = if args.in_memory { Storage::Memory } else { args.storage.storage(&folder.path)? };
+    let storage = match &args.scratch_store {
+        Some(directory) => Storage::Folder(directory.clone()),
+        None if args.in_memory => Storage::Memory,
+        None => args.storage.storage(&folder.path)?,
+    };
     let store = storage.open().await?;
     let files = tls_files(&args, &pki);
     let tls = Arc::new(Tls::new(server_config(&files)?));
     let webhooks = Arc::new(WebhookClient::new(store.clone()));
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
     let tokens = Arc::new(tokens);
-    let authenticator = Authenticator { tokens: tokens.clone(), anonymous: args.anonymous_auth };
+    let anonymous = args.authorization.allows_anonymous(args.anonymous_auth);
+    let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
-    let authorizer = authorizer(&args.authorization_mode, &store).await?;
+    let authorizer = args.authorization.open(&store, &webhooks).await?;
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?;
     let managed = ::manager::Admission::default().authenticating(args.applications.authenticate_applications);
     let measured = ::manager::Metrics::default();
-    let plugins = Plugins::new(&args.enable_admission_plugins, &args.disable_admission_plugins)?;
     let admission = chain::chain(&args, plugins, &features, args.manager.then(|| managed.clone()), &webhooks);
     let audit = args.audit.open(&webhooks)?;
     let queues = measured.queues().clone();
@@ -269,14 +262,14 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         audit: audit.clone(),
         converter: Arc::new(WebhookConverter::new(webhooks)),
         limits: Limits { reading: args.max_requests_inflight, mutating: args.max_mutating_requests_inflight },
-        advertised: address.to_string(),
+        advertised: args.network.advertised(address).to_string(),
         shared: storage.is_shared(),
         client_ca: client_authorities(&files)?,
-        more_metrics: more_metrics(measured.clone(), features.gates.metric()),
+        more_metrics: more_metrics(measured.clone(), features.gates.metric() + &flag_metric(&args.ignored_flags)),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
         ..apiserver::Options::default()
     };
-    let server = apiserver::Server::new(store.clone(), options).await?;
+    let server = apiserver::Server::with_settings(store.clone(), options, cluster).await?;
     let settings = Settings { queues, ..settings(&args, &pki)? };
     if args.manager {
         manager::install(&server).await;
@@ -303,7 +296,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         kubeconfig: (kubeconfig.clone(), url.clone()),
     };
     let reloading = tokio::spawn(reload.run(hangup));
-    announce(&url, &kubeconfig, started.elapsed(), args.in_memory);
+    announce(&url, &kubeconfig, started.elapsed(), args.in_memory && args.scratch_store.is_none());
 
     ending.signalled().await;
     server.announce_end();
@@ -326,6 +319,31 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     }
     store.close().await;
     Ok(())
+}
+
+/// Reads the flags and files that determine API behavior.
+fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settings), Error> {
+    kinds::gates::set_allow_privileged(args.allow_privileged);
+    let (plugins, admission) = args.admission.read()?;
+    let mut settings = apiserver::settings::Settings::default();
+    settings.admission = admission;
+    settings.apis = runtime_config::parse(&args.features.runtime_config)?;
+    settings.front_proxy = args.front_proxy.read()?;
+    settings.event_ttl = Some(args.event_ttl);
+    Ok((plugins, settings))
+}
+
+/// Returns a gauge that reports each ignored flag as disabled.
+fn flag_metric(ignored: &[String]) -> String {
+    const NAME: &str = "stanchion_flag_enabled";
+    if ignored.is_empty() {
+        return String::new();
+    }
+    let label = |flag: &str| flag.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+    let series: String = ignored.iter().map(|flag| format!("{NAME}{{name=\"{}\"}} 0\n", label(flag))).collect();
+    format!(
+        "# HELP {NAME} 0 for each kube-apiserver flag that was given but is ignored.\n# TYPE {NAME} gauge\n{series}"
+    )
 }
 
 /// What is told of this server beside what it counts of requests.
@@ -390,10 +408,10 @@ fn names(args: &Args) -> Vec<String> {
         "kubernetes.default.svc.cluster.local",
         "127.0.0.1",
         "::1",
-        "10.0.0.1",
     ]
     .map(str::to_owned)
     .to_vec();
+    names.extend(args.network.certificate_names());
     let listen = args.listen.ip();
     if !listen.is_unspecified() {
         names.push(listen.to_string());
@@ -419,32 +437,13 @@ fn client_authorities(files: &TlsFiles) -> Result<String, Error> {
     Ok(files.client_authorities.iter().map(std::fs::read_to_string).collect::<Result<String, _>>()?)
 }
 
-/// Those who decide who may do what.
-async fn authorizer(modes: &[AuthorizationMode], store: &Arc<dyn Store>) -> Result<Arc<dyn Authorizer>, Error> {
-    let mut all: Vec<Arc<dyn Authorizer>> = Vec::new();
-    for mode in modes {
-        all.push(match mode {
-            AuthorizationMode::Rbac => Rbac::open(store.clone()).await?,
-            AuthorizationMode::Node => continue,
-            AuthorizationMode::AlwaysAllow => Arc::new(AlwaysAllow),
-            AuthorizationMode::AlwaysDeny => Arc::new(AlwaysDeny),
-        });
-    }
-    Ok(Arc::new(Union::new(all)))
-}
-
 /// The tokens that are accepted: those of the file, and those that the server signs for service accounts.
 fn tokens(args: &Args, store: &Arc<dyn Store>, pki: &pki::Pki) -> Result<Tokens, Error> {
     let fixed = match &args.token_auth_file {
         None => StaticTokens::default(),
         Some(path) => reload::static_tokens(path)?,
     };
-    let (issuer, key) = (&args.service_account_issuer, pki.service_account_key()?);
-    let accounts = ServiceAccounts::new(store.clone(), apiserver::Options::default().clock, issuer, &key)?;
-    let audiences = match args.api_audiences.is_empty() {
-        true => vec![issuer.clone()],
-        false => args.api_audiences.clone(),
-    };
+    let (accounts, audiences) = (args.service_accounts.open(store, pki)?, args.service_accounts.audiences());
     Ok(Tokens { fixed, accounts: Some(accounts), oidc: None, audiences })
 }
 

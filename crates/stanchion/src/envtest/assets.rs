@@ -1,0 +1,58 @@
+//! `stanchion envtest assets`: the directory in which envtest looks for its binaries.
+
+use super::PROGRAMS;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::{env, fs, io};
+
+/// Why the assets cannot be installed.
+#[derive(Debug, thiserror::Error)]
+pub enum AssetsError {
+    #[error("{} exists and is not a symbolic link; remove it or choose another directory", .0.display())]
+    Occupied(PathBuf),
+    #[error("failed to create {}: {source}", path.display())]
+    Create { path: PathBuf, source: io::Error },
+    #[error("failed to locate the stanchion binary: {0}")]
+    Locate(io::Error),
+}
+
+/// Creates or updates the links, and returns the directory's absolute path. Regular files are never replaced.
+pub fn install(directory: &Path) -> Result<PathBuf, AssetsError> {
+    let created = fs::create_dir_all(directory).and_then(|()| directory.canonicalize());
+    let directory = created.map_err(|source| AssetsError::Create { path: directory.to_owned(), source })?;
+    let binary = env::current_exe().map_err(AssetsError::Locate)?;
+    let links = PROGRAMS.map(|name| directory.join(name));
+    if let Some(occupied) = links.iter().find(|path| path.exists() && !path.is_symlink()) {
+        return Err(AssetsError::Occupied(occupied.clone()));
+    }
+    links.iter().try_for_each(|path| link(&binary, path))?;
+    let kubectl = directory.join("kubectl");
+    if (kubectl.is_symlink() || !kubectl.exists())
+        && let Some(target) = find_kubectl(&directory)
+        && target.canonicalize().ok() != kubectl.canonicalize().ok()
+    {
+        link(&target, &kubectl)?;
+    }
+    Ok(directory)
+}
+
+/// Replaces a link atomically, because tests that run in parallel may be using it.
+fn link(target: &Path, path: &Path) -> Result<(), AssetsError> {
+    if path.read_link().is_ok_and(|current| current == target) {
+        return Ok(());
+    }
+    let temporary = path.with_extension(std::process::id().to_string());
+    let linked = symlink(target, &temporary).and_then(|()| fs::rename(&temporary, path));
+    linked.map_err(|source| AssetsError::Create { path: path.to_owned(), source })
+}
+
+/// Returns the absolute path of the first executable kubectl on the PATH outside the assets directory.
+fn find_kubectl(assets: &Path) -> Option<PathBuf> {
+    let is_executable =
+        |path: &PathBuf| path.metadata().is_ok_and(|m| m.is_file() && m.permissions().mode() & 0o111 != 0);
+    env::split_paths(&env::var_os("PATH")?)
+        .filter_map(|directory| directory.canonicalize().ok())
+        .filter(|directory| directory != assets)
+        .map(|directory| directory.join("kubectl"))
+        .find(is_executable)
+}

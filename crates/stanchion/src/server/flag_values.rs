@@ -1,0 +1,34 @@
+//! Parsing of flag values and of the files that flags name.
+
+use super::Error;
+use std::path::{Path, PathBuf};
+
+/// A flag cannot be applied.
+#[derive(Debug, thiserror::Error)]
+pub enum FlagError {
+    /// A file cannot be read or parsed.
+    #[error("failed to load --{flag} {}: {source}", path.display())]
+    File { flag: &'static str, path: PathBuf, source: Error },
+    /// A value is invalid, or conflicts with another flag.
+    #[error("invalid --{0}: {1}")]
+    Value(&'static str, String),
+}
+
+/// Reads and parses the file that a flag names.
+pub fn load<T, E: Into<Error>>(
+    flag: &'static str,
+    path: &Path,
+    parse: impl FnOnce(&[u8]) -> Result<T, E>,
+) -> Result<T, FlagError> {
+    let loaded = std::fs::read(path).map_err(Error::from).and_then(|bytes| parse(&bytes).map_err(Into::into));
+    loaded.map_err(|source| FlagError::File { flag, path: path.to_owned(), source })
+}
+
+/// Parses a boolean in any of the spellings that Go's flag parser accepts.
+pub fn parse_bool(text: &str) -> Option<bool> {
+    match text {
+        "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+        "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+        _ => None,
+    }
+}

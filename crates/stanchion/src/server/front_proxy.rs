@@ -1,0 +1,115 @@
+//! Flags for the aggregation layer: how this server authenticates to extension API servers.
+
+use super::Error;
+use super::flag_values::{FlagError, load};
+use apiserver::settings::FrontProxy;
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The front proxy flags.
+#[derive(Debug, clap::Args)]
+#[group(skip)]
+pub struct Args {
+    /// PEM client certificate for requests to extension API servers
+    #[arg(long, value_name = "FILE", env = "STANCHION_PROXY_CLIENT_CERT_FILE")]
+    proxy_client_cert_file: Option<PathBuf>,
+
+    /// Private key of --proxy-client-cert-file
+    #[arg(long, value_name = "FILE", env = "STANCHION_PROXY_CLIENT_KEY_FILE")]
+    proxy_client_key_file: Option<PathBuf>,
+
+    /// CA bundle with which extension API servers verify --proxy-client-cert-file; not used for requests to this server
+    #[arg(long, value_name = "FILE", env = "STANCHION_REQUESTHEADER_CLIENT_CA_FILE")]
+    requestheader_client_ca_file: Option<PathBuf>,
+
+    /// Common names that extension API servers accept for the proxy [default: any]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', env = "STANCHION_REQUESTHEADER_ALLOWED_NAMES")]
+    requestheader_allowed_names: Vec<String>,
+
+    /// Headers from which extension API servers read the user name
+    #[arg(
+        long,
+        value_name = "HEADER,...",
+        value_delimiter = ',',
+        default_value = "X-Remote-User",
+        env = "STANCHION_REQUESTHEADER_USERNAME_HEADERS"
+    )]
+    requestheader_username_headers: Vec<String>,
+
+    /// Headers from which extension API servers read the user's UID, such as X-Remote-Uid
+    #[arg(long, value_name = "HEADER,...", value_delimiter = ',', env = "STANCHION_REQUESTHEADER_UID_HEADERS")]
+    requestheader_uid_headers: Vec<String>,
+
+    /// Headers from which extension API servers read the groups
+    #[arg(
+        long,
+        value_name = "HEADER,...",
+        value_delimiter = ',',
+        default_value = "X-Remote-Group",
+        env = "STANCHION_REQUESTHEADER_GROUP_HEADERS"
+    )]
+    requestheader_group_headers: Vec<String>,
+
+    /// Header prefixes from which extension API servers read extra user attributes
+    #[arg(
+        long,
+        value_name = "PREFIX,...",
+        value_delimiter = ',',
+        default_value = "X-Remote-Extra-",
+        env = "STANCHION_REQUESTHEADER_EXTRA_HEADERS_PREFIX"
+    )]
+    requestheader_extra_headers_prefix: Vec<String>,
+}
+
+impl Args {
+    /// Loads the certificates.
+    pub fn read(&self) -> Result<FrontProxy, FlagError> {
+        let names = |names: &[String]| {
+            names.iter().map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect()
+        };
+        let mut proxy = FrontProxy::default();
+        proxy.identity = self.identity()?.map(Arc::new);
+        proxy.allowed_names = names(&self.requestheader_allowed_names);
+        proxy.username_headers = names(&self.requestheader_username_headers);
+        proxy.uid_headers = names(&self.requestheader_uid_headers);
+        proxy.group_headers = names(&self.requestheader_group_headers);
+        proxy.extra_header_prefixes = names(&self.requestheader_extra_headers_prefix);
+        if let Some(path) = &self.requestheader_client_ca_file {
+            proxy.client_ca = load("requestheader-client-ca-file", path, publishable_bundle)?;
+            if proxy.identity.is_none() {
+                tracing::warn!(
+                    "--requestheader-client-ca-file only applies to extension API servers; this server does not authenticate requests by their headers"
+                );
+            }
+        }
+        Ok(proxy)
+    }
+
+    fn identity(&self) -> Result<Option<CertifiedKey>, FlagError> {
+        let (Some(certificate), Some(key)) = (&self.proxy_client_cert_file, &self.proxy_client_key_file) else {
+            if self.proxy_client_cert_file.is_some() || self.proxy_client_key_file.is_some() {
+                tracing::warn!("--proxy-client-cert-file and --proxy-client-key-file only take effect together");
+            }
+            return Ok(None);
+        };
+        let key = load("proxy-client-key-file", key, PrivateKeyDer::from_pem_slice)?;
+        load("proxy-client-cert-file", certificate, |pem| -> Result<_, Error> {
+            let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
+            Ok(Some(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?))
+        })
+    }
+}
+
+/// Returns only the certificates of a PEM file, which may also contain the CA's private key.
+fn publishable_bundle(pem: &[u8]) -> Result<String, Error> {
+    const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
+    const END: &str = "-----END CERTIFICATE-----";
+    let blocks = std::str::from_utf8(pem)?.split(BEGIN).skip(1).filter_map(|block| block.split_once(END));
+    let bundle: String = blocks.map(|(content, _)| format!("{BEGIN}{content}{END}\n")).collect();
+    if CertificateDer::pem_slice_iter(bundle.as_bytes()).collect::<Result<Vec<_>, _>>()?.is_empty() {
+        return Err("the file contains no PEM certificate".into());
+    }
+    Ok(bundle)
+}

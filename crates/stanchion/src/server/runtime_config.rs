@@ -1,0 +1,44 @@
+//! `--runtime-config`: disables built-in API versions and resources.
+
+use super::flag_values::{FlagError, parse_bool};
+use apiserver::settings::RuntimeConfig;
+
+/// Parses `KEY[=BOOL]` entries. Logs a warning for each entry that names an API that this server does not implement.
+pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
+    let mut config = RuntimeConfig::default();
+    for entry in entries.iter().filter(|entry| !entry.is_empty()) {
+        let (key, value) = entry.split_once('=').unwrap_or((entry, ""));
+        let enabled = if value.is_empty() { Some(true) } else { parse_bool(value.trim()) };
+        let enabled =
+            enabled.ok_or_else(|| FlagError::Value("runtime-config", format!("{key} must be true or false")))?;
+        let key = match key.trim().split('/').collect::<Vec<_>>()[..] {
+            ["v1"] | ["api", "v1"] => "/v1".to_owned(),
+            ["v1", resource] | ["api", "v1", resource] => format!("/v1/{resource}"),
+            _ => key.trim().to_owned(),
+        };
+        if matches!(key.as_str(), "api/all" | "api/beta" | "api/alpha") {
+            if enabled {
+                tracing::warn!(
+                    key,
+                    "--runtime-config: the only alpha or beta API is admissionregistration.k8s.io/v1alpha1"
+                );
+            }
+        } else if !is_implemented(&key) {
+            tracing::warn!(key, "ignoring --runtime-config entry for an unsupported API");
+        }
+        config.0.insert(key, enabled);
+    }
+    Ok(config)
+}
+
+fn is_implemented(key: &str) -> bool {
+    let mut resources = kinds::groups().flat_map(kinds::in_group).chain(kinds::optional());
+    match key.split('/').collect::<Vec<_>>()[..] {
+        ["api", "ga"] => true,
+        [group, version] => resources.any(|r| r.group == group && r.version(version).is_some()),
+        [group, version, plural] => {
+            resources.any(|r| (r.group, r.plural) == (group, plural) && r.version(version).is_some())
+        }
+        _ => false,
+    }
+}
