@@ -10,6 +10,7 @@ pub mod admission;
 pub mod api;
 mod controllers;
 mod metrics;
+pub mod ops;
 pub mod permit;
 mod quota;
 pub mod replication;

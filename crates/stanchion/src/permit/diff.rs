@@ -1,106 +1,35 @@
 //! How two texts differ, line by line.
 
 use crate::terminal::{Colour, Style};
+use similar::{ChangeTag, TextDiff};
+use std::time::Duration;
 
 /// Lines of context around what differs.
 const CONTEXT: usize = 3;
-/// The most pairs of lines that are compared; what is larger is shown as replaced as a whole.
-const MAX_PAIRS: usize = 4_000_000;
+/// After this time, the search settles for a diff that is correct but not minimal.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Edit {
-    Keep,
-    Remove,
-    Add,
-}
-
-/// The lines that go (`-`) and come (`+`) from one text to another, with some around them; empty if there are none.
+/// Returns the removed (`-`) and added (`+`) lines with some context, or an empty string if the texts are equal.
 pub fn lines(old: &str, new: &str, style: Style) -> String {
-    let all = edits(&old.lines().collect::<Vec<_>>(), &new.lines().collect::<Vec<_>>());
-    let near: Vec<bool> = {
-        let mut near = vec![false; all.len()];
-        for (i, _) in all.iter().enumerate().filter(|(_, (edit, _))| *edit != Edit::Keep) {
-            let range = i.saturating_sub(CONTEXT)..(i + CONTEXT + 1).min(all.len());
-            near.get_mut(range).into_iter().flatten().for_each(|shown| *shown = true);
-        }
-        near
-    };
+    let (old, new): (Vec<&str>, Vec<&str>) = (old.lines().collect(), new.lines().collect());
+    let diff = TextDiff::configure().timeout(TIMEOUT).diff_slices(&old, &new);
     let mut out = String::new();
-    let mut left_out = false;
-    for ((edit, line), shown) in all.into_iter().zip(near) {
-        if !shown {
-            left_out = true;
-            continue;
-        }
-        if std::mem::take(&mut left_out) {
+    for hunk in diff.grouped_ops(CONTEXT) {
+        if hunk.first().is_some_and(|op| op.old_range().start > 0 && op.new_range().start > 0) {
             out += &style.paint(Colour::Cyan, "  ...");
             out.push('\n');
         }
-        out += &match edit {
-            Edit::Keep => format!("  {line}"),
-            Edit::Remove => style.paint(Colour::Red, &format!("- {line}")),
-            Edit::Add => style.paint(Colour::Green, &format!("+ {line}")),
-        };
-        out.push('\n');
-    }
-    out
-}
-
-/// The longest common lines stay.
-fn edits<'t>(old: &[&'t str], new: &[&'t str]) -> Vec<(Edit, &'t str)> {
-    let before = old.iter().zip(new).take_while(|(a, b)| a == b).count();
-    let (head, old, new) = (
-        old.get(..before).unwrap_or_default(),
-        old.get(before..).unwrap_or_default(),
-        new.get(before..).unwrap_or_default(),
-    );
-    let after = old.iter().rev().zip(new.iter().rev()).take_while(|(a, b)| a == b).count();
-    let (old, tail) = old.split_at(old.len() - after);
-    let new = new.get(..new.len() - after).unwrap_or_default();
-    let mut out: Vec<(Edit, &str)> = head.iter().map(|line| (Edit::Keep, *line)).collect();
-    if old.len().saturating_mul(new.len()) > MAX_PAIRS {
-        out.extend(old.iter().map(|line| (Edit::Remove, *line)));
-        out.extend(new.iter().map(|line| (Edit::Add, *line)));
-    } else {
-        out.extend(middle(old, new));
-    }
-    out.extend(tail.iter().map(|line| (Edit::Keep, *line)));
-    out
-}
-
-fn middle<'t>(old: &[&'t str], new: &[&'t str]) -> Vec<(Edit, &'t str)> {
-    let width = new.len() + 1;
-    // How many lines what is left of both has in common, by where one is in both.
-    let mut common = vec![0u32; (old.len() + 1) * width];
-    let at = |common: &[u32], i: usize, j: usize| common.get(i * width + j).copied().unwrap_or_default();
-    for (i, a) in old.iter().enumerate().rev() {
-        for (j, b) in new.iter().enumerate().rev() {
-            let best =
-                if a == b { at(&common, i + 1, j + 1) + 1 } else { at(&common, i + 1, j).max(at(&common, i, j + 1)) };
-            if let Some(cell) = common.get_mut(i * width + j) {
-                *cell = best;
-            }
+        for change in hunk.iter().flat_map(|op| diff.iter_changes(op)) {
+            let line = change.value();
+            out += &match change.tag() {
+                ChangeTag::Equal => format!("  {line}"),
+                ChangeTag::Delete => style.paint(Colour::Red, &format!("- {line}")),
+                ChangeTag::Insert => style.paint(Colour::Green, &format!("+ {line}")),
+            };
+            out.push('\n');
         }
     }
-    let (mut i, mut j, mut out) = (0, 0, Vec::new());
-    loop {
-        match (old.get(i), new.get(j)) {
-            (None, None) => return out,
-            (Some(a), Some(b)) if a == b => {
-                out.push((Edit::Keep, *a));
-                (i, j) = (i + 1, j + 1);
-            }
-            (Some(a), other) if other.is_none() || at(&common, i + 1, j) >= at(&common, i, j + 1) => {
-                out.push((Edit::Remove, *a));
-                i += 1;
-            }
-            (_, Some(b)) => {
-                out.push((Edit::Add, *b));
-                j += 1;
-            }
-            (Some(_), None) => return out,
-        }
-    }
+    out
 }
 
 #[cfg(test)]
@@ -123,9 +52,8 @@ mod tests {
     }
 
     #[test]
-    fn texts_that_are_too_large_are_replaced_as_a_whole() {
-        let (old, new): (String, String) =
-            ((0..3000).map(|i| format!("a{i}\n")).collect(), (0..3000).map(|i| format!("b{i}\n")).collect());
-        assert_eq!(lines(&old, &new, Style::plain()).lines().count(), 6000);
+    fn a_long_text_shows_only_its_changes() {
+        let same: String = (0..5000).map(|i| format!("{i}\n")).collect();
+        assert_eq!(lines(&format!("a\n{same}a"), &format!("b\n{same}b"), Style::plain()).lines().count(), 11);
     }
 }

@@ -3,13 +3,9 @@
 use super::diff;
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style};
-use client::{Client, Patch, PatchParams};
-use manager::permit::Phase;
-use manager::permit::record::phase;
-use object::{Value, json};
-
-/// What only the server writes; nobody reviews it.
-const SERVERS: [&str; 6] = ["managedFields", "resourceVersion", "uid", "generation", "creationTimestamp", "selfLink"];
+use client::Client;
+use object::Value;
+use tenancy::ops::review::{Preview, for_display, preview};
 
 /// The rendered objects of a permit, and how the cluster's differ from them.
 pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style: Style) -> Result<String, Failure> {
@@ -22,7 +18,7 @@ pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style
             out += &format!("  only if {condition}\n");
         }
         for target in list(block, &["targets"]) {
-            let (kind, told) = compare(client, permit, target, block, show_secrets, style).await?;
+            let (kind, told) = describe(target, preview(client, permit, block, target).await?, show_secrets, style);
             if let Some(count) = counts.get_mut(kind as usize) {
                 *count += 1;
             }
@@ -45,116 +41,41 @@ enum Effect {
     Same,
 }
 
-async fn compare(
-    client: &Client,
-    permit: &Value,
-    target: &Value,
-    block: &Value,
-    show_secrets: bool,
-    style: Style,
-) -> Result<(Effect, String), Failure> {
+/// Formats the preview of one target.
+fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) -> (Effect, String) {
     let (api_version, kind) = (text(target, "apiVersion"), text(target, "kind"));
     let title = |what: &str, colour| {
         let place = if target.namespace().is_empty() { String::new() } else { format!("{}/", target.namespace()) };
         format!("{} {kind} {place}{}\n", style.paint(colour, what), target.name())
     };
-    let Some(resource) = client.resource_of(api_version, kind).await? else {
-        let why = format!("  the server has no kind {kind} in {api_version}\n");
-        return Ok((
-            Effect::Create,
-            title("create", Colour::Green) + &why + &diff::lines("", &shown(target, None, show_secrets), style),
-        ));
-    };
-    let api = client.api(&resource);
-    let namespace = if resource.namespaced { target.namespace() } else { "" };
-    let live = match api.find(namespace, target.name()).await {
-        Ok(live) => live,
-        Err(error) if error.is_forbidden() => {
-            let why = format!("  what is there cannot be read: {error}\n");
-            return Ok((
-                Effect::Change,
-                title("apply", Colour::Yellow) + &why + &diff::lines("", &shown(target, None, show_secrets), style),
-            ));
+    let manifest = |object, other| template::yaml::to_string(&for_display(object, other, show_secrets));
+    let added = || diff::lines("", &manifest(target, None), style);
+    match &preview {
+        Preview::Create => (Effect::Create, title("create", Colour::Green) + &added()),
+        Preview::KindNotServed => {
+            let note = format!("  the server has no kind {kind} in {api_version}\n");
+            (Effect::Create, title("create", Colour::Green) + &note + &added())
         }
-        Err(error) => return Err(error.into()),
-    };
-    let Some(live) = live else {
-        return Ok((
-            Effect::Create,
-            title("create", Colour::Green) + &diff::lines("", &shown(target, None, show_secrets), style),
-        ));
-    };
-    let force = block.at(&["policy", "force"]).and_then(Value::as_bool).unwrap_or(false);
-    let manager = format!("projectcapsule.dev/resource/resourcepermit/{}", permit.meta_str("uid"));
-    let apply = Patch::Apply { object: target.clone(), manager, force };
-    let params = PatchParams { dry_run: true, ..PatchParams::default() };
-    let mut note = String::new();
-    let then = match api.patch(namespace, target.name(), &apply, &params).await {
-        Ok(then) => then,
-        // Reviewers need not have the rights of the account that applies.
-        Err(error) => {
-            if !error.is_forbidden() {
+        Preview::Forbidden(error) => {
+            let note = format!("  failed to read the live object: {error}\n");
+            (Effect::Change, title("apply", Colour::Yellow) + &note + &added())
+        }
+        Preview::Update { live, applied, rejection, must_not_exist } => {
+            let mut note = String::new();
+            if let Some(error) = rejection {
                 note = format!("  {}\n", style.paint(Colour::Red, &error.to_string()));
             }
-            let mut then = live.clone();
-            overlay(&mut then, target);
-            then
-        }
-    };
-    if block.str_at(&["policy", "creation"]) != Some("Merge") && phase(permit) != Phase::Active {
-        note += "  it is there already, and the policy is to create it\n";
-    }
-    let told = diff::lines(&shown(&live, Some(&then), show_secrets), &shown(&then, Some(&live), show_secrets), style);
-    Ok(if told.is_empty() {
-        (Effect::Same, title("as it is", Colour::Cyan) + &note)
-    } else {
-        (Effect::Change, title("change", Colour::Yellow) + &note + &told)
-    })
-}
-
-/// Puts what an object says over another.
-fn overlay(onto: &mut Value, from: &Value) {
-    match (onto, from) {
-        (Value::Object(onto), Value::Object(from)) => {
-            for (key, value) in from.iter() {
-                match onto.get_mut(key) {
-                    Some(member) => overlay(member, value),
-                    None => drop(onto.insert(key, value.clone())),
-                }
+            if *must_not_exist {
+                note += "  it is there already, and the policy is to create it\n";
             }
-        }
-        (onto, from) => *onto = from.clone(),
-    }
-}
-
-/// An object as YAML without what the server writes. What a secret holds is only told apart from what `other` holds.
-fn shown(object: &Value, other: Option<&Value>, show_secrets: bool) -> String {
-    let mut object = object.clone();
-    for key in SERVERS {
-        object.remove_at(&["metadata", key]);
-    }
-    object.remove_at(&["status"]);
-    if !show_secrets && object.str_at(&["kind"]) == Some("Secret") {
-        for part in ["data", "stringData"] {
-            let known = other.and_then(|o| o.get(part));
-            let held = object.get_mut(part).and_then(Value::as_object_mut);
-            for (key, value) in held.into_iter().flat_map(|held| held.iter_mut()) {
-                let differs = known.is_some_and(|k| k.get(key) != Some(&*value));
-                *value = if differs { format!("*** ({})", digest(value)) } else { "***".to_owned() }.into();
+            let changes = diff::lines(&manifest(live, Some(applied)), &manifest(applied, Some(live)), style);
+            if changes.is_empty() {
+                (Effect::Same, title("as it is", Colour::Cyan) + &note)
+            } else {
+                (Effect::Change, title("change", Colour::Yellow) + &note + &changes)
             }
         }
     }
-    template::yaml::to_string(&object)
-}
-
-/// Says only whether two values are the same.
-fn digest(value: &Value) -> String {
-    use std::hash::{BuildHasher, Hasher, RandomState};
-    use std::sync::LazyLock;
-    static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-    let mut hasher = KEY.build_hasher();
-    hasher.write(json::to_string(value).as_bytes());
-    format!("{:08x}", hasher.finish() >> 32)
 }
 
 fn policy(block: &Value) -> String {
@@ -173,32 +94,4 @@ fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
 
 fn text<'a>(value: &'a Value, key: &str) -> &'a str {
     value.str_at(&[key]).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use object::yaml;
-
-    fn read(text: &str) -> Value {
-        yaml::parse(text.as_bytes()).unwrap_or_default()
-    }
-
-    #[test]
-    fn secrets_are_told_apart_but_not_shown() {
-        let (a, b) =
-            (read("{kind: Secret, data: {x: YQ==, y: Yg==}}"), read("{kind: Secret, data: {x: YQ==, y: Yw==}}"));
-        let (old, new) = (shown(&a, Some(&b), false), shown(&b, Some(&a), false));
-        assert!(old.contains("  x: '***'\n") || old.contains("  x: \"***\"\n") || old.contains("  x: ***\n"), "{old}");
-        assert_ne!(old, new);
-        assert!(!old.contains("YQ==") && !new.contains("Yw=="));
-        assert!(shown(&a, None, true).contains("YQ=="));
-    }
-
-    #[test]
-    fn what_a_target_says_is_put_over_what_is_there() {
-        let mut live = read("{a: {b: 1, c: 2}, d: [1]}");
-        overlay(&mut live, &read("{a: {b: 3}, d: [2], e: 4}"));
-        assert_eq!(live, read("{a: {b: 3, c: 2}, d: [2], e: 4}"));
-    }
 }
