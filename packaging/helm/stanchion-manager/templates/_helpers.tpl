@@ -1,0 +1,32 @@
+{{/* A cluster has one manager, so names do not depend on the release. Helm then rejects a second installation. */}}
+{{- define "stanchion.name" -}}
+{{ .Values.fullnameOverride | default "stanchion-manager" }}
+{{- end }}
+
+{{- define "stanchion.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (include "stanchion.name" .) }}
+{{- end }}
+
+{{- define "stanchion.selector" -}}
+app.kubernetes.io/name: {{ .Chart.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "stanchion.labels" -}}
+{{ include "stanchion.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{- define "stanchion.metadata" -}}
+name: {{ include "stanchion.name" . }}
+namespace: {{ .Release.Namespace | quote }}
+labels: {{- include "stanchion.labels" . | nindent 2 }}
+{{- end }}
+
+{{- define "stanchion.subjects" -}}
+subjects:
+- kind: ServiceAccount
+  name: {{ include "stanchion.serviceAccount" . }}
+  namespace: {{ .Release.Namespace | quote }}
+{{- end }}

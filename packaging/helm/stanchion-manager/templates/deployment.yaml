@@ -1,0 +1,72 @@
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{- include "stanchion.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicaCount }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  selector:
+    matchLabels: {{- include "stanchion.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "stanchion.labels" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      serviceAccountName: {{ include "stanchion.serviceAccount" . }}
+      # Service links would add variables with the manager's own prefix, STANCHION_.
+      enableServiceLinks: false
+      securityContext: {{ toJson .Values.podSecurityContext }}
+      {{- range $field := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
+      {{- with get $.Values $field }}
+      {{ $field }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      topologySpreadConstraints:
+      - topologyKey: kubernetes.io/hostname
+        maxSkew: 1
+        whenUnsatisfiable: ScheduleAnyway
+        labelSelector:
+          matchLabels: {{- include "stanchion.selector" . | nindent 12 }}
+      containers:
+      - name: manager
+        image: "{{ required "set image.repository to an image built from packaging/Containerfile" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+        imagePullPolicy: {{ .Values.image.pullPolicy }}
+        args:
+        - manager
+        - --manager-controllers={{ join "," .Values.controllers }}
+        - --install-kinds={{ .Values.installCRDs }}
+        - --leader-elect-resource-namespace={{ .Release.Namespace }}
+        - --metrics-listen=0.0.0.0:{{ .Values.healthCheck.port }}
+        - --webhook-listen=0.0.0.0:{{ .Values.webhookService.port }}
+        - --webhook-service={{ .Release.Namespace }}/{{ include "stanchion.name" . }}
+        - --webhook-owner=stanchion-manager-webhooks
+        - --concurrent-reconciles={{ .Values.concurrentReconciles }}
+        - --application-revision-limit={{ int .Values.applicationRevisionLimit }}
+        - --definition-revision-limit={{ int .Values.definitionRevisionLimit }}
+        - --application-re-sync-period={{ .Values.controllerArgs.reSyncPeriod }}
+        - --informer-sync-period={{ .Values.controllerArgs.informerSyncPeriod }}
+        - --kube-api-qps={{ .Values.kubeClient.qps }}
+        - --kube-api-burst={{ int .Values.kubeClient.burst }}
+        - --cluster-namespace={{ .Values.multicluster.namespace }}
+        - --log-level={{ ternary "info,manager=debug,keeper=debug,client=debug" "info" .Values.logDebug }}
+        - --log-format={{ .Values.logFormat }}
+        {{- if .Values.authentication.enabled }}
+        - --authenticate-applications
+        {{- end }}
+        {{- range .Values.extraArgs }}
+        - {{ quote . }}
+        {{- end }}
+        env: {{ toJson .Values.extraEnv }}
+        ports:
+        - name: webhook
+          containerPort: {{ .Values.webhookService.port }}
+        - name: metrics
+          containerPort: {{ .Values.healthCheck.port }}
+        readinessProbe: {{ merge (dict "httpGet" (dict "path" "/readyz" "port" "metrics")) (.Values.readinessProbe | default dict) | toJson }}
+        livenessProbe: {{ merge (dict "httpGet" (dict "path" "/healthz" "port" "metrics")) (.Values.livenessProbe | default dict) | toJson }}
+        lifecycle:
+          # Keep serving webhooks until the endpoint has been removed.
+          preStop:
+            sleep: {seconds: 5}
+        resources: {{ toJson .Values.resources }}
+        securityContext: {{ toJson .Values.securityContext }}

@@ -1,0 +1,18 @@
+apiVersion: v1
+kind: Service
+metadata: {{- include "stanchion.metadata" . | nindent 2 }}
+spec:
+  selector: {{- include "stanchion.selector" . | nindent 4 }}
+  ports:
+  - {name: webhook, port: 443, targetPort: webhook}
+  - name: metrics
+    port: {{ .Values.healthCheck.port }}
+    targetPort: metrics
+---
+# Grants nothing. It owns the webhook configurations that the manager creates, so that the garbage
+# collector removes them on uninstall, even if no manager is running.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: stanchion-manager-webhooks
+  labels: {{- include "stanchion.labels" . | nindent 4 }}

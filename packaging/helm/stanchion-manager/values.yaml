@@ -1,0 +1,80 @@
+# Values that KubeVela's vela-core chart also has use the same names.
+
+image:
+  # Required. Build the image from packaging/Containerfile.
+  repository: ""
+  # Defaults to the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+fullnameOverride: ""
+
+# Every replica serves the webhooks. The leader also runs the controllers.
+replicaCount: 2
+controllers: [tenancy, applications]
+# Install missing CRDs at startup. CRDs from Capsule or KubeVela are never changed.
+installCRDs: true
+
+concurrentReconciles: 4
+applicationRevisionLimit: 10
+definitionRevisionLimit: 20
+controllerArgs:
+  reSyncPeriod: 5m
+  informerSyncPeriod: 10h
+# Request rate limit for each cluster. A qps of 0 disables it.
+kubeClient:
+  qps: 400
+  burst: 600
+authentication:
+  # Deploy each Application with the permissions of the user who wrote it.
+  enabled: false
+multicluster:
+  # Namespace of the Secrets that hold the credentials of managed clusters.
+  namespace: vela-system
+logDebug: false
+logFormat: json
+extraArgs: []
+extraEnv: []
+
+webhookService:
+  port: 9443
+# Serves /healthz, /readyz and /metrics.
+healthCheck:
+  port: 9440
+readinessProbe:
+  periodSeconds: 5
+livenessProbe:
+  initialDelaySeconds: 10
+  periodSeconds: 10
+
+serviceAccount:
+  create: true
+  name: ""
+  annotations: {}
+rbac:
+  create: true
+  # Applications, replications and permits can contain objects of any kind.
+  # To restrict them, disable this and list the allowed kinds in extraRules.
+  clusterAdmin: true
+  extraRules: []
+
+podDisruptionBudget:
+  enabled: true
+  maxUnavailable: 1
+resources:
+  requests: {cpu: 50m, memory: 64Mi}
+  limits: {memory: 1Gi}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+podAnnotations: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
