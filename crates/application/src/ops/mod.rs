@@ -2,6 +2,7 @@
 
 pub mod adopt;
 pub mod delete;
+pub mod detach;
 pub mod diff;
 pub mod dry_run;
 pub mod endpoints;
