@@ -1,6 +1,6 @@
 //! Flags of the Application controller, named like KubeVela's.
 
-use crate::cluster::Connections;
+use super::rate_limit;
 use clap::Args as ClapArgs;
 use manager::application::Options;
 use manager::application::clusters::names::NAMESPACE;
@@ -34,6 +34,9 @@ pub struct Args {
     /// Deploy each Application with the permissions of the user who wrote it
     #[arg(long, env = "STANCHION_AUTHENTICATE_APPLICATIONS")]
     pub authenticate_applications: bool,
+
+    #[command(flatten)]
+    pub(super) rate_limit: rate_limit::Args,
 }
 
 impl Args {
@@ -41,7 +44,7 @@ impl Args {
     pub fn options(&self) -> Options {
         let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
         Options {
-            connector: Some(Arc::new(Connections)),
+            connector: Some(Arc::new(self.rate_limit)),
             cluster_namespace: self.cluster_namespace.clone(),
             resync: self.application_re_sync_period,
             workers: self.concurrent_reconciles.into(),

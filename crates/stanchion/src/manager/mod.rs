@@ -2,6 +2,7 @@
 
 mod applications;
 mod election;
+mod rate_limit;
 mod webhooks;
 
 use crate::cluster::{ClusterArgs, Failure};
@@ -134,8 +135,10 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
         applications: args.applications.options(),
         ..manager::Options::default()
     };
+    // Leader election bypasses the limit, so that a backlog cannot cost the Lease.
+    let limited = client.wrap_transport(|transport| args.applications.rate_limit.limit(transport));
     let opened = tokio::select! {
-        opened = Manager::open(client.clone(), options) => {
+        opened = Manager::open(limited, options) => {
             opened.map_err(|error| format!("failed to install CRDs: {error}; to skip this, set --install-kinds=false"))?
         }
         () = &mut stop => return Ok(()),
