@@ -7,7 +7,7 @@ use crate::admission::registration::{MUTATING, NAME, VALIDATING, configurations,
 use crate::{Admission, Error};
 use client::cache::Selection;
 use client::resources::{NAMESPACES, SECRETS};
-use client::{Cache, Client, Patch, PatchParams, Resource};
+use client::{Cache, Client, DeleteParams, Patch, PatchParams, Resource};
 use object::{Value, map};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -102,6 +102,11 @@ impl Registrar {
                 wanted.set_at(&OWNERS, owners.clone());
             }
             let live = api.find("", NAME).await?;
+            if let Some(live) = live.as_ref().filter(|live| !self.admission.families.tenancy && guards_namespaces(live))
+            {
+                // The binding that lets tenant owners write namespaces is owned by this configuration, and must go with it.
+                api.delete("", NAME, &DeleteParams::background().with_uid(live.meta_str("uid"))).await?;
+            }
             if live.is_some_and(|live| is_as_wanted(&live, &wanted) && live.at(&OWNERS) == owners.as_ref()) {
                 continue;
             }
@@ -152,4 +157,9 @@ impl Registrar {
             let _ = tokio::time::timeout(wait, changed.notified()).await;
         }
     }
+}
+
+fn guards_namespaces(configuration: &Value) -> bool {
+    let webhooks = configuration.get("webhooks").and_then(Value::as_array).unwrap_or_default();
+    webhooks.iter().filter_map(|webhook| webhook.str_at(&["name"])).any(|name| name.starts_with("namespaces."))
 }
