@@ -113,6 +113,7 @@ impl WebhookClient {
         body: Vec<u8>,
         timeout: Duration,
     ) -> Result<Value, String> {
+        let timeout = crate::request::deadline::remaining().map_or(timeout, |left| left.min(timeout));
         let transport = self.transport(&config.bundle)?;
         let call = self.within(&transport, timeout);
         let url = config.url();
