@@ -5,7 +5,7 @@
 
 pub use crate::definition::Definition;
 
-use crate::discovery::Pages;
+use crate::discovery_cache::Pages;
 use crate::strategy::Strategy;
 use std::collections::BTreeMap;
 use std::fmt;

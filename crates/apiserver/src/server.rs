@@ -12,6 +12,7 @@ use crate::catalogue::{Catalogue, Group, Resource, Version};
 use crate::controllers::{definitions, first_objects, lives::Lives, namespaces, others, own_service};
 use crate::conversion::{Converter, NoConverter};
 use crate::debug::Verbosity;
+use crate::generated::Clock;
 use crate::handlers;
 use crate::limits::{Limits, Seat, Turnstiles};
 use crate::metrics::{self, Metrics};
@@ -33,9 +34,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 use store::Store;
 use tokio::sync::watch;
-
-/// Tells the time; tests bring their own.
-pub type Clock = Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
 
 /// How a server is to behave.
 #[derive(Clone)]
@@ -255,7 +253,8 @@ impl Server {
 
     /// Answers a request for something else than a resource.
     async fn page(&self, parts: &http::request::Parts, info: &RequestInfo, body: &Bytes) -> Result<Response, Failure> {
-        let pages = [crate::discovery::respond, crate::openapi::respond, crate::health::respond, crate::auth::respond];
+        let pages =
+            [crate::discovery::respond, crate::openapi::respond, crate::health::respond, crate::openid::respond];
         let page = pages.iter().find_map(|page| page(self, info, parts));
         if let Some(page) = page.or_else(|| crate::debug::respond(self, info, body)) {
             return Ok(page);

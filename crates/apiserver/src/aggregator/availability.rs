@@ -124,7 +124,7 @@ async fn record(server: &Server, backend: &Backend, outcome: Result<Observed, Un
         Err(why) => (Observed { available: false, ..Observed::clone(&backend.observed.load()) }, "False", why),
     };
     backend.observed.store(Arc::new(observed));
-    let now = crate::handlers::time((server.options.clock)());
+    let now = crate::generated::time((server.options.clock)());
     let update = |object: &Value| {
         let mut conditions = object.sub("status").list("conditions").to_vec();
         set_condition(&mut conditions, "Available", status, reason, &message, &now);

@@ -11,9 +11,9 @@ pub use webhook::{Receiver, Settings, Unsent, Webhook};
 
 use crate::answer::{Body, Response};
 use crate::auth::UserInfo;
+use crate::generated::Clock;
 use crate::request::RequestInfo;
 use crate::request::body::{self, Language};
-use crate::server::Clock;
 use bytes::Bytes;
 use http::HeaderValue;
 use http::request::Parts;
@@ -286,7 +286,7 @@ impl Entry {
 fn id(parts: &Parts) -> String {
     let given = parts.headers.get(ID).and_then(|v| v.to_str().ok()).unwrap_or_default();
     if given.is_empty() || given.len() > MAX_ID {
-        return crate::handlers::uid().unwrap_or_default();
+        return crate::generated::uid().unwrap_or_default();
     }
     given.to_owned()
 }

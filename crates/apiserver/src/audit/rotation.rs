@@ -1,7 +1,7 @@
 //! The audit log's file, and those that it was before: at its largest size it is renamed by the time, and a new one begun
 //! (as upstream's log does, under the same names).
 
-use crate::server::Clock;
+use crate::generated::Clock;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

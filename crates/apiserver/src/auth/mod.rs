@@ -5,7 +5,6 @@ mod certificate_request;
 pub mod impersonation;
 mod issued_certificates;
 mod oidc;
-mod pages;
 mod service_accounts;
 mod tokens;
 
@@ -13,7 +12,6 @@ pub use certificate::{Certified, Subject, user_of_certificate};
 pub use certificate_request::{check_request, request_der};
 pub(crate) use issued_certificates::check_certificates;
 pub use oidc::{Oidc, OidcOptions};
-pub(crate) use pages::respond;
 pub use service_accounts::{Bound, Claims, KeyError, ServiceAccounts, SigningKey, TokenOptions, VerifyingKey};
 pub use tokens::{StaticTokens, TokenFileError};
 

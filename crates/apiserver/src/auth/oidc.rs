@@ -4,7 +4,7 @@
 //! its audience, its times and its signature are good.
 
 use super::UserInfo;
-use crate::server::Clock;
+use crate::generated::Clock;
 use crate::webhooks::WebhookClient;
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as BASE64};

@@ -5,8 +5,8 @@ mod keys;
 pub use keys::{KeyError, SigningKey, VerifyingKey};
 
 use super::{UserInfo, service_account_groups};
+use crate::generated::Clock;
 use crate::registry::Stored;
-use crate::server::Clock;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use object::{Map, Value, json, map};

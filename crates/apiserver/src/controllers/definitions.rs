@@ -8,7 +8,7 @@ use crate::Server;
 use crate::answer::Failure;
 use crate::catalogue::Resource;
 use crate::definition;
-use crate::handlers::time;
+use crate::generated::time;
 use crate::registry;
 use crate::strategy::Part;
 use jiff::Timestamp;

@@ -4,7 +4,7 @@
 
 use crate::Server;
 use crate::answer::Failure;
-use crate::handlers::time;
+use crate::generated::time;
 use crate::registry::{self, Stored};
 use kinds::read::Read;
 use object::{Map, Value, map};

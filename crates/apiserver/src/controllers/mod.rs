@@ -16,7 +16,7 @@ use crate::Server;
 use crate::allocation::is_services;
 use crate::answer::Outcome;
 use crate::catalogue::Resource;
-use crate::handlers::{time, uid};
+use crate::generated::{time, uid};
 use crate::registry::{self, Stored};
 use object::{Map, Value};
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::Server;
 use crate::admission::NAMESPACES;
 use crate::answer::Failure;
-use crate::handlers::{time, uid};
+use crate::generated::{time, uid};
 use crate::registry::Stored;
 use jiff::Timestamp;
 use object::{Value, map};

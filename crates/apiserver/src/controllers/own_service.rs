@@ -3,7 +3,7 @@
 use super::service_addresses;
 use crate::Server;
 use crate::answer::Failure;
-use crate::handlers::{time, uid};
+use crate::generated::{time, uid};
 use crate::registry::{self, Stored};
 use kinds::admission::service_ips::family_of;
 use object::{Map, Value, map};

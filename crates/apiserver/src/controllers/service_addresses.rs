@@ -7,7 +7,7 @@
 use crate::Server;
 use crate::allocation::{ADDRESSES, SERVICES, ranges};
 use crate::answer::{Failure, Outcome};
-use crate::handlers::time;
+use crate::generated::time;
 use crate::registry::{self, Stored};
 use http::Method;
 use kinds::admission::service_ips;

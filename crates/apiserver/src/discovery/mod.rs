@@ -8,6 +8,8 @@ mod merged;
 use crate::Server;
 use crate::answer::{Body, Failure, Response, bytes_of_type, json_value};
 use crate::catalogue::{Catalogue, Group, Resource};
+use crate::discovery_cache::Page;
+pub use crate::discovery_cache::Pages;
 use crate::request::RequestInfo;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -20,20 +22,6 @@ use std::sync::{Arc, OnceLock};
 
 /// The media type of the aggregated form.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
-
-/// The aggregated documents of one catalogue, made when first asked for.
-#[derive(Clone, Debug, Default)]
-pub struct Pages {
-    core: OnceLock<Page>,
-    groups: OnceLock<Page>,
-}
-
-/// A document as it is sent, with its entity tag.
-#[derive(Clone, Debug)]
-struct Page {
-    bytes: Bytes,
-    tag: String,
-}
 
 /// The answer, if the path is one of these pages. Every method gets it, as upstream's router has it.
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {

@@ -56,7 +56,7 @@ async fn bind(request: &Request<'_>, name: &str, binding: &Value, dry_run: bool)
     let pods = request.catalogue.resource("", "v1", "pods");
     let pods = pods.ok_or_else(|| Failure::from(Status::internal("pods are not known")))?;
     let key = registry::key(pods, &request.info.namespace, name);
-    let time = super::time(request.now);
+    let time = crate::generated::time(request.now);
     let mut refusal = None;
     let bound = server
         .rewrite(&key, |pod| {

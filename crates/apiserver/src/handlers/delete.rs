@@ -1,7 +1,6 @@
 //! Deleting objects.
 
 use super::Request;
-use super::create::time;
 use super::list;
 use super::present::{self, Shown};
 use super::write;
@@ -9,6 +8,7 @@ use crate::admission::{Attributes, PROTECTED};
 use crate::allocation::is_services;
 use crate::answer::{Failure, Outcome, Response};
 use crate::controllers::definitions;
+use crate::generated::time;
 use crate::registry::{self, place};
 use crate::request::Verb;
 use crate::request::deadline;

@@ -200,7 +200,7 @@ fn take(budget: &mut Value, pod: &str, now: jiff::Timestamp) -> Outcome<()> {
         let status = Status::new(429, "TooManyRequests", VIOLATION).with_cause("DisruptionBudget", "", why);
         return Err(status.into());
     }
-    let time = super::time(now);
+    let time = crate::generated::time(now);
     budget.set_at(&["status", "disruptionsAllowed"], Value::Int(allowed - 1));
     budget.set_at(&["status", "disruptedPods", pod], time.as_str().into());
     if allowed == 1 {
@@ -236,7 +236,7 @@ async fn remove(request: &mut Request<'_>, wanted: &DeleteOptions, version: Opti
 /// Sets the condition `DisruptionTarget`. Gives the pod's version then.
 async fn mark(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outcome<u64> {
     let server = request.server;
-    let time = super::time(request.now);
+    let time = crate::generated::time(request.now);
     let mut refusal = None;
     let marked = server
         .rewrite(key, |pod| {

@@ -25,8 +25,6 @@ mod update;
 mod watch;
 mod write;
 
-pub(crate) use create::{random_suffix, time, uid};
-
 use crate::Server;
 use crate::answer::{Failure, Outcome, Response, Warnings};
 use crate::auth::UserInfo;

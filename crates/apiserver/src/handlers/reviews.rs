@@ -109,7 +109,7 @@ fn who_am_i(request: &Request<'_>) -> Value {
     Value::Object(map! {
         "apiVersion" => request.resource.api_version(),
         "kind" => "SelfSubjectReview",
-        "metadata" => map! { "creationTimestamp" => super::time(request.now) },
+        "metadata" => map! { "creationTimestamp" => crate::generated::time(request.now) },
         "status" => map! { "userInfo" => user_info(request.user) },
     })
 }

@@ -58,7 +58,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     if given_namespace.is_empty() {
         meta.insert("namespace", request.info.namespace.as_str());
     }
-    meta.insert("creationTimestamp", super::time(request.now));
+    meta.insert("creationTimestamp", crate::generated::time(request.now));
     let seconds = object.at(&["spec", "expirationSeconds"]).and_then(Value::as_int).unwrap_or(SECONDS);
     let errors = invalid(seconds);
     if !errors.is_empty() {
@@ -72,7 +72,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
         pod: None,
         secret: None,
         node: None,
-        id: super::uid()?,
+        id: crate::generated::uid()?,
     };
     bind(request, &object, &name, &mut claims).await?;
     if let Some(limit) = signer.max_seconds().filter(|limit| seconds > *limit) {
@@ -83,7 +83,10 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let token = signer.sign(&claims).map_err(Status::internal)?;
     let end = request.now.as_second().saturating_add(claims.seconds);
     let end = jiff::Timestamp::from_second(end).unwrap_or(request.now);
-    object.set_at(&["status"], Value::Object(map! { "expirationTimestamp" => super::time(end), "token" => token }));
+    object.set_at(
+        &["status"],
+        Value::Object(map! { "expirationTimestamp" => crate::generated::time(end), "token" => token }),
+    );
     // Not of the resource's version: the answer says what it is itself.
     Ok(present::finish(request.form, 201, json::to_vec(&object)))
 }

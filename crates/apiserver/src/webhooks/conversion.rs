@@ -6,7 +6,7 @@
 use super::client::{ClientConfig, WebhookClient};
 use super::review::Review;
 use crate::conversion::Converter;
-use crate::handlers::uid;
+use crate::generated::uid;
 use object::field::{Path, aggregate};
 use object::metadata::{validate_annotations, validate_labels};
 use object::{Map, Value, go, json, map};

@@ -1,17 +1,13 @@
 //! The server's own certificates: an authority, the server's certificate and the administrator's, written once to the
 //! data directory and renewed before they end.
 
-use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType,
-};
+use manager::certificates::{authority_params, names_of, params, server_params};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
 use std::fs;
 use std::io::Write;
-use std::net::IpAddr;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use time::{Duration, OffsetDateTime};
-use x509_parser::prelude::X509Certificate;
 
 /// How long the authority is good for.
 const AUTHORITY_LIFE: Duration = Duration::days(3650);
@@ -134,27 +130,6 @@ fn is_of(certificate: &str, key: &KeyPair) -> bool {
     pem.parse_x509().map_or(true, |c| *c.subject_pki.subject_public_key.data == *key.public_key_raw())
 }
 
-/// The host names and addresses that a certificate is for.
-pub fn names_of(certificate: &X509Certificate<'_>) -> Vec<String> {
-    match certificate.subject_alternative_name() {
-        Ok(Some(extension)) => extension.value.general_names.iter().filter_map(general_name).collect(),
-        _ => Vec::new(),
-    }
-}
-
-fn general_name(name: &x509_parser::extensions::GeneralName<'_>) -> Option<String> {
-    use x509_parser::extensions::GeneralName;
-    match name {
-        GeneralName::DNSName(name) => Some((*name).to_owned()),
-        GeneralName::IPAddress(bytes) => match bytes.len() {
-            4 => <[u8; 4]>::try_from(*bytes).ok().map(|b| IpAddr::from(b).to_string()),
-            16 => <[u8; 16]>::try_from(*bytes).ok().map(|b| IpAddr::from(b).to_string()),
-            _ => None,
-        },
-        _ => None,
-    }
-}
-
 fn key(file: &Path) -> Result<KeyPair, PkiError> {
     KeyPair::generate().map_err(at(file))
 }
@@ -162,48 +137,6 @@ fn key(file: &Path) -> Result<KeyPair, PkiError> {
 fn at(path: &Path) -> impl FnOnce(rcgen::Error) -> PkiError {
     let path = path.to_owned();
     move |source| PkiError::Certificate { path, source }
-}
-
-fn params(common_name: &str, organisation: Option<&str>, now: OffsetDateTime, life: Duration) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    let mut name = DistinguishedName::new();
-    if let Some(organisation) = organisation {
-        name.push(DnType::OrganizationName, organisation);
-    }
-    name.push(DnType::CommonName, common_name);
-    params.distinguished_name = name;
-    // A clock that is a little behind must not refuse a certificate just made.
-    params.not_before = now - Duration::hours(1);
-    params.not_after = now + life;
-    params
-}
-
-/// An authority of this name.
-pub fn authority_params(name: &str, now: OffsetDateTime, life: Duration) -> CertificateParams {
-    let mut params = params(name, None, now, life);
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::CrlSign];
-    params
-}
-
-/// A server's certificate: its own name, and the host names and addresses that it is for.
-pub fn server_params(
-    name: &str,
-    now: OffsetDateTime,
-    life: Duration,
-    names: &[String],
-) -> Result<CertificateParams, rcgen::Error> {
-    let mut params = params(name, None, now, life);
-    for name in names {
-        params.subject_alt_names.push(match name.parse::<IpAddr>() {
-            Ok(address) => SanType::IpAddress(address),
-            Err(_) => SanType::DnsName(name.as_str().try_into()?),
-        });
-    }
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-    params.use_authority_key_identifier_extension = true;
-    Ok(params)
 }
 
 fn admin_params(now: OffsetDateTime) -> CertificateParams {

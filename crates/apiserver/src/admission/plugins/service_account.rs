@@ -2,7 +2,7 @@
 
 use super::{Asked, Plugin};
 use crate::answer::Outcome;
-use crate::handlers::random_suffix;
+use crate::generated::random_suffix;
 use kinds::admission::service_account as rules;
 use object::{Value, go};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use super::Refusal;
 use super::configured::Hook;
 use crate::answer::Failure;
-use crate::handlers::uid;
+use crate::generated::uid;
 use crate::webhooks::{Review, WebhookClient};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,4 +1,4 @@
-//! What others need to check the tokens of service accounts.
+//! OpenID discovery and the key set for ServiceAccount tokens.
 
 use crate::Server;
 use crate::answer::{Response, bytes_of_type, json_value};
