@@ -14,8 +14,10 @@
 pub mod admission;
 pub mod api;
 mod controller;
+mod cue_template;
 pub mod definition;
 pub mod dispatch;
+pub mod egress;
 pub mod gc;
 pub mod health;
 pub mod multicluster;

@@ -1,5 +1,6 @@
 //! Admission for Applications.
 
+mod definitions;
 pub mod identity;
 mod validation;
 
@@ -28,5 +29,8 @@ pub fn validating_webhooks(user: &str) -> Vec<Value> {
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
     // Finalizers can be removed while the manager is down.
     let is_live = condition("not-terminating", "!has(object.metadata.deletionTimestamp)".to_owned());
-    vec![webhook("applications", writes, vec![not_the_manager(user), is_live])]
+    vec![
+        webhook("applications", writes, vec![not_the_manager(user), is_live.clone()]),
+        webhook("definitions", definitions::writes(), vec![not_the_manager(user), is_live]),
+    ]
 }

@@ -49,7 +49,9 @@ impl Expression {
     pub fn value(&self, variables: &[(&str, &Value)]) -> Result<Value, String> {
         let variables: Vec<(&str, Cel<'_>)> =
             variables.iter().map(|(name, value)| (*name, cel_object::dynamic(value))).collect();
-        let result = self.0.eval(variables.as_slice(), Limits::cost(COST)).result.map_err(|error| error.to_string())?;
+        let evaluation = self.0.eval(variables.as_slice(), Limits::cost(COST));
+        budget::charge_work(evaluation.cost)?;
+        let result = evaluation.result.map_err(|error| error.to_string())?;
         cel_object::json(&result)
     }
 

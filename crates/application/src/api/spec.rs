@@ -131,6 +131,10 @@ pub(crate) fn given(outputs: &[(String, String)], output: &Value) -> Map {
             field::at(output, &path).or_else(of_workload).cloned()
         })
     };
+    let value = |source: &str| {
+        let source = source.replace(".$returns.", ".");
+        value(&source).or_else(|| crate::cue_template::expression(&source, output).ok())
+    };
     outputs.iter().filter_map(|(name, path)| Some((name.as_str(), value(path)?))).collect()
 }
 
@@ -138,7 +142,8 @@ pub(crate) fn given(outputs: &[(String, String)], output: &Value) -> Map {
 pub(crate) fn filled(inputs: &[(String, String)], given: &Map, mut properties: Value) -> Value {
     for (from, key) in inputs.iter().filter(|(_, key)| !key.is_empty()) {
         let key = key.strip_prefix("properties.").unwrap_or(key);
-        if let Some(value) = given.get(from) {
+        let nested = || from.split_once('.').and_then(|(name, path)| field::at(given.get(name)?, &field::steps(path)));
+        if let Some(value) = given.get(from).or_else(nested) {
             field::put(&mut properties, &field::steps(key), value.clone());
         }
     }

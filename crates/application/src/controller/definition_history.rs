@@ -12,6 +12,8 @@ use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::spec::{components, text, versioned};
 use crate::definition::kind::DefinitionKind;
 use crate::definition::revisions::{DefinitionRevision, new, revision_name, revision_of, surplus};
+use crate::definition::{schema_config_map, validate};
+use crate::render::schematic::Schematic;
 use runtime::runner::Reconciler;
 use runtime::status::is_deleted;
 
@@ -49,6 +51,7 @@ impl Revisions {
             api.list(namespace, &params).await?.items.iter().map(DefinitionRevision::read).collect();
         let patch = match revision_of(definition, &known) {
             Ok((revision, is_new)) => {
+                let schema = Schematic::of(definition).and_then(|schematic| schematic.parameter_schema());
                 if is_new {
                     match api.create(namespace, &new(of, definition, &revision)).await {
                         // Another definition of that name, but of another kind, has it.
@@ -69,7 +72,14 @@ impl Revisions {
                     "revision" => revision.number,
                     "revisionHash" => revision.hash.as_str(),
                 };
-                let mut status = condition(true, "");
+                let problem = validate(definition).err();
+                let mut status = condition(problem.is_none(), problem.as_deref().unwrap_or_default());
+                if let Ok(schema) = &schema {
+                    for owner in [definition, &api.get(namespace, &revision.name).await?] {
+                        schema_config_map::publish(client, of, owner, schema).await?;
+                    }
+                    status.insert("configMapRef", schema_config_map::name(of, name));
+                }
                 status.insert("latestRevision", latest);
                 status
             }

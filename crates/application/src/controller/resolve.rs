@@ -99,9 +99,12 @@ impl Controller {
         if let Some(revision) = reported.filter(|it| it.hash == version.hash && is_run(application, it)) {
             return Ok((version, Some(revision)));
         }
-        // KubeVela does not label its revisions with the namespace.
-        let is_foreign =
-            |it: &&Revision| it.publish_version.is_empty() && it.object.label(names::APP_NAMESPACE).is_none();
+        // KubeVela does not label its revisions with the namespace. With `autoUpdate`, the digest covers the built-in
+        // definitions, which differ between releases.
+        let is_foreign = |it: &&Revision| {
+            it.publish_version.is_empty()
+                && (it.object.label(names::APP_NAMESPACE).is_none() || auto_updates(application))
+        };
         if revisions.iter().filter(is_foreign).any(|revision| revision.name == latest("name")) {
             let inherited = match Revision::fetch(&self.client, application.namespace(), latest("name")).await {
                 // A damaged revision must not block new versions.

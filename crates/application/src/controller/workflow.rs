@@ -92,8 +92,7 @@ impl Controller {
                     break;
                 }
                 tried.push(&step.name);
-                let outcome = executor.execute(step, run, dispatcher).await;
-                run.note(step, outcome, self.now());
+                executor.attempt(step, run, dispatcher, self.now()).await;
             }
         }
         run.settle(plan, self.now());

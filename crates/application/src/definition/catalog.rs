@@ -31,7 +31,7 @@ pub const SYSTEM_NAMESPACE: &str = "vela-system";
 /// Types of components that need no definition.
 const BUILT_IN: [&str; 2] = ["k8s-objects", "ref-objects"];
 /// Types of steps that have none.
-const BUILT_IN_STEPS: [&str; 4] = ["apply-component", "deploy", "step-group", "suspend"];
+pub(crate) const BUILT_IN_STEPS: [&str; 4] = ["apply-component", "deploy", "step-group", "suspend"];
 
 /// What applications name that is outside of them.
 const OUTSIDE: [&Resource; 2] = [&WORKFLOWS, &POLICIES];
@@ -454,7 +454,10 @@ impl Known {
 
     /// Returns whether `other` has the same component and trait definitions.
     pub(crate) fn has_same_templates(&self, other: &Known) -> bool {
-        let content = |definition: &Value| recorded(definition).get("spec").cloned().unwrap_or_default();
+        // An upgrade of Stanchion does not count as a change of the built-in definitions.
+        let content = |definition: &Value| {
+            recorded(definition).get("spec").filter(|_| !library::is_built_in(definition)).cloned().unwrap_or_default()
+        };
         [(&self.components, &other.components), (&self.traits, &other.traits)].iter().all(|(ours, theirs)| {
             ours.iter()
                 .all(|(kind, it)| theirs.get(kind).is_some_and(|other| spec::equivalent(&content(it), &content(other))))

@@ -1,42 +1,105 @@
-//! The definitions that come with the program, under the names of those that KubeVela's chart brings: Applications that
-//! are written for these need no others. A definition of the same name in the cluster takes the place of one of these.
+//! The built-in definitions. They have the names and parameters of those in KubeVela's chart. A definition of the same
+//! name in the cluster takes precedence. Each group is parsed when it is first needed.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
-use object::Value;
+use object::{Map, Value, map};
 
+use super::file;
 use super::kind::DefinitionKind;
+use crate::cue_template::{Role, Template, schema};
 
 #[cfg(test)]
 mod tests;
 
 type ByName = BTreeMap<String, Arc<Value>>;
 
-static COMPONENTS: LazyLock<ByName> = LazyLock::new(|| read(include_bytes!("library/components.yaml")));
-static TRAITS: LazyLock<ByName> = LazyLock::new(|| read(include_bytes!("library/traits.yaml")));
+static COMPONENTS: LazyLock<ByName> = LazyLock::new(|| from_yaml(include_bytes!("library/components.yaml")));
+static TRAITS: LazyLock<ByName> = LazyLock::new(|| from_yaml(include_bytes!("library/traits.yaml")));
+static CUE_TRAITS: LazyLock<ByName> = LazyLock::new(|| from_cue(TRAIT_FILES));
+static STEPS: LazyLock<ByName> = LazyLock::new(|| from_cue(STEP_FILES));
 
-/// The definitions of a file; a file that comes with the program is read in a test.
-fn read(file: &[u8]) -> ByName {
-    let all = runtime::crds::parse(file).unwrap_or_default();
-    all.into_iter().map(|definition| (definition.name().to_owned(), Arc::new(definition))).collect()
-}
+const TRAIT_FILES: &[&str] = &[
+    include_str!("library/traits/container-ports.cue"),
+    include_str!("library/traits/k8s-update-strategy.cue"),
+    include_str!("library/traits/lifecycle.cue"),
+    include_str!("library/traits/podsecuritycontext.cue"),
+    include_str!("library/traits/securitycontext.cue"),
+    include_str!("library/traits/service-binding.cue"),
+    include_str!("library/traits/startup-probe.cue"),
+    include_str!("library/traits/topologyspreadconstraints.cue"),
+];
 
-/// All definitions of a kind, by name.
-fn of(kind: DefinitionKind) -> Option<&'static ByName> {
+const STEP_FILES: &[&str] = &[
+    include_str!("library/steps/apply-deployment.cue"),
+    include_str!("library/steps/check-metrics.cue"),
+    include_str!("library/steps/clean-jobs.cue"),
+    include_str!("library/steps/collect-service-endpoints.cue"),
+    include_str!("library/steps/create-config.cue"),
+    include_str!("library/steps/delete-config.cue"),
+    include_str!("library/steps/export-data.cue"),
+    include_str!("library/steps/export-service.cue"),
+    include_str!("library/steps/list-config.cue"),
+    include_str!("library/steps/notification.cue"),
+    include_str!("library/steps/print-message-in-status.cue"),
+    include_str!("library/steps/read-config.cue"),
+    include_str!("library/steps/request.cue"),
+    include_str!("library/steps/restart-workflow.cue"),
+    include_str!("library/steps/webhook.cue"),
+];
+
+/// Returns the built-in definition of a name.
+pub(crate) fn find(kind: DefinitionKind, name: &str) -> Option<&'static Arc<Value>> {
     match kind {
-        DefinitionKind::Component => Some(&COMPONENTS),
-        DefinitionKind::Trait => Some(&TRAITS),
-        DefinitionKind::Policy | DefinitionKind::WorkflowStep => None,
+        DefinitionKind::Component => COMPONENTS.get(name),
+        DefinitionKind::Trait => TRAITS.get(name).or_else(|| CUE_TRAITS.get(name)),
+        DefinitionKind::WorkflowStep => STEPS.get(name),
+        DefinitionKind::Policy => None,
     }
 }
 
-/// The definition of a name, if there is one.
-pub(crate) fn find(kind: DefinitionKind, name: &str) -> Option<&'static Arc<Value>> {
-    of(kind)?.get(name)
+/// Returns all built-in definitions that have a template: components, then traits, then workflow steps.
+pub fn all() -> impl Iterator<Item = &'static Value> {
+    [&COMPONENTS, &TRAITS, &CUE_TRAITS, &STEPS].into_iter().flat_map(|group| group.values()).map(Arc::as_ref)
 }
 
-/// All of them: of components first, each kind by name.
-pub fn all() -> impl Iterator<Item = &'static Value> {
-    DefinitionKind::ALL.into_iter().filter_map(of).flat_map(BTreeMap::values).map(Arc::as_ref)
+/// Describes the types that the controller implements itself, as definitions with a parameter schema and no template.
+pub fn native() -> Vec<Value> {
+    fn properties(schema: &Value) -> impl Iterator<Item = (&str, &Value)> {
+        schema.get("properties").and_then(Value::as_object).into_iter().flat_map(Map::iter)
+    }
+    let template = Template::compile("native", include_str!("library/native.cue"), Role::Plain);
+    let kinds = template.and_then(|template| schema::of(&template)).unwrap_or_default();
+    let mut all = Vec::new();
+    for (kind, types) in properties(&kinds) {
+        for (name, schema) in properties(types) {
+            let annotations = map! { file::DESCRIPTION => schema.str_at(&["description"]) };
+            let metadata = map! { "name" => name, "annotations" => annotations };
+            let spec = map! { "schematic" => map! { "parameterSchema" => schema.clone() } };
+            all.push(
+                map! { "apiVersion" => file::API_VERSION, "kind" => kind, "metadata" => metadata, "spec" => spec }
+                    .into(),
+            );
+        }
+    }
+    all
+}
+
+/// Returns whether a definition is built in, in this release or an earlier one. Those of a cluster have a namespace.
+pub fn is_built_in(definition: &Value) -> bool {
+    definition.namespace().is_empty()
+}
+
+// A test checks that every embedded file can be read.
+fn from_yaml(file: &[u8]) -> ByName {
+    by_name(runtime::crds::parse(file).unwrap_or_default())
+}
+
+fn from_cue(files: &[&str]) -> ByName {
+    by_name(files.iter().filter_map(|source| file::parse("built-in", source).ok()))
+}
+
+fn by_name(definitions: impl IntoIterator<Item = Value>) -> ByName {
+    definitions.into_iter().map(|definition| (definition.name().to_owned(), Arc::new(definition))).collect()
 }

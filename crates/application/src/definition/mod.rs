@@ -1,6 +1,12 @@
 //! Component, trait, policy and workflow step definitions: lookup, revisions and the built-in library.
 
 pub mod catalog;
+pub mod file;
 pub(crate) mod kind;
 pub mod library;
+pub mod parameters;
 pub(crate) mod revisions;
+pub(crate) mod schema_config_map;
+mod validation;
+
+pub use validation::validate;

@@ -325,6 +325,20 @@ impl Dispatcher<'_> {
         self.save(true).await
     }
 
+    /// Records that a workflow step has deleted an object, if it is tracked.
+    pub(crate) async fn record_deletion(&mut self, entry: &Entry) -> Result<(), String> {
+        let key = entry.key();
+        if !self.kept().contains_key(&key) {
+            return Ok(());
+        }
+        let is_in_root = self.trackers.root.iter().flat_map(|root| &root.entries).any(|known| known.key() == key);
+        let tracker = if is_in_root { &mut self.trackers.root } else { &mut self.trackers.current };
+        if tracker.as_mut().is_some_and(|tracker| tracker.record_deletion(entry)) {
+            self.save(!is_in_root).await?;
+        }
+        Ok(())
+    }
+
     /// Brings a tracker that was archived, or of another version, back as the current one.
     ///
     /// # Errors

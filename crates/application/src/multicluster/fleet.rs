@@ -100,6 +100,8 @@ pub struct Fleet {
     pub(crate) listener: OnceLock<Listener>,
     /// What the running reconciliations have observed in the clusters.
     pub(crate) journal: Journal,
+    /// The response of `/version` for each cluster, and when it was received.
+    pub(super) server_versions: Mutex<BTreeMap<CompactString, (std::time::Instant, Value)>>,
 }
 
 /// What is to be followed from now on, and what no longer.
@@ -184,6 +186,7 @@ impl Fleet {
             state: Mutex::default(),
             listener: OnceLock::new(),
             journal: Journal::default(),
+            server_versions: Mutex::default(),
         }
     }
 

@@ -12,6 +12,7 @@ mod fleet;
 mod observed;
 pub mod records;
 mod remote;
+mod server_version;
 
 pub use access::{Access, Credential, Route, former_names, names};
 pub use circuit::Circuit;

@@ -14,7 +14,7 @@ use crate::api::spec::{self, Component, components, list, text};
 use crate::definition::catalog::{Catalogue, Known};
 use crate::policy::placement;
 use crate::policy::transform::{self, Shaped};
-use crate::render::{Context, render_step};
+use crate::render::{Context, render_policy};
 use crate::workflow::{self, Plan};
 
 /// The reason why a spec cannot be deployed.
@@ -134,8 +134,13 @@ impl Version {
         let mut objects = Vec::new();
         for policy in list(&self.application, &["spec", "policies"]) {
             if let Some(definition) = self.definitions.output_policy(&text(policy, "type")) {
-                let rendered = render_step(&Component::read(policy), definition, context);
-                objects.extend(rendered.map_err(|why| why.replacen("step", "policy", 1))?);
+                objects.extend(render_policy(
+                    &Component::read(policy),
+                    definition,
+                    &self.definitions,
+                    &self.application,
+                    context,
+                )?);
             }
         }
         Ok(objects)

@@ -5,7 +5,7 @@ use object::Value;
 use super::Version;
 use crate::api::spec::{Component, bare, text};
 use crate::policy::placement::{self, Directory, Placement};
-use crate::render::{Context, Definitions, is_later, object_of_step, render};
+use crate::render::{Context, Definitions, Environment, is_deferred, is_later, object_of_step, render_in};
 use crate::workflow::Step;
 use crate::workflow::builtin::{self, StepAction};
 use crate::workflow::execute::is_skipped_by_deploy;
@@ -126,7 +126,11 @@ impl Version {
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
-        preview.objects.extend(render(component, &self.definitions, &context, None)?);
+        let environment = Environment::offline(&self.application);
+        match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
+            Err(message) if is_deferred(&message) => preview.omit(Some(name), message),
+            rendered => preview.objects.extend(rendered?),
+        }
         Ok(())
     }
 }

@@ -1,5 +1,4 @@
-//! Steps of workflows that need no definition, beside those of the engine itself: what KubeVela brings as definitions in
-//! CUE. A WorkflowStepDefinition of the same name that can be rendered here takes their place.
+//! The workflow steps that are implemented in Rust. A WorkflowStepDefinition of the same name takes precedence.
 
 use object::{Map, Value, map};
 
@@ -23,12 +22,8 @@ pub enum StepAction {
     },
 }
 
-/// Steps of KubeVela that are refused, and why.
-const REFUSED: [(&str, &[&str]); 5] = [
-    (
-        "it sends messages or requests to other systems, which is left to controllers of their own",
-        &["notification", "request", "webhook", "webhook-notification", "check-metrics"],
-    ),
+/// The steps of KubeVela's chart that are not built in, each group with the reason.
+const MISSING: [(&str, &[&str]); 3] = [
     (
         "Terraform is not supported",
         &[
@@ -40,63 +35,33 @@ const REFUSED: [(&str, &[&str]); 5] = [
         ],
     ),
     (
-        "deploy, with policies topology and override, took its place",
-        &[
-            "apply-application",
-            "apply-application-in-parallel",
-            "apply-remaining",
-            "deploy2env",
-            "deploy2runtime",
-            "multi-env",
-        ],
+        "it is deprecated; use the deploy step, or apply KubeVela's definition",
+        &["apply-application", "apply-application-in-parallel", "apply-remaining", "deploy2env", "deploy2runtime"],
     ),
-    ("it runs programs; a Job as a component, or apply-object, does that", &["build-push-image", "vela-cli"]),
-    (
-        "write the object itself, by apply-object, export2config or export2secret",
-        &[
-            "apply-deployment",
-            "clean-jobs",
-            "collect-service-endpoints",
-            "create-config",
-            "delete-config",
-            "list-config",
-            "read-config",
-            "export-data",
-            "export-service",
-            "print-message-in-status",
-            "restart-workflow",
-        ],
-    ),
+    ("it runs a vendor's image; apply KubeVela's definition to use it", &["build-push-image", "vela-cli"]),
 ];
 
 const KNOWN: [&str; 5] = ["apply-object", "depends-on-app", "export2config", "export2secret", "read-object"];
 
-/// Whether a definition takes the place of what is built in.
+/// Returns whether a definition is executed instead of the built-in step.
 pub fn replaces(definition: Option<&Value>) -> bool {
     definition.is_some_and(|definition| Schematic::of(definition).is_ok())
 }
 
-/// Whether a step can be carried out, by its definition or as a built-in one.
+/// Checks that a step has a usable definition or is built in.
 ///
 /// # Errors
 ///
-/// If it is known that it cannot; with what to do instead.
+/// The reason why the step cannot be executed.
 pub fn check(step: &Step, definition: Option<&Value>) -> Result<(), String> {
     let kind = bare(&step.kind);
-    if replaces(definition) || KNOWN.contains(&kind) {
-        return Ok(());
-    }
-    let told = |why: &str| format!("step {}: {why}", step.name);
-    if let Some((why, _)) = REFUSED.iter().find(|(_, kinds)| kinds.contains(&kind)) {
-        return Err(told(&format!(
-            "the step {kind} of KubeVela is not built in: {why}. A WorkflowStepDefinition {kind} with schematic.template or schematic.cel takes its place"
-        )));
-    }
-    match definition {
-        // Why it cannot be rendered is told when it is.
-        Some(_) => Ok(()),
-        None => Err(told(&format!("step definition {} not found, and no built-in step has that name", step.kind))),
-    }
+    let verdict = match (definition, MISSING.iter().find(|(_, kinds)| kinds.contains(&kind))) {
+        (Some(definition), _) => Schematic::of(definition).map(drop),
+        _ if KNOWN.contains(&kind) => Ok(()),
+        (_, Some((reason, _))) => Err(format!("the step {kind} of KubeVela is not built in: {reason}")),
+        _ => Err(format!("step definition {} not found, and no built-in step has that name", step.kind)),
+    };
+    verdict.map_err(|reason| format!("step {}: {reason}", step.name))
 }
 
 /// What a built-in step does; `None` if it is none.
@@ -134,7 +99,12 @@ pub fn deed(kind: &str, properties: &Value) -> Result<Option<StepAction>, String
         "export2secret" => {
             let encoded = |value: &Value| base64(value.as_str().unwrap_or_default()).into();
             let mut secret = data_object("Secret", &required("secretName")?, properties, encoded);
-            let kind = text(properties, "type");
+            let is_for_registry = text(properties, "kind") == "docker-registry";
+            let registry = properties.get("dockerRegistry").filter(|_| is_for_registry);
+            if let Some(registry) = registry {
+                secret.set_at(&["data", ".dockerconfigjson"], base64(&docker_config(registry)).into());
+            }
+            let kind = text_or("type", if is_for_registry { "kubernetes.io/dockerconfigjson" } else { "" });
             if !kind.is_empty() {
                 secret.set_at(&["type"], kind.into());
             }
@@ -154,6 +124,14 @@ fn data_object(kind: &str, name: &str, properties: &Value, form: impl Fn(&Value)
         metadata.insert("namespace", namespace);
     }
     map! { "apiVersion" => "v1", "kind" => kind, "metadata" => metadata, "data" => data }.into()
+}
+
+fn docker_config(registry: &Value) -> String {
+    let (username, password) = (text(registry, "username"), text(registry, "password"));
+    let login =
+        map! { "auth" => base64(&format!("{username}:{password}")), "username" => username, "password" => password };
+    let server = registry.str_at(&["server"]).unwrap_or("https://index.docker.io/v1/");
+    object::json::to_string(&Value::from(map! { "auths" => map! { server => login } }))
 }
 
 fn base64(text: &str) -> String {
@@ -207,13 +185,12 @@ mod tests {
     fn what_is_refused_says_what_to_do_instead() {
         let step = |kind: &str| Step { name: "s".into(), kind: kind.into(), ..Step::default() };
         let own = parse(r#"{"metadata":{"name":"notification"},"spec":{"schematic":{"template":{}}}}"#);
-        let cue = parse(r#"{"metadata":{"name":"apply-object"},"spec":{"schematic":{"cue":{}}}}"#);
+        let cue = parse(r#"{"metadata":{"name":"apply-object"},"spec":{"schematic":{"cue":{"template":""}}}}"#);
         assert_eq!(check(&step("notification"), Some(&own)), Ok(()));
         assert_eq!(check(&step("apply-object"), Some(&cue)), Ok(()));
-        assert!(replaces(Some(&own)) && !replaces(Some(&cue)) && !replaces(None));
+        assert!(replaces(Some(&own)) && replaces(Some(&cue)) && !replaces(None));
         for (kind, why) in [
-            ("notification", "step s: the step notification of KubeVela is not built in: it sends messages"),
-            ("deploy2env", "step s: the step deploy2env of KubeVela is not built in: deploy, with policies"),
+            ("deploy2env", "step s: the step deploy2env of KubeVela is not built in: it is deprecated"),
             ("share-cloud-resource", "step s: the step share-cloud-resource of KubeVela is not built in: Terraform"),
             ("mine", "step s: step definition mine not found, and no built-in step has that name"),
         ] {

@@ -32,14 +32,23 @@ fn steps(plan: &Plan, run: &Run) -> Value {
     all.into()
 }
 
-/// Whether an expression holds. It is CEL; comparisons, `&&`, `||`, `!` and parentheses are what CUE reads in the same way.
+/// Evaluates a condition as CEL or, if that fails, as CUE.
 ///
 /// # Errors
 ///
 /// If it cannot be read, or gives no boolean.
 pub(crate) fn holds(expression: &str, plan: &Plan, run: &Run, context: &Value) -> Result<bool, String> {
     let (status, inputs) = (steps(plan, run), Value::from(run.outputs.clone()));
-    Expression::new(expression, &NAMES)?.holds(&[("status", &status), ("inputs", &inputs), ("context", context)])
+    let variables = [("status", &status), ("inputs", &inputs), ("context", context)];
+    Expression::new(expression, &NAMES).and_then(|cel| cel.holds(&variables)).or_else(|error| {
+        let mut scope: Map = variables.into_iter().map(|(name, value)| (name, value.clone())).collect();
+        let step = plan.all().find(|step| step.when == expression && run.state(&step.name).phase == Phase::Pending);
+        scope.insert("parameter", step.map(|step| step.properties.clone()));
+        crate::cue_template::expression(expression, &scope.into())
+            .ok()
+            .and_then(|verdict| verdict.as_bool())
+            .ok_or(error)
+    })
 }
 
 #[cfg(test)]
@@ -63,6 +72,7 @@ mod tests {
             (r#"!(status["a-1"].timeout && inputs.x > 3) && status.b.phase == "pending""#, Ok(true)),
             (r#"context.cluster in ["local", "eu"] && status["a-1"].reason == "Timeout""#, Ok(true)),
             ("status.b.failed", Ok(false)),
+            (r#"inputs.y == _|_ && context.cluster =~ "^lo""#, Ok(true)),
             ("status.c.failed", Err("no such key: c")),
             ("inputs.x", Err("gives no boolean but a value of type integer")),
             ("nothing", Err("1:1: undeclared reference to 'nothing' (in container '')")),

@@ -30,7 +30,8 @@ pub(crate) async fn load(client: &Client, application: &Value, backend: &Value) 
 }
 
 fn parse(vars: &str) -> Result<Value, String> {
-    json::parse(vars.as_bytes()).map_err(|error| error.to_string())
+    json::parse(vars.as_bytes())
+        .or_else(|_| crate::cue_template::expression(&format!("{{\n{vars}\n}}"), &Map::new().into()))
 }
 
 /// Stores the outputs. Returns the new value of `status.workflow.contextBackend`.

@@ -17,6 +17,9 @@ impl Run {
 
     fn resumes(&self, step: &Step) -> Option<Timestamp> {
         let state = self.steps.get(&step.name).filter(|state| state.phase == Phase::Suspending)?;
+        if bare(&step.kind) != "suspend" {
+            return super::cue_step::resume_time(self, step);
+        }
         after(state, self.filled(step, step.properties.clone()).str_at(&["duration"])?)
     }
 

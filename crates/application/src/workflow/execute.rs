@@ -1,26 +1,30 @@
 //! Carrying out the steps of a workflow.
 
 use std::borrow::Cow;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use compact_str::CompactString;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{FutureExt, StreamExt, stream};
+use jiff::Timestamp;
 use keeper::Scope;
 use object::{Map, Value, map};
 use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
-use super::{Phase, Run, Step, StepOutcome};
+use super::providers::Session;
+use super::{Phase, Reason, Run, Step, StepOutcome, cue_step};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
+use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, dispatch, named, side_by_side};
 use crate::health::observe::{Brought, Live, Look, Service};
 use crate::health::{Health, NOT_APPLIED};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden, placements};
-use crate::render::{Context, Definitions, is_later, object_of_step, render, render_step};
+use crate::render::schematic::Schematic;
+use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step, upgrade};
 use crate::tracker::Entry;
 
 /// How many components are brought to one place at a time (upstream's default for `parallelism`).
@@ -40,7 +44,51 @@ pub struct Executor<'a> {
     pub services: Vec<Service>,
 }
 
+/// What a step needs when it applies a component.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Request<'a> {
+    /// Whether the live objects are needed, whatever their health.
+    pub wants_output: bool,
+    /// A patch of the rendered objects, as CUE source.
+    pub patch: Option<&'a str>,
+}
+
 impl Executor<'_> {
+    /// Makes one attempt at a step and records the result in `run`.
+    pub(crate) async fn attempt(
+        &mut self,
+        step: &Step,
+        run: &mut Run,
+        dispatcher: &mut Dispatcher<'_>,
+        now: Timestamp,
+    ) {
+        let definition = self.definitions.step(&step.kind).filter(|_| !BUILT_IN_STEPS.contains(&bare(&step.kind)));
+        let Some(template) = definition.and_then(|definition| Schematic::of(definition).ok()?.cue().cloned()) else {
+            let outcome = self.execute(step, run, dispatcher).await;
+            return run.note(step, outcome, now);
+        };
+        let before = run.state(&step.name);
+        cue_step::run(self, &template, step, run, dispatcher, now).boxed().await;
+        // KubeVela's definition neither waits for a missing dependency nor reports a failed one.
+        let properties = run.filled(step, step.properties.clone());
+        if matches!(run.state(&step.name).reason, Reason::Wait | Reason::Execute)
+            && let Ok(Some(action @ StepAction::DependOn { .. })) = builtin::deed(&step.kind, &properties)
+            && let Ok(waiting @ StepOutcome::Waiting(_)) = self.do_builtin(step, action, &properties, dispatcher).await
+        {
+            run.steps.insert(step.name.clone(), before);
+            run.note(step, waiting, now);
+        }
+    }
+
+    /// Returns the context of templates for a placement.
+    pub(super) fn context_at(&self, placement: &Placement) -> Context {
+        let mut context = Context { cluster: placement.cluster.clone(), ..self.context.clone() };
+        if !placement.namespace.is_empty() {
+            context.namespace.clone_from(&placement.namespace);
+        }
+        context
+    }
+
     /// Carries out one step.
     pub async fn execute(&mut self, step: &Step, run: &Run, dispatcher: &mut Dispatcher<'_>) -> StepOutcome {
         let outcome = match bare(&step.kind) {
@@ -57,7 +105,7 @@ impl Executor<'_> {
                 if waits && run.state(&step.name).phase == Phase::Pending {
                     return StepOutcome::Suspended(None);
                 }
-                self.deploy(&properties, run, dispatcher).await
+                self.deploy(&properties, &run.outputs, dispatcher).await
             }
             _ => match self.builtin(step, run) {
                 Ok(Some((deed, properties))) => self.do_builtin(step, deed, &properties, dispatcher).await,
@@ -92,7 +140,15 @@ impl Executor<'_> {
         if components.len() < 2 {
             return;
         }
-        let rendered = components.iter().map(|component| render(component, self.definitions, &self.context, None));
+        // A component that needs a provider call fails here and is left to its step.
+        let environment = Environment::online(self.application, None);
+        let rendered = components.iter().map(|component| {
+            let mut objects = render_in(component, self.definitions, &self.context, None, &environment)?;
+            if upgrade::concerns(component, self.definitions) {
+                upgrade::preserve(&mut objects, &dispatcher.trackers);
+            }
+            Ok(objects)
+        });
         if let Ok(objects) = rendered.collect::<Result<Vec<Vec<Value>>, String>>() {
             let writer = dispatcher.writer;
             _ = dispatch(writer, &Mutex::new(dispatcher), objects.concat()).await;
@@ -113,8 +169,15 @@ impl Executor<'_> {
         component.properties = run.filled(step, component.properties);
         let placement = Placement { cluster: self.cluster_of(properties)?, namespace: text(properties, "namespace") };
         let writer = dispatcher.writer;
-        let brought =
-            self.bring(&component, &placement, !step.outputs.is_empty(), writer, &Mutex::new(dispatcher)).await;
+        let brought = self
+            .bring(
+                &component,
+                &placement,
+                Request { wants_output: !step.outputs.is_empty(), patch: None },
+                writer,
+                &Mutex::new(dispatcher),
+            )
+            .await;
         self.note(brought)
     }
 
@@ -182,7 +245,12 @@ impl Executor<'_> {
                 };
                 dispatch(writer, &Mutex::new(dispatcher), vec![object.clone()]).await?;
                 let (service, live) = look.at(&[object], writer).await?;
-                Ok(outcome(&service, &live))
+                let mut outcome = outcome(&service, &live);
+                if let StepOutcome::Succeeded(output) = &mut outcome {
+                    // KubeVela's definitions of these steps return the object here.
+                    output.set_at(&["apply", "value"], live.output);
+                }
+                Ok(outcome)
             }
             StepAction::Read(mut wanted) => {
                 if wanted.namespace().is_empty() {
@@ -216,7 +284,7 @@ impl Executor<'_> {
     }
 
     /// The cluster that properties name, by its name of now; empty for the one in which the application is.
-    fn cluster_of(&self, properties: &Value) -> Result<String, String> {
+    pub(super) fn cluster_of(&self, properties: &Value) -> Result<String, String> {
         let cluster = text(properties, "cluster");
         if !cluster.is_empty() && !self.fleet.has(&cluster) {
             return Err(format!("failed to get cluster {cluster}: no such cluster"));
@@ -226,11 +294,11 @@ impl Executor<'_> {
 
     /// Renders, dispatches, and looks whether all is well. What cannot be brought because its cluster cannot be asked is
     /// not known to be well; that is no failure.
-    async fn bring(
+    pub(super) async fn bring(
         &self,
         component: &Component,
         placement: &Placement,
-        wants_output: bool,
+        Request { wants_output, patch }: Request<'_>,
         writer: Writer<'_>,
         dispatcher: &Mutex<&mut Dispatcher<'_>>,
     ) -> Brought {
@@ -238,11 +306,7 @@ impl Executor<'_> {
         if let Some(why) = self.fleet.trouble(&placement.cluster) {
             return away(why);
         }
-        let mut context = self.context.clone();
-        placement.cluster.clone_into(&mut context.cluster);
-        if !placement.namespace.is_empty() {
-            placement.namespace.clone_into(&mut context.namespace);
-        }
+        let context = self.context_at(placement);
         let is_later = |attached: &Attached| self.definitions.of_trait(&attached.kind).is_some_and(is_later);
         let has_later = component.traits.iter().any(is_later);
         let look = Look {
@@ -254,14 +318,16 @@ impl Executor<'_> {
             wants_output: wants_output || has_later,
         };
         let work = async {
-            let objects = render(component, self.definitions, &context, None)?;
+            let session = Session { context: &context, writer, dispatcher, started: Instant::now() };
+            let mut environment = Environment::online(self.application, patch);
+            let objects = session.render(component, self.definitions, None, &mut environment).await?;
             dispatch(writer, dispatcher, objects.clone()).await?;
             let (service, live) = look.at(&objects, writer).await?;
             if !has_later || !service.health.healthy {
                 return Ok((service, live));
             }
             // What waited for the component.
-            let objects = render(component, self.definitions, &context, Some(&live))?;
+            let objects = session.render(component, self.definitions, Some(&live), &mut environment).await?;
             dispatch(writer, dispatcher, objects.clone()).await?;
             look.at(&objects, writer).await
         };
@@ -273,7 +339,7 @@ impl Executor<'_> {
     }
 
     /// Notes what became of a component in one place.
-    fn note(&mut self, brought: Brought) -> Result<StepOutcome, String> {
+    pub(super) fn note(&mut self, brought: Brought) -> Result<StepOutcome, String> {
         let (service, live) = brought?;
         let outcome = outcome(&service, &live);
         self.services.retain(|known| (&known.name, &known.placement) != (&service.name, &service.placement));
@@ -284,10 +350,10 @@ impl Executor<'_> {
 
     /// Deploys the components to where the topologies say, as the overrides change them, everywhere at once; what depends
     /// on others after those are healthy.
-    async fn deploy(
+    pub(super) async fn deploy(
         &mut self,
         properties: &Value,
-        run: &Run,
+        variables: &Map,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<StepOutcome, String> {
         let policies = of_step(self.application, properties)?;
@@ -300,7 +366,7 @@ impl Executor<'_> {
         let dispatcher = Mutex::new(dispatcher);
         let places = placements
             .iter()
-            .map(|placement| self.deploy_to(placement, &components, (width, &run.outputs), writer, &dispatcher));
+            .map(|placement| self.deploy_to(placement, &components, (width, variables), writer, &dispatcher));
         let places = join_all(places).await;
         let mut waiting = Vec::new();
         let mut errors = Vec::new();
@@ -364,7 +430,10 @@ impl Executor<'_> {
                     let properties = filled(&component.inputs, taken, component.properties.clone());
                     taking.to_mut().properties = properties;
                 }
-                (component, self.bring(&taking, placement, wants_output, writer, dispatcher).await)
+                (
+                    component,
+                    self.bring(&taking, placement, Request { wants_output, patch: None }, writer, dispatcher).await,
+                )
             });
             let work: Vec<BoxFuture<'_, _>> = work.map(FutureExt::boxed).collect();
             let done: Vec<(&Component, Brought)> = stream::iter(work).buffered(width).collect().await;

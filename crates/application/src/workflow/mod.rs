@@ -3,8 +3,11 @@
 pub(crate) mod builtin;
 pub(crate) mod condition;
 pub(crate) mod context;
+mod cue_step;
 mod deadline;
+mod delivery;
 pub mod execute;
+mod providers;
 mod state;
 mod steps;
 

@@ -35,7 +35,7 @@ fn rows() -> Vec<Row> {
             ],
         ),
         (
-            "a definition in the cluster takes the place of one that comes along, and one in CUE is told",
+            "a definition in the cluster takes precedence over the built-in one",
             vec![
                 Create("component/webservice", "{spec: {schematic: {template: {output: {apiVersion: v1, kind: ConfigMap, data: {own: 'yes'}}}}}}".into()),
                 Up(of("webservice", "{image: nginx}", "")),
@@ -44,7 +44,7 @@ fn rows() -> Vec<Row> {
                 Gone("deployment/web"),
                 Create("component/worker", "{spec: {schematic: {cue: {template: 'output: {}'}}}}".into()),
                 Up(of("worker", "{image: nginx}", "")),
-                Says("without this definition, the one of that name that comes with Stanchion counts"),
+                Says("a rendered object has no apiVersion"),
             ],
         ),
         (

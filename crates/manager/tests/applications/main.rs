@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod cue;
 mod definitions;
 mod election;
 mod fixture;

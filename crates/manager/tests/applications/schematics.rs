@@ -104,7 +104,7 @@ fn rows() -> Vec<Row> {
                 Says("component c: definition bad: template: schematic.template.output.a:1: unclosed action"),
                 Create("component/cue", "{spec: {schematic: {cue: {template: 'output: {}'}}}}".into()),
                 Up(component("cue", "{}", "[]")),
-                Says("component c: definition cue: CUE templates are not supported"),
+                Says("component c: a rendered object has no apiVersion"),
             ],
         ),
         (

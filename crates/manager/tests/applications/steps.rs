@@ -128,11 +128,11 @@ fn rows() -> Vec<Row> {
         (
             "a step that is not built in is refused before anything is brought, unless it has a definition",
             vec![
-                Up(flow(&objects("one", &map("m", "1")), "{name: one, type: apply-component, properties: {component: one}}, {name: tell, type: notification}")),
+                Up(flow(&objects("one", &map("m", "1")), "{name: one, type: apply-component, properties: {component: one}}, {name: tell, type: vela-cli}")),
                 Phase("rendering"),
-                Says("step tell: the step notification of KubeVela is not built in"),
+                Says("step tell: the step vela-cli of KubeVela is not built in"),
                 Gone("map/m"),
-                Create("step/notification", format!("{{spec: {{schematic: {{template: {{output: {}}}}}}}}}", map("told", "1"))),
+                Create("step/vela-cli", format!("{{spec: {{schematic: {{template: {{output: {}}}}}}}}}", map("told", "1"))),
                 Has("map/told", k("1")),
                 Has("map/m", k("1")),
                 Ready,

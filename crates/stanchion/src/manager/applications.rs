@@ -1,6 +1,7 @@
 //! Flags of the Application controller, named like KubeVela's.
 
 use super::rate_limit;
+use application::egress;
 use clap::Args as ClapArgs;
 use manager::application::Options;
 use manager::application::clusters::names::NAMESPACE;
@@ -31,6 +32,10 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER", default_value_t = 20, env = "STANCHION_DEFINITION_REVISION_LIMIT")]
     definition_revision_limit: u32,
 
+    /// Destinations that definitions may send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but link-local addresses]
+    #[arg(long, value_name = "LIST", value_delimiter = ',', env = "STANCHION_WORKFLOW_EGRESS_ALLOW")]
+    workflow_egress_allow: Vec<egress::Rule>,
+
     /// Deploy each Application with the permissions of the user who wrote it
     #[arg(long, env = "STANCHION_AUTHENTICATE_APPLICATIONS")]
     pub authenticate_applications: bool,
@@ -42,6 +47,8 @@ pub struct Args {
 impl Args {
     /// How the controller runs.
     pub fn options(&self) -> Options {
+        // The policy belongs to the process, not to one controller.
+        egress::set_policy(egress::Policy::new(self.workflow_egress_allow.clone()));
         let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
         Options {
             connector: Some(Arc::new(self.rate_limit)),

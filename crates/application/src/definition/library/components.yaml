@@ -1,5 +1,4 @@
-# The types of components that KubeVela's chart brings, with templates of our own: the same parameters make the same
-# objects. What several of them share stands first.
+# Built-in component types. `parts` holds the YAML anchors that several of them share.
 parts:
 - &strings {type: array, items: {type: string}}
 - &texts {type: object, additionalProperties: {type: string}}
@@ -11,7 +10,25 @@ parts:
     properties: {key: {type: string}, path: {type: string}, mode: {type: integer, default: 511}}
 - &probe
   type: object
+  description: Container probe
+  additionalProperties: false
   properties:
+    exec: {type: object, additionalProperties: false, properties: {command: *strings}}
+    grpc: {type: object, additionalProperties: false, required: [port], properties: {port: {type: integer}, service: {type: string}}}
+    httpGet:
+      type: object
+      additionalProperties: false
+      required: [port]
+      properties:
+        port: {type: [integer, string]}
+        host: {type: string}
+        path: {type: string}
+        scheme: {type: string}
+        httpHeaders:
+          type: array
+          items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string}, value: {type: string}}}
+    tcpSocket: {type: object, additionalProperties: false, required: [port], properties: {port: {type: [integer, string]}, host: {type: string}}}
+    terminationGracePeriodSeconds: {type: integer}
     initialDelaySeconds: {type: integer, default: 0}
     periodSeconds: {type: integer, default: 10}
     timeoutSeconds: {type: integer, default: 1}
@@ -20,6 +37,7 @@ parts:
 - &mount {name: {type: string}, mountPath: {type: string}, subPath: {type: string}}
 - &volumeMounts
   type: object
+  description: Volumes and their mount paths
   properties:
     pvc: {type: array, items: {type: object, required: [name, mountPath, claimName], properties: {<<: *mount, claimName: {type: string}}}}
     configMap:
@@ -57,22 +75,23 @@ parts:
       medium: {type: string, enum: ["", Memory], default: ""}
       items: *files
 - &common
-  image: {type: string}
+  image: {type: string, description: Container image}
   imagePullPolicy: {type: string, enum: [Always, Never, IfNotPresent]}
-  imagePullSecrets: *strings
-  cmd: *strings
+  imagePullSecrets: {<<: *strings, description: Names of Secrets with registry credentials}
+  cmd: {<<: *strings, description: Container command}
   env:
     type: array
+    description: Environment variables
     items: {type: object, required: [name], properties: {name: {type: string}, value: {type: string}, valueFrom: {type: object}}}
-  cpu: {type: string}
-  memory: {type: string}
-  volumes: *volumes
+  cpu: {type: string, description: CPU request and limit}
+  memory: {type: string, description: Memory request and limit}
+  volumes: {<<: *volumes, description: Volumes in the older format}
 - &service
   <<: *common
-  labels: *texts
-  annotations: *texts
-  args: *strings
-  port: {type: integer}
+  labels: {<<: *texts, description: Pod labels}
+  annotations: {<<: *texts, description: Pod annotations}
+  args: {<<: *strings, description: Container arguments}
+  port: {type: integer, description: Container port; ignored if ports is set}
   ports:
     type: array
     items:
@@ -83,17 +102,17 @@ parts:
         containerPort: {type: integer}
         name: {type: string}
         protocol: {type: string, enum: [TCP, UDP, SCTP], default: TCP}
-        expose: {type: boolean, default: false}
+        expose: {type: boolean, default: false, description: Add the port to a Service}
         nodePort: {type: integer}
-  exposeType: {type: string, enum: [ClusterIP, NodePort, LoadBalancer, ExternalName], default: ClusterIP}
-  addRevisionLabel: {type: boolean, default: false}
-  limit: {type: object, properties: {cpu: {type: string}, memory: {type: string}}}
+  exposeType: {type: string, enum: [ClusterIP, NodePort, LoadBalancer, ExternalName], default: ClusterIP, description: Type of the Service}
+  addRevisionLabel: {type: boolean, default: false, description: Label the pods with a hash of the component}
+  limit: {type: object, description: Limits that differ from the requests, properties: {cpu: {type: string}, memory: {type: string}}}
   volumeMounts: *volumeMounts
   livenessProbe: *probe
   readinessProbe: *probe
   hostAliases:
     type: array
-    items: {type: object, required: [ip, hostnames], properties: {ip: {type: string}, hostnames: *strings}}
+    items: {type: object, required: [ip], properties: {ip: {type: string}, hostnames: *strings}}
 # Templates.
 - &podLabels
   "...": "${parameter.?labels}"
@@ -173,7 +192,7 @@ parts:
     metadata:
       labels:
         <<: *podLabels
-        app.oam.dev/revision: "${parameter.addRevisionLabel ? dyn(context.appRevision) : null}"
+        app.oam.dev/revision: "${parameter.addRevisionLabel ? dyn(context.revision) : null}"
       annotations: "${parameter.?annotations}"
     spec:
       containers: [*serviceContainer]
@@ -204,7 +223,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: webservice
-    annotations: {definition.oam.dev/description: "A service that runs on and on, with a name in the network"}
+    annotations: {definition.oam.dev/description: "A long-running service: a Deployment with an optional Service"}
   spec:
     workload: {type: deployments.apps, definition: {apiVersion: apps/v1, kind: Deployment}}
     schematic:
@@ -216,7 +235,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: worker
-    annotations: {definition.oam.dev/description: "A service that runs on and on and that nobody calls"}
+    annotations: {definition.oam.dev/description: "A long-running process without a network endpoint: a Deployment"}
   spec:
     workload: {type: deployments.apps, definition: {apiVersion: apps/v1, kind: Deployment}}
     schematic:
@@ -240,7 +259,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: statefulset
-    annotations: {definition.oam.dev/description: "A service that runs on and on and keeps something, such as a database"}
+    annotations: {definition.oam.dev/description: "A stateful service: a StatefulSet with an optional Service"}
   spec:
     workload: {type: statefulsets.apps, definition: {apiVersion: apps/v1, kind: StatefulSet}}
     schematic:
@@ -252,7 +271,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: daemon
-    annotations: {definition.oam.dev/description: "A service that runs on each node"}
+    annotations: {definition.oam.dev/description: "A service on every node: a DaemonSet with an optional Service"}
   spec:
     workload: {type: daemonsets.apps, definition: {apiVersion: apps/v1, kind: DaemonSet}}
     schematic:
@@ -264,7 +283,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: task
-    annotations: {definition.oam.dev/description: "A program that runs to its end"}
+    annotations: {definition.oam.dev/description: "A process that runs to completion: a Job"}
   spec:
     workload: {type: jobs.batch, definition: {apiVersion: batch/v1, kind: Job}}
     schematic:
@@ -276,6 +295,7 @@ definitions:
         output:
           apiVersion: batch/v1
           kind: Job
+          metadata: {name: "${context.appName}-${context.name}"}
           spec:
             parallelism: "${parameter.count}"
             completions: "${parameter.count}"
@@ -294,7 +314,7 @@ definitions:
   kind: ComponentDefinition
   metadata:
     name: cron-task
-    annotations: {definition.oam.dev/description: "A program that runs to its end, at certain times"}
+    annotations: {definition.oam.dev/description: "A process that runs on a schedule: a CronJob"}
   spec:
     workload: {type: autodetects.core.oam.dev}
     schematic:

@@ -71,7 +71,10 @@ fn check(rows: &[(&str, &[String])]) {
 #[test]
 fn every_definition_is_read_and_its_schema_holds() {
     assert_eq!((COMPONENTS.len(), TRAITS.len()), (6, 19));
+    assert_eq!((super::CUE_TRAITS.len(), super::STEPS.len()), (super::TRAIT_FILES.len(), super::STEP_FILES.len()));
+    assert_eq!(super::native().len(), 20);
     for definition in all() {
+        assert_eq!(crate::definition::validate(definition), Ok(()));
         let schema = definition.at(&["spec", "schematic", "parameterSchema"]).cloned().unwrap_or(true.into());
         let checked = runtime::json_schema::check_schema_at(&schema, definition.name());
         assert_eq!(checked, Ok(()), "{}", definition.name());
@@ -117,7 +120,7 @@ fn tasks_are_jobs() {
         (
             "type: task, properties: {image: nginx, count: 2, cmd: [a], annotations: {x: 'y'}}",
             &[format!(
-                "{{apiVersion: batch/v1, kind: Job, metadata: {{name: web}}, spec: {{parallelism: 2, completions: 2, template: {{metadata: {{labels: {labels}, annotations: {{x: 'y'}}}}, spec: {{restartPolicy: Never, containers: [{{name: web, image: nginx, command: [a]}}]}}}}}}}}"
+                "{{apiVersion: batch/v1, kind: Job, metadata: {{name: app-web}}, spec: {{parallelism: 2, completions: 2, template: {{metadata: {{labels: {labels}, annotations: {{x: 'y'}}}}, spec: {{restartPolicy: Never, containers: [{{name: web, image: nginx, command: [a]}}]}}}}}}}}"
             )],
         ),
         (
@@ -208,10 +211,141 @@ fn labels_and_annotations_go_to_pods_too() {
 
 #[test]
 fn a_container_that_is_not_there_is_an_error() {
-    for kind in ["env", "command", "container-image"] {
+    for (kind, more) in [("env", ""), ("command", ""), ("container-image", ", image: i"), ("securitycontext", "")] {
         let told = rendered(&format!(
-            "{{name: web, type: webservice, properties: {{image: nginx}}, traits: [{{type: {kind}, properties: {{containers: [{{containerName: x, image: y}}]}}}}]}}"
+            "{{name: web, type: webservice, properties: {{image: nginx}}, traits: [{{type: {kind}, properties: {{containers: [{{containerName: x{more}}}]}}}}]}}"
         ));
-        assert!(told.as_ref().is_err_and(|why| why.contains("index out of bounds: 0")), "{told:?}");
+        assert!(told.as_ref().is_err_and(|why| why.contains("container x not found")), "{told:?}");
+    }
+}
+
+/// Returns the pod spec that a component renders.
+fn pod(component: &str) -> Result<Value, String> {
+    Ok(rendered(&format!("{{name: web, {component}}}"))?[0]
+        .at(&["spec", "template", "spec"])
+        .cloned()
+        .unwrap_or_default())
+}
+
+#[test]
+fn traits_patch_a_custom_workload_like_a_deployment() {
+    for attached in [
+        "sidecar, properties: {name: logs, image: l}",
+        "env, properties: {env: {B: '2'}, unset: [A]}",
+        "command, properties: {addArgs: [b], delArgs: null}",
+        "container-image, properties: {image: other}",
+        "init-container, properties: {name: i, image: i, appMountPath: /a, initMountPath: /i}",
+        "resource, properties: {cpu: 1, memory: 1Gi}",
+        "storage, properties: {emptyDir: [{name: e, mountPath: /e}]}",
+        "hostalias, properties: {hostAliases: [{ip: 192.0.2.2, hostnames: [b]}]}",
+    ] {
+        let spec = "{containers: [{name: web, image: w, env: [{name: A, value: '1'}], volumeMounts: [{name: v, mountPath: /v}]}, {name: second, image: s}], volumes: [{name: v}], hostAliases: [{ip: 192.0.2.1}]}";
+        let [custom, known] = ["Rollout", "Deployment"].map(|kind| {
+            pod(&format!(
+                "type: k8s-objects, properties: {{objects: [{}]}}, traits: [{{type: {attached}}}]",
+                workload(kind, "", spec)
+            ))
+            .unwrap()
+        });
+        assert_eq!(json::to_string(&custom), json::to_string(&known), "{attached}");
+    }
+}
+
+#[test]
+fn misspelled_parameters_and_conflicting_patches_are_rejected() {
+    for (kind, properties, expected) in [
+        ("service-account", "{name: s, privileges: [{verbs: [get], resourceName: [one]}]}", "resourceName"),
+        ("container-image", "{container: logs, image: i}", "properties.container"),
+        ("env", "{containers: [{containerName: web, envs: {A: b}}]}", "envs"),
+        ("command", "{cmd: [a]}", "cmd"),
+        ("sidecar", "{name: s, image: i, livenessProbe: {httpGet: {port: 1, pth: /}}}", "pth"),
+        ("securitycontext", "{runAsUsr: 1}", "runAsUsr"),
+        ("sidecar", "{name: web, image: other}", "containers[0].image: conflicting values \"nginx\" and \"other\""),
+        (
+            "affinity",
+            "{tolerations: [{key: a}]}}, {type: affinity, properties: {tolerations: [{key: b}]}",
+            "conflicting",
+        ),
+        ("storage", "{configMap: [{name: m, data: {k: a}}, {name: m, data: {k: b}}]}", "data.k: conflicting"),
+    ] {
+        let error = pod(&with(kind, properties)).unwrap_err();
+        assert!(error.contains(expected), "{kind}: {error}");
+    }
+}
+
+#[test]
+fn lists_default_to_empty() {
+    for kind in ["hostalias", "json-patch", "command", "topologyspreadconstraints", "container-ports"] {
+        assert_eq!(pod(&with(kind, "null")).err(), None, "{kind}");
+    }
+}
+
+#[test]
+fn a_claim_can_be_mounted_twice() {
+    let component = with("storage", "{pvc: [{name: c, mountPath: /a}, {name: c, mountPath: /b}]}");
+    assert_eq!(rendered(&format!("{{name: web, {component}}}")).unwrap().len(), 2);
+    let text = json::to_string(&pod(&component).unwrap());
+    assert_eq!((text.matches("claimName").count(), text.matches("mountPath").count()), (1, 2));
+}
+
+#[test]
+fn the_revision_label_depends_on_the_component_alone() {
+    let label = |image: &str, revision: &str| {
+        let component =
+            parse(&format!("{{name: web, type: webservice, properties: {{image: {image}, addRevisionLabel: true}}}}"));
+        let objects = render(
+            &Component::read(&component),
+            &Own,
+            &Context { revision: revision.into(), ..Context::default() },
+            None,
+        );
+        objects.unwrap()[0].at(&["spec", "template", "metadata", "labels", "app.oam.dev/revision"]).cloned()
+    };
+    assert_eq!(label("a", "app-v1"), label("a", "app-v2"));
+    assert_ne!(label("a", "app-v1"), label("b", "app-v1"));
+}
+
+#[test]
+fn traits_in_cue_patch_the_workload() {
+    for (kind, properties, expected) in [
+        (
+            "container-ports",
+            "{ports: [{containerPort: 80, hostPort: 1}]}}, {type: container-ports, properties: {ports: [{containerPort: 53, protocol: UDP}, {containerPort: 80, hostPort: 2}]}",
+            r#""ports":[{"containerPort":80,"hostPort":2,"protocol":"TCP"},{"containerPort":53,"protocol":"UDP"}]"#,
+        ),
+        (
+            "k8s-update-strategy",
+            "{strategy: {rollingStrategy: {maxSurge: '1%'}}}",
+            r#""strategy":{"rollingUpdate":{"maxSurge":"1%","maxUnavailable":"25%"},"type":"RollingUpdate"}"#,
+        ),
+        (
+            "lifecycle",
+            "{preStop: {httpGet: {port: 1}}}",
+            r#""lifecycle":{"preStop":{"httpGet":{"port":1,"scheme":"HTTP"}}}"#,
+        ),
+        ("podsecuritycontext", "{fsGroup: 2}", r#""securityContext":{"fsGroup":2,"runAsNonRoot":true}"#),
+        (
+            "securitycontext",
+            "{dropCapabilities: [ALL]}",
+            r#"{"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"privileged":false,"#,
+        ),
+        (
+            "service-binding",
+            "{envMappings: {C: {secret: s}}}",
+            r#""value":"2"},{"name":"C","valueFrom":{"secretKeyRef":{"key":"C","name":"s"}}}]"#,
+        ),
+        (
+            "startup-probe",
+            "{probes: [{containerName: web, grpc: {port: 1}}]}",
+            r#""startupProbe":{"failureThreshold":3,"grpc":{"port":1},"#,
+        ),
+        (
+            "topologyspreadconstraints",
+            "{constraints: [{maxSkew: 1, topologyKey: z}]}",
+            r#""topologyKey":"z","whenUnsatisfiable":"DoNotSchedule""#,
+        ),
+    ] {
+        let text = json::to_string(&rendered(&format!("{{name: web, {}}}", with(kind, properties))).unwrap()[0]);
+        assert!(text.contains(expected) && text.contains(r#""image":"nginx""#), "{text}");
     }
 }

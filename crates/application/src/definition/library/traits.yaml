@@ -1,10 +1,9 @@
-# The types of traits that KubeVela's chart brings, with templates of our own: the same parameters change the same
-# fields. What several of them share stands first.
+# Built-in traits. `parts` holds the YAML anchors that several of them share.
 parts:
 - &strings {type: array, items: {type: string}}
 - &texts {type: object, additionalProperties: {type: string}}
 - &nullableTexts {type: object, additionalProperties: {type: [string, "null"]}}
-- &env {type: array, items: {type: object, required: [name]}}
+- &env {type: array, items: {type: object, required: [name], properties: {name: {type: string}, value: {type: string}, valueFrom: {type: object}}}}
 - &files
   type: array
   items:
@@ -13,7 +12,25 @@ parts:
     properties: {key: {type: string}, path: {type: string}, mode: {type: integer, default: 511}}
 - &probe
   type: object
+  description: Container probe
+  additionalProperties: false
   properties:
+    exec: {type: object, additionalProperties: false, properties: {command: *strings}}
+    grpc: {type: object, additionalProperties: false, required: [port], properties: {port: {type: integer}, service: {type: string}}}
+    httpGet:
+      type: object
+      additionalProperties: false
+      required: [port]
+      properties:
+        port: {type: [integer, string]}
+        host: {type: string}
+        path: {type: string}
+        scheme: {type: string}
+        httpHeaders:
+          type: array
+          items: {type: object, additionalProperties: false, required: [name], properties: {name: {type: string}, value: {type: string}}}
+    tcpSocket: {type: object, additionalProperties: false, required: [port], properties: {port: {type: [integer, string]}, host: {type: string}}}
+    terminationGracePeriodSeconds: {type: integer}
     initialDelaySeconds: {type: integer, default: 0}
     periodSeconds: {type: integer, default: 10}
     timeoutSeconds: {type: integer, default: 1}
@@ -32,27 +49,77 @@ parts:
   type: object
   default: {}
   properties: {type: {type: string, enum: [Utilization, AverageValue], default: Utilization}, value: {type: integer, default: 50}}
-- &expressions
+- &requirements
+  type: array
+  items:
+    type: object
+    additionalProperties: false
+    required: [key]
+    properties: {key: {type: string}, operator: {type: string, enum: [In, NotIn, Exists, DoesNotExist, Gt, Lt], default: In}, values: *strings}
+- &expressions {type: object, additionalProperties: false, properties: {matchExpressions: *requirements, matchFields: *requirements}}
+- &selector {type: object, additionalProperties: false, properties: {matchExpressions: *requirements, matchLabels: *texts}}
+- &podTerm
   type: object
+  additionalProperties: false
+  required: [topologyKey]
   properties:
-    matchExpressions: {type: array, items: {type: object, required: [key], properties: {operator: {type: string, default: In}}}}
-    matchFields: {type: array, items: {type: object, required: [key], properties: {operator: {type: string, default: In}}}}
-- &podTerm {type: object, required: [topologyKey], properties: {labelSelector: *expressions, namespaceSelector: *expressions}}
+    topologyKey: {type: string}
+    labelSelector: *selector
+    namespaceSelector: *selector
+    namespace: {type: string}
+    namespaces: *strings
+    matchLabelKeys: *strings
+    mismatchLabelKeys: *strings
+- &weight {type: integer, minimum: 1, maximum: 100}
+- &containerName {type: string, default: "", description: Container to change; by default the one named after the component}
+- &envOfOne
+  containerName: *containerName
+  env: {<<: *texts, default: {}, description: Variables to set}
+  replace: {type: boolean, default: false, description: Remove all other variables}
+  unset: {<<: *strings, default: [], description: Variables to remove}
+- &commandOfOne
+  containerName: *containerName
+  command: {<<: *strings, nullable: true, description: New command}
+  args: {<<: *strings, nullable: true, description: New arguments}
+  addArgs: {<<: *strings, nullable: true, description: Arguments to append}
+  delArgs: {<<: *strings, nullable: true, description: Arguments to remove}
+- &argsRules
+  - {rule: "!has(self.args) || (!has(self.addArgs) && !has(self.delArgs))", message: "addArgs and delArgs cannot be combined with args"}
+- &imageOfOne
+  containerName: *containerName
+  image: {type: string, description: New image}
+  imagePullPolicy: {type: string, enum: ["", Always, IfNotPresent, Never], default: ""}
+- &missingContainers >-
+  ${(has(parameter.containers) ? parameter.containers.map(c, c.containerName)
+      : [parameter.containerName == '' ? context.name : parameter.containerName])
+    .filter(name, !context.output.spec.template.spec.containers.exists(known, known.name == name))
+    .map(name, name == '' ? 'each item of containers needs a containerName' : 'container ' + name + ' not found')}
+- &mount {name: {type: string}, mountPath: {type: string}, subPath: {type: string}}
+- &projected
+  <<: *mount
+  mountOnly: {type: boolean, default: false, description: Use an existing object instead of creating one}
+  readOnly: {type: boolean, default: false}
+  defaultMode: {type: integer, default: 420}
+  items: *files
+  data: {type: object}
+- &configMapVariable {type: object, required: [envName, configMapKey], properties: {envName: {type: string}, configMapKey: {type: string}}}
+- &secretVariable {type: object, required: [envName, secretKey], properties: {envName: {type: string}, secretKey: {type: string}}}
 - &podTerms
   type: object
   properties:
     required: {type: array, items: *podTerm}
-    preferred: {type: array, items: {type: object, required: [weight, podAffinityTerm], properties: {podAffinityTerm: *podTerm}}}
+    preferred: {type: array, items: {type: object, required: [weight, podAffinityTerm], properties: {weight: *weight, podAffinityTerm: *podTerm}}}
 definitions:
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
     name: affinity
-    annotations: {definition.oam.dev/description: "Says beside what, and on which nodes, the pods run, and what they tolerate"}
+    annotations: {definition.oam.dev/description: "Sets the affinity and tolerations of the pods"}
   spec:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
+      rejectConflicts: true
       parameterSchema:
         type: object
         properties:
@@ -62,8 +129,17 @@ definitions:
             type: object
             properties:
               required: {type: object, properties: {nodeSelectorTerms: {type: array, items: *expressions}}}
-              preferred: {type: array, items: {type: object, required: [weight, preference], properties: {preference: *expressions}}}
-          tolerations: {type: array, items: {type: object, properties: {operator: {type: string, default: Equal}}}}
+              preferred: {type: array, items: {type: object, required: [weight, preference], properties: {weight: *weight, preference: *expressions}}}
+          tolerations:
+            type: array
+            items:
+              type: object
+              properties:
+                key: {type: string}
+                operator: {type: string, enum: [Equal, Exists], default: Equal}
+                value: {type: string}
+                effect: {type: string, enum: ["", NoSchedule, PreferNoSchedule, NoExecute]}
+                tolerationSeconds: {type: integer}
       cel:
         patch:
           spec:
@@ -71,7 +147,7 @@ definitions:
               spec:
                 affinity: >-
                   ${has(parameter.podAffinity) || has(parameter.podAntiAffinity) || has(parameter.nodeAffinity)
-                    ? dyn(parameter.transformMap(name, v, name != 'tolerations', dyn({
+                    ? dyn(parameter.transformMap(name, v, name in ['podAffinity', 'podAntiAffinity', 'nodeAffinity'], dyn({
                         ?'requiredDuringSchedulingIgnoredDuringExecution': v.?required,
                         ?'preferredDuringSchedulingIgnoredDuringExecution': v.?preferred
                       })))
@@ -81,17 +157,17 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: scaler
-    annotations: {definition.oam.dev/description: "Sets how many replicas there are"}
+    annotations: {definition.oam.dev/description: "Sets the number of replicas"}
   spec:
     appliesToWorkloads: ["*"]
     schematic:
-      parameterSchema: {type: object, properties: {replicas: {type: integer, default: 1}}}
+      parameterSchema: {type: object, properties: {replicas: {type: integer, default: 1, description: Number of pods}}}
       cel: {patch: {spec: {replicas: "${parameter.replicas}"}}}
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
     name: labels
-    annotations: {definition.oam.dev/description: "Adds labels to the workload and its pods; null takes one away"}
+    annotations: {definition.oam.dev/description: "Adds labels to the workload and its pods; null removes a label"}
   spec:
     podDisruptive: true
     appliesToWorkloads: ["*"]
@@ -105,7 +181,7 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: annotations
-    annotations: {definition.oam.dev/description: "Adds annotations to the workload, its jobs and its pods; null takes one away"}
+    annotations: {definition.oam.dev/description: "Adds annotations to the workload, its Jobs and its pods; null removes an annotation"}
   spec:
     podDisruptive: true
     appliesToWorkloads: ["*"]
@@ -132,18 +208,16 @@ definitions:
     schematic:
       parameterSchema:
         type: object
-        properties: &envOfOne
-          containerName: {type: string, default: ""}
-          replace: {type: boolean, default: false}
-          env: {type: object, default: {}, additionalProperties: {type: string}}
-          unset: {<<: *strings, default: []}
-          containers: {type: array, items: {type: object, required: [containerName], properties: {containerName: {type: string, minLength: 1}, replace: {type: boolean, default: false}, env: {type: object, default: {}}, unset: {<<: *strings, default: []}}}}
+        additionalProperties: false
+        properties:
+          <<: *envOfOne
+          containers: {type: array, items: {type: object, additionalProperties: false, properties: *envOfOne}}
       cel:
+        errs: *missingContainers
         patch:
           spec:
             template:
               spec:
-                # A container that is not there is an error: there is no first one of its name.
                 containers: >-
                   ${(has(parameter.containers) ? parameter.containers
                       : [dyn({'containerName': parameter.containerName == '' ? context.name : parameter.containerName,
@@ -159,16 +233,19 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: command
-    annotations: {definition.oam.dev/description: "Sets the command of containers, and their arguments"}
+    annotations: {definition.oam.dev/description: "Sets the command and arguments of containers"}
   spec:
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
       parameterSchema:
         type: object
-        properties: {containerName: {type: string, default: ""}, command: *strings, args: *strings, addArgs: *strings, delArgs: *strings, containers: {type: array, items: {type: object, required: [containerName]}}}
-        x-kubernetes-validations:
-        - {rule: "!has(self.args) || (!has(self.addArgs) && !has(self.delArgs))", message: "addArgs and delArgs exclude args"}
+        additionalProperties: false
+        properties:
+          <<: *commandOfOne
+          containers: {type: array, items: {type: object, additionalProperties: false, properties: *commandOfOne, x-kubernetes-validations: *argsRules}}
+        x-kubernetes-validations: *argsRules
       cel:
+        errs: *missingContainers
         patch:
           spec:
             template:
@@ -194,8 +271,12 @@ definitions:
     schematic:
       parameterSchema:
         type: object
-        properties: {containerName: {type: string, default: ""}, image: {type: string}, imagePullPolicy: {type: string, default: ""}, containers: {type: array, items: {type: object, required: [containerName, image]}}}
+        additionalProperties: false
+        properties:
+          <<: *imageOfOne
+          containers: {type: array, items: {type: object, additionalProperties: false, properties: *imageOfOne, required: [image]}}
       cel:
+        errs: *missingContainers
         patch:
           spec:
             template:
@@ -218,6 +299,7 @@ definitions:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
+      rejectConflicts: true
       parameterSchema:
         type: object
         required: [name, image]
@@ -227,7 +309,7 @@ definitions:
           cmd: *strings
           args: *strings
           env: *env
-          volumes: {type: array, items: {type: object, required: [name, path]}}
+          volumes: {type: array, items: {type: object, required: [name, path], properties: {name: {type: string}, path: {type: string}}}}
           livenessProbe: *probe
           readinessProbe: *probe
       cel:
@@ -248,11 +330,12 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: init-container
-    annotations: {definition.oam.dev/description: "Adds a container that runs before the others, and a volume that both see"}
+    annotations: {definition.oam.dev/description: "Adds an init container that shares a volume with the main container"}
   spec:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
+      rejectConflicts: true
       parameterSchema:
         type: object
         required: [name, image, appMountPath, initMountPath]
@@ -266,7 +349,7 @@ definitions:
           mountName: {type: string, default: workdir}
           appMountPath: {type: string}
           initMountPath: {type: string}
-          extraVolumeMounts: {type: array, default: [], items: {type: object, required: [name, mountPath]}}
+          extraVolumeMounts: {type: array, default: [], items: {type: object, required: [name, mountPath], properties: *mount}}
       cel:
         patch:
           spec:
@@ -288,7 +371,7 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: resource
-    annotations: {definition.oam.dev/description: "Sets what the first container requests, and its limits"}
+    annotations: {definition.oam.dev/description: "Sets the resource requests and limits of the first container"}
   spec:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch, cronjobs.batch]
@@ -315,11 +398,12 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: storage
-    annotations: {definition.oam.dev/description: "Adds volumes to the pods, and makes claims, ConfigMaps and Secrets for them"}
+    annotations: {definition.oam.dev/description: "Mounts volumes and creates their PersistentVolumeClaims, ConfigMaps and Secrets"}
   spec:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
+      rejectConflicts: true
       parameterSchema:
         type: object
         properties:
@@ -331,6 +415,13 @@ definitions:
               required: [name, mountPath]
               properties:
                 mountOnly: {type: boolean, default: false}
+                <<: *mount
+                storageClassName: {type: string}
+                volumeName: {type: string}
+                resources: {type: object, description: Requests and limits of storage; by default a request of 8Gi}
+                selector: {type: object}
+                dataSource: {type: object}
+                dataSourceRef: {type: object}
                 volumeMode: {type: string, default: Filesystem}
                 accessModes: {<<: *strings, default: [ReadWriteOnce]}
           configMap:
@@ -339,22 +430,22 @@ definitions:
             items:
               type: object
               required: [name]
-              properties: {mountOnly: {type: boolean, default: false}, readOnly: {type: boolean, default: false}, defaultMode: {type: integer, default: 420}, items: *files}
+              properties: {<<: *projected, mountToEnv: *configMapVariable, mountToEnvs: {type: array, items: *configMapVariable}}
           secret:
             type: array
             default: []
             items:
               type: object
               required: [name]
-              properties: {mountOnly: {type: boolean, default: false}, readOnly: {type: boolean, default: false}, defaultMode: {type: integer, default: 420}, items: *files}
+              properties: {<<: *projected, stringData: {type: object}, mountToEnv: *secretVariable, mountToEnvs: {type: array, items: *secretVariable}}
           emptyDir:
             type: array
             default: []
-            items: {type: object, required: [name, mountPath], properties: {medium: {type: string, enum: ["", Memory], default: ""}}}
+            items: {type: object, required: [name, mountPath], properties: {<<: *mount, medium: {type: string, enum: ["", Memory], default: ""}}}
           hostPath:
             type: array
             default: []
-            items: {type: object, required: [name, path, mountPath], properties: {type: {type: string, default: Directory}}}
+            items: {type: object, required: [name, path, mountPath], properties: {name: {type: string}, mountPath: {type: string}, path: {type: string}, type: {type: string, default: Directory}}}
       cel:
         patch:
           spec:
@@ -385,22 +476,21 @@ definitions:
                       + parameter.hostPath.map(v, dyn({'name': 'hostpath-' + v.name, 'mountPath': v.mountPath}))}
         outputs:
           "...": >-
-            ${(parameter.pvc.filter(v, !v.mountOnly).map(v, dyn({'key': 'pvc-' + v.name, 'object': dyn({
+            ${parameter.pvc.filter(v, !v.mountOnly).map(v, dyn({'pvc-' + v.name: dyn({
                 'apiVersion': 'v1', 'kind': 'PersistentVolumeClaim', 'metadata': {'name': v.name},
                 'spec': dyn({
                   'accessModes': v.accessModes, 'volumeMode': v.volumeMode, ?'volumeName': v.?volumeName, ?'storageClassName': v.?storageClassName,
                   'resources': dyn({'requests': {'storage': v.?resources.?requests.?storage.orValue('8Gi')}, ?'limits': v.?resources.?limits}),
                   ?'dataSourceRef': v.?dataSourceRef, ?'dataSource': v.?dataSource, ?'selector': v.?selector})})}))
-              + parameter.configMap.filter(v, !v.mountOnly).map(v, dyn({'key': 'configmap-' + v.name, 'object': dyn({
+              + parameter.configMap.filter(v, !v.mountOnly).map(v, dyn({'configmap-' + v.name: dyn({
                 'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': v.name}, ?'data': v.?data})}))
-              + parameter.secret.filter(v, !v.mountOnly).map(v, dyn({'key': 'secret-' + v.name, 'object': dyn({
-                'apiVersion': 'v1', 'kind': 'Secret', 'metadata': {'name': v.name}, ?'data': v.?data, ?'stringData': v.?stringData})})))
-              .transformMapEntry(i, v, {v.key: v.object})}
+              + parameter.secret.filter(v, !v.mountOnly).map(v, dyn({'secret-' + v.name: dyn({
+                'apiVersion': 'v1', 'kind': 'Secret', 'metadata': {'name': v.name}, ?'data': v.?data, ?'stringData': v.?stringData})}))}
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
     name: service-account
-    annotations: {definition.oam.dev/description: "Sets the service account of the pods, and makes it with its rights"}
+    annotations: {definition.oam.dev/description: "Sets the ServiceAccount of the pods, and can create it and grant it permissions"}
   spec:
     appliesToWorkloads: ["*"]
     schematic:
@@ -410,7 +500,21 @@ definitions:
         properties:
           name: {type: string}
           create: {type: boolean, default: false}
-          privileges: {type: array, default: [], items: {type: object, required: [verbs], properties: {scope: {type: string, enum: [namespace, cluster], default: namespace}}}}
+          privileges:
+            type: array
+            description: RBAC rules to grant
+            default: []
+            items:
+              type: object
+              additionalProperties: false
+              required: [verbs]
+              properties:
+                scope: {type: string, enum: [namespace, cluster], default: namespace}
+                verbs: *strings
+                apiGroups: *strings
+                resources: *strings
+                resourceNames: *strings
+                nonResourceURLs: *strings
       cel:
         patch: {spec: {template: {spec: {serviceAccountName: "${parameter.name}"}}}}
         outputs:
@@ -445,18 +549,22 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: hostalias
-    annotations: {definition.oam.dev/description: "Adds names of hosts to the pods"}
+    annotations: {definition.oam.dev/description: "Adds entries to the hosts file of the pods"}
   spec:
     podDisruptive: true
     appliesToWorkloads: [deployments.apps, statefulsets.apps, daemonsets.apps, jobs.batch]
     schematic:
-      parameterSchema: {type: object, required: [hostAliases], properties: {hostAliases: {type: array, items: {type: object, required: [ip, hostnames]}}}}
+      rejectConflicts: true
+      parameterSchema:
+        type: object
+        properties:
+          hostAliases: {type: array, default: [], items: {type: object, required: [ip], properties: {ip: {type: string}, hostnames: *strings}}}
       cel: {patch: {spec: {template: {spec: {hostAliases: "${parameter.hostAliases}"}}}}}
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
     name: expose
-    annotations: {definition.oam.dev/description: "Makes a Service for ports of the pods, when they are healthy"}
+    annotations: {definition.oam.dev/description: "Creates a Service after the workload has become healthy"}
   spec:
     stage: PostDispatch
     appliesToWorkloads: [deployments.apps, statefulsets.apps]
@@ -502,17 +610,16 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: gateway
-    annotations: {definition.oam.dev/description: "Makes a Service and an Ingress for paths of a domain"}
+    annotations: {definition.oam.dev/description: "Creates a Service and an Ingress"}
   spec:
     appliesToWorkloads: ["*"]
     schematic:
       parameterSchema:
         type: object
-        required: [http]
         properties:
           name: {type: string}
           domain: {type: string}
-          http: {type: object, additionalProperties: {type: integer}}
+          http: {type: object, default: {}, description: Port for each path, additionalProperties: {type: integer}}
           class: {type: string, default: nginx}
           classInSpec: {type: boolean, default: false}
           secretName: {type: string}
@@ -567,7 +674,7 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: cpuscaler
-    annotations: {definition.oam.dev/description: "Scales by the use of CPU"}
+    annotations: {definition.oam.dev/description: "Autoscales on CPU utilization"}
   spec:
     appliesToWorkloads: [deployments.apps]
     schematic:
@@ -587,7 +694,7 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: hpa
-    annotations: {definition.oam.dev/description: "Scales by the use of CPU and memory, and by metrics of the pods"}
+    annotations: {definition.oam.dev/description: "Autoscales on CPU, memory and pod metrics"}
   spec:
     appliesToWorkloads: [deployments.apps, statefulsets.apps]
     schematic:
@@ -596,8 +703,8 @@ definitions:
         properties:
           <<: *bounds
           cpu: *measured
-          mem: {type: object, properties: {type: {type: string, default: Utilization}, value: {type: integer, default: 50}}}
-          podCustomMetrics: {type: array, default: [], items: {type: object, required: [name, value]}}
+          mem: {type: object, properties: {type: {type: string, enum: [Utilization, AverageValue], default: Utilization}, value: {type: integer, default: 50}}}
+          podCustomMetrics: {type: array, default: [], items: {type: object, required: [name, value], properties: {name: {type: string}, value: {type: [string, number]}}}}
       cel:
         outputs:
           hpa:
@@ -617,17 +724,17 @@ definitions:
   kind: TraitDefinition
   metadata:
     name: json-patch
-    annotations: {definition.oam.dev/description: "Changes the workload by operations of RFC 6902"}
+    annotations: {definition.oam.dev/description: "Applies a JSON patch (RFC 6902) to the workload"}
   spec:
     appliesToWorkloads: ["*"]
     schematic:
-      parameterSchema: {type: object, required: [operations], properties: {operations: {type: array}}}
+      parameterSchema: {type: object, properties: {operations: {type: array, default: [], items: {type: object}}}}
       cel: {jsonPatch: "${parameter.operations}"}
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
     name: json-merge-patch
-    annotations: {definition.oam.dev/description: "Changes the workload by a patch of RFC 7396"}
+    annotations: {definition.oam.dev/description: "Applies a JSON merge patch (RFC 7396) to the workload"}
   spec:
     appliesToWorkloads: ["*"]
     schematic:

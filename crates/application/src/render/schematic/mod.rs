@@ -1,52 +1,23 @@
-//! Definitions whose template is ours: `spec.schematic` of a ComponentDefinition, TraitDefinition, PolicyDefinition or
-//! WorkflowStepDefinition.
+//! The template of a definition, in one of three languages: `spec.schematic.cue`, `.cel` or `.template`.
 //!
-//! ```yaml
-//! spec:
-//!   schematic:
-//!     parameterSchema:               # JSON Schema of the properties; its defaults are filled in, then it is checked
-//!       type: object
-//!       required: [image]
-//!       properties: {image: {type: string}, replicas: {type: integer, default: 1}}
-//!     template:                      # strings are Go templates with Sprig's functions ...
-//!       output:
-//!         apiVersion: apps/v1
-//!         kind: Deployment
-//!         spec: {replicas: "{{ .parameter.replicas }}", paused: "{{ .parameter.paused }}"}
-//!       outputs:
-//!         service: {includeWhen: "{{ .parameter.expose }}", apiVersion: v1, kind: Service}
-//!     cel:                           # ... or, instead of `template`, have CEL in ${}
-//!       output: {spec: {replicas: "${parameter.replicas * 2}"}}
-//!     health:                        # CEL over the live objects; without it the kind's own health counts
-//!       isHealthy: context.output.status.readyReplicas == parameter.replicas
-//!       message: "'ready: ' + string(context.output.status.readyReplicas)"
-//!       details: {ready: string(context.output.status.readyReplicas)}
-//! ```
-//!
-//! A template knows `parameter` (the properties) and `context`: `name`, `namespace`, `appName`, `appRevision`,
-//! `publishVersion`, `cluster`, `replicaKey`, `componentType`, `appLabels`, `appAnnotations`; a trait also `context.output`
-//! and `context.outputs`, the objects it is attached to. Every string is rendered by itself, so that no parameter can add
-//! a field. A string that is nothing but `{{ .parameter.x }}` or `${...}` is that value, of whatever type; where it is
-//! missing or null, its field is left out. `includeWhen` leaves out a whole object.
-//!
-//! A trait may have `outputs`, and change what it is attached to: `patch` the workload and `patchOutputs` by name (merged
-//! as kubectl does: lists of built-in kinds by their keys), `mergePatch` (RFC 7396) and `jsonPatch` (RFC 6902) of the
-//! workload.
-//!
-//! In `cel`, the members of an object that a member `...` gives are members of the object it stands in, unless they stand
-//! there themselves: `labels: {"...": "${parameter.?labels}", app: "${context.name}"}`.
-//!
-//! Where a server's own CustomResourceDefinition prunes `spec.schematic`, the same may stand in
-//! `spec.extension.schematic`.
+//! `docs/definitions.md` describes them. CUE is evaluated by `cue_template`. The other two are structured: the template is
+//! a tree whose strings are rendered one by one, so that no parameter can add a field. They may also be given in
+//! `spec.extension.schematic`, which KubeVela's CRDs do not prune.
 
 mod expressions;
 mod health;
 mod parameters;
+mod structured;
 mod template;
 
-use object::{Map, Value, map};
+use std::sync::Arc;
 
-use crate::definition::library;
+use object::{Value, map};
+
+use super::Environment;
+use crate::api::names;
+use crate::cue_template::{self, Template};
+use structured::Structured;
 
 pub use health::Verdict;
 
@@ -83,165 +54,145 @@ pub trait Renderer: Send + Sync {
 
 /// The template of a definition.
 pub struct Schematic<'a> {
-    name: &'a str,
-    schematic: &'a Value,
-    template: &'a Value,
-    renderer: &'static dyn Renderer,
-    /// How the template is called.
-    form: &'static str,
+    definition: &'a Value,
+    language: Language<'a>,
 }
 
-const FORMS: [(&str, &dyn Renderer); 2] = [("template", &template::Structured), ("cel", &expressions::Expressions)];
+enum Language<'a> {
+    Cue(Arc<Template>),
+    Structured(Structured<'a>),
+}
 
 impl<'a> Schematic<'a> {
-    /// The template of a definition.
+    /// Returns the template of a definition.
     ///
     /// # Errors
     ///
-    /// If it has none that is understood.
+    /// If it has none in a supported language, or its CUE does not compile.
     pub fn of(definition: &'a Value) -> Result<Self, String> {
-        let name = definition.name();
-        let given = definition.at(&["spec", "schematic"]);
-        let all = [given, definition.at(&["spec", "extension", "schematic"])];
-        for schematic in all.into_iter().flatten() {
-            for (form, renderer) in FORMS {
-                if let Some(template) = schematic.get(form) {
-                    return Ok(Schematic { name, schematic, template, renderer, form });
+        let language = match Structured::of(definition) {
+            Some(structured) => Ok(Language::Structured(structured)),
+            None => match Template::of(definition) {
+                Some(template) => template.map(Language::Cue),
+                None if definition.at(&["spec", "schematic", "terraform"]).is_some() => {
+                    Err("Terraform is not supported".to_owned())
                 }
-            }
-        }
-        let has = |key| given.is_some_and(|given| given.get(key).is_some());
-        Err(match (has("cue"), has("terraform")) {
-            (true, _) => {
-                let rest =
-                    match library::all().any(|own| (own.name(), own.get("kind")) == (name, definition.get("kind"))) {
-                        true => "; without this definition, the one of that name that comes with Stanchion counts",
-                        false => "",
-                    };
-                format!(
-                    "definition {name}: CUE templates are not supported; write spec.schematic.template or spec.schematic.cel{rest}"
-                )
-            }
-            (_, true) => format!("definition {name}: Terraform is not supported"),
-            _ => format!("definition {name}: there is neither spec.schematic.template nor spec.schematic.cel"),
+                None => Err("spec.schematic must have one of cue, cel and template".to_owned()),
+            },
+        };
+        Ok(Schematic {
+            definition,
+            language: language.map_err(|error| format!("definition {}: {error}", definition.name()))?,
         })
     }
 
-    /// The properties with their defaults.
+    /// Returns the properties with their defaults.
     ///
     /// # Errors
     ///
-    /// If they do not fit the schema, or that is none.
+    /// If they do not match the definition's parameters.
     pub fn parameters(&self, properties: &Value) -> Result<Value, String> {
-        let schema = self.schematic.get("parameterSchema");
-        parameters::complete(schema, properties).map_err(|error| self.told(&error))
+        let completed = match &self.language {
+            Language::Structured(structured) => structured.parameters(properties),
+            Language::Cue(template) => cue_template::evaluate(|cue| {
+                let parameter = template.instantiate(cue, properties, &Value::Null).get("parameter");
+                parameter.map_or(Ok(Value::Null), cue_template::export)
+            }),
+        };
+        completed.map_err(|error| self.failed(&error))
     }
 
-    /// Renders the template for properties in a context.
+    /// Returns the OpenAPI v3 schema of the parameters.
     ///
     /// # Errors
     ///
-    /// In words for whoever wrote the definition or the properties: with the definition, the place and what is there.
+    /// If the parameters of a CUE template conflict with each other.
+    pub fn parameter_schema(&self) -> Result<Value, String> {
+        match &self.language {
+            Language::Cue(template) => cue_template::schema::of(template).map_err(|error| self.failed(&error)),
+            Language::Structured(structured) => Ok(structured
+                .schematic
+                .get("parameterSchema")
+                .cloned()
+                .unwrap_or_else(|| map! { "type" => "object" }.into())),
+        }
+    }
+
+    /// Renders the template on its own. Of a CUE template this returns `output` and `outputs`, unless `config.enabled` is
+    /// false; its patches have no JSON form, and [`render`](super::render) applies them.
+    ///
+    /// # Errors
+    ///
+    /// If the template or the properties are invalid. The message names the definition and the field.
     pub fn render(&self, properties: &Value, context: &Value) -> Result<Output, String> {
-        let parameter = self.parameters(properties)?;
-        let fill = |place: &str, tree: &Value| self.renderer.fill(place, tree, &parameter, context);
-        self.assemble(&fill).map_err(|error| self.told(&error))
-    }
-
-    fn told(&self, error: &str) -> String {
-        format!("definition {}: {error}", self.name)
-    }
-
-    fn assemble(&self, fill: &dyn Fn(&str, &Value) -> Result<Value, String>) -> Result<Output, String> {
-        let root = format!("schematic.{}", self.form);
-        let members = self.template.as_object().ok_or_else(|| format!("{root} is no object"))?;
-        let mut output = Output::default();
-        for (key, tree) in members.iter() {
-            let place = format!("{root}.{key}");
-            match key {
-                "output" => output.main = included(&place, tree, fill)?,
-                "outputs" => output.others = named(&place, tree, fill)?,
-                "patch" => output.patch = included(&place, tree, fill)?,
-                "patchOutputs" => output.patch_outputs = named(&place, tree, fill)?,
-                "mergePatch" => {
-                    output.merge_patch = Some(fill(&place, tree)?).filter(|patch| patch.as_object().is_some())
+        let rendered = match &self.language {
+            Language::Structured(structured) => structured.render(properties, context),
+            Language::Cue(template) => cue_template::evaluate(|cue| {
+                let root = Environment::default().evaluate(cue, template, properties, context)?;
+                let enabled = root.at(&["config", "enabled"]).or(root.get("enabled")).map(cue_template::export);
+                if enabled.transpose()? == Some(Value::Bool(false)) {
+                    return Ok(Output::default());
                 }
-                "jsonPatch" => output.json_patch = Some(fill(&place, tree)?).filter(|patch| !patch.is_null()),
-                _ => {
-                    return Err(format!(
-                        "{place}: unknown member; there are output, outputs, patch, patchOutputs, mergePatch and jsonPatch"
-                    ));
-                }
-            }
-        }
-        Ok(output)
+                let others = root.get("outputs").map(cue::Value::fields).unwrap_or_default().into_iter();
+                let others = others.map(|(name, object)| Ok((name.to_owned(), cue_template::export(object)?)));
+                let main = root.get("output").map(cue_template::export).transpose()?;
+                Ok(Output { main, others: others.collect::<Result<_, String>>()?, ..Output::default() })
+            }),
+        };
+        rendered.map_err(|error| self.failed(&error))
     }
 
-    /// What the definition says of the health of live objects; `None` if it says nothing. `context` has the workload as
-    /// `output` and further objects as `outputs`.
+    /// Returns the health of the live objects in `context.output` and `context.outputs`, or `None` if the definition
+    /// leaves that to the rules for their kinds.
     pub fn health(&self, properties: &Value, context: Value) -> Option<Verdict> {
-        let health = self.schematic.get("health").filter(|health| health.as_object().is_some())?;
-        Some(match self.parameters(properties) {
-            Ok(parameter) => health::judge(health, &parameter, context).map_err(|error| self.told(&error)),
-            Err(error) => Err(error),
-        })
-        .map(|verdict| verdict.unwrap_or_else(|error| Verdict { healthy: false, message: error, details: Map::new() }))
-    }
-
-    /// Whether the definition says anything of health.
-    pub fn has_health(&self) -> bool {
-        self.schematic.get("health").is_some()
-    }
-}
-
-/// An object of a template, unless its `includeWhen` says no.
-fn included(
-    place: &str,
-    tree: &Value,
-    fill: &dyn Fn(&str, &Value) -> Result<Value, String>,
-) -> Result<Option<Value>, String> {
-    let Some(when) = tree.get("includeWhen") else { return Ok(Some(fill(place, tree)?).filter(|v| !v.is_null())) };
-    let place_of_when = format!("{place}.includeWhen");
-    let is_included = match fill(&place_of_when, when)? {
-        Value::Bool(is_included) => is_included,
-        Value::Null => false,
-        Value::String(text) => match text.as_str() {
-            "true" => true,
-            "" | "false" | "<no value>" => false,
-            other => return Err(format!("{place_of_when}: neither true nor false: {other:?}")),
-        },
-        other => return Err(format!("{place_of_when}: neither true nor false: a {}", other.type_name())),
-    };
-    if !is_included {
-        return Ok(None);
-    }
-    let mut tree = tree.clone();
-    tree.remove_at(&["includeWhen"]);
-    Ok(Some(fill(place, &tree)?).filter(|object| !object.is_null()))
-}
-
-fn named(
-    place: &str,
-    tree: &Value,
-    fill: &dyn Fn(&str, &Value) -> Result<Value, String>,
-) -> Result<Vec<(String, Value)>, String> {
-    let members = tree.as_object().ok_or_else(|| format!("{place} is no object"))?;
-    let mut all = Vec::with_capacity(members.len());
-    for (name, tree) in members.iter() {
-        if name == SPREAD {
-            let place = format!("{place}.{name}");
-            match fill(&place, tree)? {
-                Value::Object(members) => {
-                    all.extend(members.into_iter().map(|(name, object)| (name.to_string(), object)))
-                }
-                Value::Null => {}
-                other => return Err(format!("{place}: must be an object, not a {}", other.type_name())),
+        let verdict = match &self.language {
+            Language::Cue(_) => self.cue_health(properties, context),
+            Language::Structured(structured) => {
+                let health = structured.schematic.get("health").filter(|health| health.as_object().is_some())?;
+                structured.parameters(properties).and_then(|parameter| health::judge(health, &parameter, context))
             }
-            continue;
-        }
-        all.extend(included(&format!("{place}.{name}"), tree, fill)?.map(|object| (name.to_owned(), object)));
+        };
+        Some(verdict.unwrap_or_else(|error| Verdict { message: self.failed(&error), ..Verdict::default() }))
     }
-    Ok(all)
+
+    /// Returns whether the definition determines health. A CUE definition always does.
+    pub fn has_health(&self) -> bool {
+        self.cue().is_some() || self.setting("health").is_some()
+    }
+
+    /// Returns the compiled template, if it is written in CUE.
+    pub(crate) fn cue(&self) -> Option<&Arc<Template>> {
+        if let Language::Cue(template) = &self.language { Some(template) } else { None }
+    }
+
+    /// Returns whether `patch` may only add values, not change them.
+    pub(super) fn rejects_conflicts(&self) -> bool {
+        self.setting("rejectConflicts") == Some(&Value::Bool(true))
+    }
+
+    fn setting(&self, name: &str) -> Option<&Value> {
+        if let Language::Structured(structured) = &self.language { structured.schematic.get(name) } else { None }
+    }
+
+    fn cue_health(&self, properties: &Value, mut context: Value) -> Result<Verdict, String> {
+        let is_trait = self.definition.str_at(&["kind"]) == Some("TraitDefinition");
+        if !is_trait && context.get("output").is_none_or(Value::is_null) {
+            // A trait manages the workload.
+            return Ok(Verdict { healthy: true, ..Verdict::default() });
+        }
+        let owner = if is_trait { self.definition.name() } else { super::AUXILIARY };
+        let outputs = context.object_entry("outputs");
+        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(|kind| kind == owner));
+        if outputs.is_empty() {
+            context.remove_at(&["outputs"]);
+        }
+        let (healthy, message, details) = cue_template::status::assess(self.definition, properties, context)?;
+        Ok(Verdict { healthy, message, details })
+    }
+
+    fn failed(&self, error: &str) -> String {
+        format!("definition {}: {error}", self.definition.name())
+    }
 }
 
 /// What templates see: `parameter` and `context`.
@@ -318,16 +269,10 @@ mod tests {
     #[test]
     fn what_is_wrong_is_told_with_its_place() {
         for (schematic, error) in [
-            (
-                "{cue: {template: x}}",
-                "definition web: CUE templates are not supported; write spec.schematic.template or spec.schematic.cel",
-            ),
+            ("{cue: {template: x}}", "definition web: reference \"x\" not found"),
             ("{terraform: {}}", "definition web: Terraform is not supported"),
-            ("{}", "definition web: there is neither spec.schematic.template nor spec.schematic.cel"),
-            (
-                "{cel: {ouptut: {}}}",
-                "definition web: schematic.cel.ouptut: unknown member; there are output, outputs, patch, patchOutputs, mergePatch and jsonPatch",
-            ),
+            ("{}", "definition web: spec.schematic must have one of cue, cel and template"),
+            ("{cel: {ouptut: {}}}", "definition web: schematic.cel.ouptut: unknown field; expected output,"),
             (
                 r#"{cel: {output: {a: [{b: "x ${parameter.num +}"}]}}}"#,
                 "definition web: schematic.cel.output.a[0].b: 1:16: Syntax error: mismatched input '<EOF>' expecting",

@@ -16,33 +16,40 @@ pub(super) fn complete(schema: Option<&Value>, properties: &Value) -> Result<Val
     let mut properties = if properties.is_null() { Map::new().into() } else { properties.clone() };
     let Some(schema) = schema else { return Ok(properties) };
     check_schema_at(schema, "schematic.parameterSchema")?;
-    fill(schema, &mut properties, 0);
+    fill(schema, &mut properties, 0)?;
     validate_at(Some(schema), &properties, "properties")?;
     Ok(properties)
 }
 
-fn fill(schema: &Value, value: &mut Value, depth: usize) {
+fn fill(schema: &Value, value: &mut Value, depth: usize) -> Result<(), budget::Exceeded> {
     if depth > DEEPEST {
-        return;
+        return Ok(());
     }
     match value {
         Value::Object(members) => {
             for (name, schema) in schema.get("properties").and_then(Value::as_object).into_iter().flat_map(Map::iter) {
+                let is_nullable =
+                    schema.get("nullable") == Some(&Value::Bool(true)) && schema.str_at(&["type"]).is_some();
+                if is_nullable && members.get(name).is_some_and(Value::is_null) {
+                    members.remove(name);
+                }
                 if !members.contains_key(name)
                     && let Some(default) = schema.get("default")
                 {
+                    budget::charge_value(default)?;
                     members.insert(name, default.clone());
                 }
                 if let Some(member) = members.get_mut(name) {
-                    fill(schema, member, depth + 1);
+                    fill(schema, member, depth + 1)?;
                 }
             }
         }
         Value::Array(items) => {
             if let Some(schema) = schema.get("items") {
-                items.iter_mut().for_each(|item| fill(schema, item, depth + 1));
+                items.iter_mut().try_for_each(|item| fill(schema, item, depth + 1))?;
             }
         }
         _ => {}
     }
+    Ok(())
 }

@@ -18,7 +18,7 @@ impl Renderer for Structured {
         let Some(tree) = tree.remove_at(&["tree"]) else { return Ok(Value::Null) };
         let tree = Tree::parse(place, &tree, Functions::Sprig).map_err(|error| error.to_string())?;
         let mut filled = tree.render(&Data::from(&data), &Settings::default()).map_err(|error| error.to_string())?;
-        lower(&mut filled, &values);
+        lower(&mut filled, &values)?;
         Ok(filled)
     }
 }
@@ -28,14 +28,14 @@ const MARK: char = '\u{0}';
 
 /// Puts marks in place of strings that are nothing but a reference, and their values into `values`. Fields without a
 /// value are taken out.
-fn lift(tree: &mut Value, data: &Value, values: &mut Vec<Value>, depth: usize) {
+fn lift<'a>(tree: &mut Value, data: &'a Value, values: &mut Vec<&'a Value>, depth: usize) {
     // Objects are never nested so deep; what is, is left to the template.
     if depth > 200 {
         return;
     }
     match tree {
         Value::Object(members) => members.retain(|_, member| {
-            let found = member.as_str().and_then(reference).map(|path| data.at(&path).cloned());
+            let found = member.as_str().and_then(reference).map(|path| data.at(&path));
             match found {
                 None => lift(member, data, values, depth + 1),
                 Some(None | Some(Value::Null)) => return false,
@@ -48,7 +48,7 @@ fn lift(tree: &mut Value, data: &Value, values: &mut Vec<Value>, depth: usize) {
         }),
         Value::Array(items) => {
             for item in items {
-                match item.as_str().and_then(reference).and_then(|path| data.at(&path).cloned()) {
+                match item.as_str().and_then(reference).and_then(|path| data.at(&path)) {
                     None => lift(item, data, values, depth + 1),
                     Some(value) => {
                         *item = format!("{MARK}{}", values.len()).into();
@@ -61,18 +61,20 @@ fn lift(tree: &mut Value, data: &Value, values: &mut Vec<Value>, depth: usize) {
     }
 }
 
-fn lower(tree: &mut Value, values: &[Value]) {
+fn lower(tree: &mut Value, values: &[&Value]) -> Result<(), budget::Exceeded> {
     match tree {
-        Value::Object(members) => members.values_mut().for_each(|member| lower(member, values)),
-        Value::Array(items) => items.iter_mut().for_each(|item| lower(item, values)),
+        Value::Object(members) => members.values_mut().try_for_each(|member| lower(member, values))?,
+        Value::Array(items) => items.iter_mut().try_for_each(|item| lower(item, values))?,
         Value::String(text) => {
             let index = text.strip_prefix(MARK).and_then(|index| index.parse::<usize>().ok());
             if let Some(value) = index.and_then(|index| values.get(index)) {
-                *tree = value.clone();
+                budget::charge_value(value)?;
+                *tree = Value::clone(value);
             }
         }
         _ => {}
     }
+    Ok(())
 }
 
 /// The path of a string such as `{{ .parameter.image }}`, if it is nothing else.

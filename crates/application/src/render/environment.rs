@@ -1,0 +1,135 @@
+//! What CUE templates can request beyond the [`Context`](super::Context): provider results and the cluster's version.
+
+use object::{Value, json, map};
+
+use crate::cue_template::calls::{Progress, Results};
+use crate::cue_template::registry::Io;
+use crate::cue_template::{self, Call, Template};
+
+/// The end of the error for a template that cannot be rendered without executing a provider call.
+const DEFERRED: &str = "the template calls a provider, which happens only while the workflow runs";
+
+/// Returns whether a rendering error only means that provider calls were not executed. The input may still be valid.
+pub fn is_deferred(error: &str) -> bool {
+    error.ends_with(DEFERRED)
+}
+
+/// The inputs of a rendering that the workflow engine supplies.
+#[derive(Default)]
+pub(crate) struct Environment<'a> {
+    /// The Application, for `context.components`.
+    pub application: Option<&'a Value>,
+    /// The `patch` argument of `#ApplyComponent`, as CUE source.
+    pub patch: Option<&'a str>,
+    /// The calls that have been executed; `None` if the caller executes none.
+    answers: Option<Vec<(Call, Value)>>,
+}
+
+/// Why a rendering did not complete.
+pub(crate) enum Interruption {
+    /// The definition or the properties are invalid.
+    Failed(String),
+    /// The caller has to execute this call, pass the result to [`Environment::answer`], and render again.
+    Call(Box<Call>),
+}
+
+impl From<String> for Interruption {
+    fn from(message: String) -> Self {
+        Interruption::Failed(message)
+    }
+}
+
+impl From<Interruption> for String {
+    fn from(interruption: Interruption) -> Self {
+        match interruption {
+            Interruption::Failed(message) => message,
+            Interruption::Call(_) => DEFERRED.to_owned(),
+        }
+    }
+}
+
+impl Interruption {
+    /// Prefixes a failure with the thing that failed.
+    pub fn within(self, kind: &str, name: &str) -> Self {
+        match self {
+            Interruption::Failed(message) => Interruption::Failed(format!("{kind} {name}: {message}")),
+            call => call,
+        }
+    }
+}
+
+impl<'a> Environment<'a> {
+    /// Returns an environment in which provider calls fail.
+    pub fn offline(application: &'a Value) -> Self {
+        Environment { application: Some(application), patch: None, answers: None }
+    }
+
+    /// Returns an environment whose owner executes provider calls.
+    pub fn online(application: &'a Value, patch: Option<&'a str>) -> Self {
+        Environment { application: Some(application), patch, answers: Some(Vec::new()) }
+    }
+
+    /// Records the result of a call.
+    pub fn answer(&mut self, call: Call, result: Value) {
+        self.answers.get_or_insert_default().push((call, result));
+    }
+
+    /// Evaluates a template with all its provider calls, and checks it for conflicts and `errs`.
+    pub(super) fn evaluate<'c>(
+        &self,
+        cue: cue::Context<'c>,
+        template: &Template,
+        properties: &Value,
+        context: &Value,
+    ) -> Result<cue::Value<'c>, Interruption> {
+        let mut instance = template.instantiate(cue, properties, context);
+        let mut add = |name, value: &Value| {
+            instance = instance.fill(&[cue::Selector::Field("context"), cue::Selector::Field(name)], cue.json(value));
+        };
+        if template.reads("clusterVersion") {
+            let call = Call::new(Io::ClusterVersion, map! { "cluster" => context.str_at(&["cluster"]) }.into());
+            let version = if self.answers.is_some() { self.result(&call)? } else { Value::Null };
+            add("clusterVersion", &cluster_version(&version));
+        }
+        if let Some(components) = self.application.and_then(|application| application.at(&["spec", "components"]))
+            && template.reads("components")
+        {
+            add("components", components);
+        }
+        let mut results = Results::default();
+        let root = loop {
+            match results.advance(template, instance)? {
+                Progress::Done(root) => break self.process(root)?,
+                Progress::Pending(call) => {
+                    let result = self.result(&call)?;
+                    results.record(call, result);
+                }
+            }
+        };
+        cue_template::check(root)?;
+        Ok(root)
+    }
+
+    /// Sends the request in the legacy `processing.http` field and fills `processing.output` with the response.
+    fn process<'c>(&self, root: cue::Value<'c>) -> Result<cue::Value<'c>, Interruption> {
+        let Some(request) = root.at(&["processing", "http"]) else { return Ok(root) };
+        let response = self.result(&Call::new(Io::Http, cue_template::export(request)?))?;
+        let body = json::parse(response.str_at(&["body"]).unwrap_or_default().as_bytes())
+            .map_err(|error| format!("processing.http: the response is not JSON: {error}"))?;
+        Ok(root.fill_json("processing", &map! { "output" => body }.into()))
+    }
+
+    fn result(&self, call: &Call) -> Result<Value, Interruption> {
+        let answers = self.answers.as_ref().ok_or_else(|| DEFERRED.to_owned())?;
+        let known = answers.iter().find(|(known, _)| known == call).map(|(_, result)| result.clone());
+        known.ok_or_else(|| Interruption::Call(Box::new(call.clone())))
+    }
+}
+
+/// Returns `context.clusterVersion` for the response of `/version`. Without one, Kubernetes 1.33 is assumed.
+pub(crate) fn cluster_version(version: &Value) -> Value {
+    let text = |name, default| version.str_at(&[name]).unwrap_or(default);
+    let minor: i64 = text("minor", "33").trim_end_matches(|c: char| !c.is_ascii_digit()).parse().unwrap_or_default();
+    let (major, git, platform) = (text("major", "1"), text("gitVersion", "v1.33.0"), text("platform", ""));
+    map! { "major" => major, "minor" => minor, "gitVersion" => git, "platform" => platform }.into()
+}

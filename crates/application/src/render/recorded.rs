@@ -1,0 +1,59 @@
+//! Renders `testdata/cases.yaml` and compares the results with those recorded from KubeVela.
+
+use object::{Map, Value, json, map, yaml};
+
+use super::schematic::Schematic;
+use super::{Context, render};
+use crate::api::spec::{Component, list};
+use crate::definition::catalog::Known;
+
+#[test]
+fn cue_definitions_render_as_in_kubevela() {
+    let suite = yaml::parse(include_bytes!("testdata/cases.yaml")).unwrap();
+    let recorded = json::parse(include_bytes!("testdata/kubevela.json")).unwrap();
+    let mut differences = Vec::new();
+    for (name, case) in suite.get("cases").and_then(Value::as_object).unwrap().iter() {
+        let actual = outcome(name, case, case.get("component").or(suite.get("component")).unwrap())
+            .map(|it| json::to_string(&it));
+        let expected = json::to_string(recorded.get(name).unwrap());
+        if actual.as_deref().unwrap_or("\"rejected\"") != expected {
+            differences
+                .push(format!("{name}:\n  KubeVela  {expected}\n  Stanchion {}", actual.unwrap_or_else(|error| error)));
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
+}
+
+fn outcome(name: &str, case: &Value, template: &Value) -> Result<Value, String> {
+    let define = |template: &Value| {
+        let schematic = map! { "cue" => map! { "template" => template.clone() } };
+        Value::from(map! { "spec" => map! { "schematic" => schematic, "status" => case.get("status").cloned() } })
+    };
+    let main = define(template);
+    if name == "schema" {
+        return Schematic::of(&main)?.parameter_schema();
+    }
+    let traits: Map = list(case, &["traits"])
+        .iter()
+        .enumerate()
+        .map(|(index, template)| (format!("t{index}"), define(template)))
+        .collect();
+    let attached: Vec<Map> = traits.keys().map(|name| map! { "type" => name }).collect();
+    let component = Component::read(&map! { "name" => "c", "type" => "main", "properties" => case.get("properties").cloned(), "traits" => attached }.into());
+    let definitions = map! { "componentDefinitions" => map! { "main" => main.clone() }, "traitDefinitions" => traits };
+    let context =
+        Context { app: "app".into(), namespace: "default".into(), revision: "app-v1".into(), ..Context::default() };
+    let objects = render(&component, &Known::read(&map! { "spec" => definitions }.into()), &context, None)?;
+    if name == "status" {
+        let live = map! { "output" => objects[0].clone(), "outputs" => map! { "extra" => objects[1].clone() } };
+        let verdict = Schematic::of(&main)?.health(&component.properties, live.into()).unwrap();
+        return Ok(
+            map! { "healthy" => verdict.healthy, "message" => verdict.message, "details" => verdict.details }.into()
+        );
+    }
+    Ok(objects
+        .iter()
+        .map(|object| (object.name(), object.get("spec").or(object.get("data")).cloned()))
+        .collect::<Map>()
+        .into())
+}

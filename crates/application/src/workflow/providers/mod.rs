@@ -1,0 +1,175 @@
+//! Executes the provider calls that use a cluster or the network.
+//!
+//! Every request to a cluster is made with the Application's permissions, and every applied object is tracked.
+
+mod config;
+pub(super) mod email;
+mod endpoints;
+mod http;
+mod kube;
+pub(super) mod metrics;
+mod query;
+
+use std::time::{Duration, Instant};
+
+use object::{Value, json, map};
+use tokio::sync::Mutex;
+
+use crate::api::spec::Component;
+use crate::cue_template::Call;
+use crate::cue_template::registry::{Function, Io};
+use crate::dispatch::Dispatcher;
+use crate::dispatch::write::Writer;
+use crate::egress;
+use crate::health::observe::Live;
+use crate::render::{Context, Definitions, Environment, Interruption, render_in, upgrade};
+
+/// After this time a session starts no further call, so that one Application cannot occupy a worker indefinitely.
+const TIME_LIMIT: Duration = Duration::from_secs(120);
+
+/// Why a provider call failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error(transparent)]
+    Cluster(#[from] client::Error),
+    #[error(transparent)]
+    Egress(#[from] egress::Error),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for Error {
+    fn from(message: String) -> Self {
+        Error::Other(message)
+    }
+}
+
+impl From<&str> for Error {
+    fn from(message: &str) -> Self {
+        Error::Other(message.to_owned())
+    }
+}
+
+type Result<T = Value, E = Error> = std::result::Result<T, E>;
+
+/// Access to the clusters on behalf of one Application.
+pub struct Session<'a, 'b, 'c> {
+    pub context: &'a Context,
+    pub writer: Writer<'a>,
+    pub dispatcher: &'a Mutex<&'b mut Dispatcher<'c>>,
+    pub started: Instant,
+}
+
+impl Session<'_, '_, '_> {
+    /// Renders a component and executes the provider calls of its templates.
+    pub async fn render(
+        &self,
+        component: &Component,
+        definitions: &dyn Definitions,
+        live: Option<&Live>,
+        environment: &mut Environment<'_>,
+    ) -> Result<Vec<Value>, String> {
+        loop {
+            match render_in(component, definitions, self.context, live, environment) {
+                Ok(mut objects) => {
+                    if upgrade::concerns(component, definitions) {
+                        upgrade::preserve(&mut objects, &self.dispatcher.lock().await.trackers);
+                    }
+                    return Ok(objects);
+                }
+                Err(Interruption::Failed(message)) => return Err(message),
+                Err(Interruption::Call(call)) => {
+                    let result = Box::pin(self.call(&call)).await;
+                    let result = result.map_err(|error| format!("component {}: {error}", component.name))?;
+                    environment.answer(*call, result);
+                }
+            }
+        }
+    }
+
+    /// Fails if the session has used up its time.
+    pub fn check_time(&self) -> Result<()> {
+        match self.started.elapsed() > TIME_LIMIT {
+            true => Err(format!("the provider calls took longer than {TIME_LIMIT:?}").into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Executes a call and returns its result; null if it has none.
+    pub async fn call(&self, call: &Call) -> Result {
+        let Function::Io(function) = call.function else {
+            return Err("only workflow steps can call this function".into());
+        };
+        self.check_time()?;
+        let arguments = &call.arguments;
+        let cluster = string(arguments, &["cluster"]);
+        let (value, resource) = (field(arguments, "value"), field(arguments, "resource"));
+        let named = |name: &str, result: Value| Value::from(map! { name => result });
+        // Templates test `err` of these functions to find out whether an object exists.
+        let reported = |error: Error| Value::from(map! { "value" => value.clone(), "err" => error.to_string() });
+        Ok(match function {
+            Io::Apply => named("value", self.apply(cluster, kube::patched(value.clone(), call)?).await?),
+            Io::ApplyAll => {
+                named("value", self.apply_all(cluster, items(arguments, &["value"]).to_vec()).await?.into())
+            }
+            Io::Patch => named("result", self.patch_and_apply(cluster, value, call).await?),
+            Io::Read => self.get(cluster, value).await.map_or_else(reported, |live| named("value", live)),
+            Io::List => self.select(cluster, arguments).await.map_or_else(reported, |list| named("values", list)),
+            Io::Delete => self.delete_selected(cluster, arguments).await.map_or_else(reported, |()| Value::Null),
+            Io::ResourceApply => self.apply(cluster, resource.clone()).await?,
+            Io::ResourceGet => self.get(cluster, resource).await?,
+            Io::ResourceList => self.select(cluster, arguments).await?,
+            Io::ResourcePatch => self.patch(cluster, resource, field(arguments, "patch")).await?,
+            Io::ClusterVersion => self.writer.fleet.version(cluster).await?,
+            Io::ListClusters => {
+                let mut clusters = self.writer.fleet.select(&[]);
+                clusters.retain(|name| !matches!(name.as_str(), "" | "local"));
+                named("outputs", named("clusters", clusters.into()))
+            }
+            Io::CreateConfig => self.create_config(arguments).await.map(|()| Value::Null)?,
+            Io::DeleteConfig => self.delete_config(arguments).await.map(|()| Value::Null)?,
+            Io::ReadConfig => named("config", self.read_config(arguments).await?),
+            Io::ListConfig => named("configs", self.list_configs(arguments).await?),
+            Io::Events => named("list", self.events(cluster, value).await?),
+            Io::Resources | Io::AppliedResources | Io::CollectPods | Io::CollectServices | Io::Endpoints => {
+                named("list", self.query(function, field(arguments, "app")).await?)
+            }
+            Io::Http => self.request(arguments).await?,
+            Io::Log => {
+                if let Some(data) = arguments.get("data") {
+                    tracing::info!(application = self.writer.owner, data = json::to_string(data), "workflow step log");
+                }
+                Value::Null
+            }
+        })
+    }
+}
+
+pub(super) fn field<'a>(value: &'a Value, name: &str) -> &'a Value {
+    value.get(name).unwrap_or(&Value::Null)
+}
+
+pub(super) fn string<'a>(value: &'a Value, path: &[&str]) -> &'a str {
+    value.str_at(path).unwrap_or_default()
+}
+
+pub(super) fn items<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
+    value.at(path).and_then(Value::as_array).unwrap_or_default()
+}
+
+/// Returns a duration argument, or `None` if it is absent or empty.
+pub(super) fn duration(arguments: &Value, name: &str) -> Result<Option<Duration>> {
+    let text = arguments.str_at(&[name]).filter(|text| !text.is_empty());
+    text.map(|text| object::duration::extended(text).map_err(|error| format!("invalid {name}: {error}").into()))
+        .transpose()
+}
+
+/// Returns the smallest object that identifies a resource.
+pub(super) fn reference(api_version: &str, kind: &str, namespace: &str, name: &str) -> Value {
+    map! { "apiVersion" => api_version, "kind" => kind, "metadata" => map! { "namespace" => namespace, "name" => name } }.into()
+}
+
+/// Returns the decoded value of a key of a Secret.
+fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
+    base64::Engine::decode(&base64::engine::general_purpose::STANDARD, secret.str_at(&["data", key])?).ok()
+}
