@@ -8,6 +8,7 @@ mod cluster;
 mod clusters;
 mod config;
 mod cue;
+mod def;
 mod envtest;
 mod manager;
 mod ownership;
@@ -50,6 +51,8 @@ enum Command {
     Check(check::Args),
     /// Deploy and inspect Applications
     App(app::Args),
+    /// List, inspect, validate and apply definitions of components, traits, policies and workflow steps
+    Def(def::Args),
     /// Join clusters into which Applications deploy, and look after them
     Cluster(clusters::Args),
     /// Ask for permits, review them, and end them
@@ -96,6 +99,7 @@ fn main() -> ExitCode {
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
         Command::App(args) => app::run(args),
+        Command::Def(args) => def::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),

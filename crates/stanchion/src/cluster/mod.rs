@@ -41,6 +41,11 @@ pub struct ClusterArgs {
 }
 
 impl ClusterArgs {
+    /// Returns the value of `--namespace`.
+    pub fn given_namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
+    }
+
     /// Returns the selected cluster.
     pub fn cluster(&self) -> Result<Cluster, Failure> {
         self.session().map(|(client, namespace)| Cluster { client, namespace })
