@@ -27,7 +27,7 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// A Kubernetes 1.33 API server in one small program, and what belongs to it.
+/// A Kubernetes 1.33 API server with tenants and Applications, in one binary.
 #[derive(Debug, Parser)]
 #[command(
     name = "stanchion",
@@ -47,17 +47,17 @@ enum Command {
     Server(Box<server::Args>),
     /// Run the controllers of tenants, permits and Applications against a cluster
     Manager(Box<manager::Args>),
-    /// Say what the API server would say of CRDs and objects, offline
+    /// Validate manifests offline, as the API server would
     Check(check::Args),
     /// Deploy and inspect Applications
     App(app::Args),
     /// List, inspect, validate and apply definitions of components, traits, policies and workflow steps
     Def(def::Args),
-    /// Join clusters into which Applications deploy, and look after them
+    /// Manage the member clusters that Applications deploy to
     Cluster(clusters::Args),
-    /// Ask for permits, review them, and end them
+    /// Request, review and expire permits
     Permit(permit::Args),
-    /// Show who owns each field of an object, or what an apply would do
+    /// Show the field managers of an object, or preview a server-side apply
     Ownership(ownership::Args),
     /// Evaluate CUE, the language of KubeVela definitions
     Cue(cue::Args),
@@ -67,11 +67,16 @@ enum Command {
     Import(Box<transfer::ImportArgs>),
     /// Stand in for kube-apiserver and etcd in test environments such as controller-runtime's envtest
     Envtest(envtest::Args),
-    /// Print a script that completes commands and flags in a shell
+    /// Print a shell completion script
     Completion {
         /// The shell
         #[arg(value_enum)]
         shell: clap_complete::Shell,
+    },
+    /// Write the man pages
+    Man {
+        /// Output directory
+        directory: std::path::PathBuf,
     },
 }
 
@@ -107,6 +112,10 @@ fn main() -> ExitCode {
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),
         Command::Import(args) => transfer::import(&args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Man { directory } => std::fs::create_dir_all(&directory)
+            .and_then(|()| clap_mangen::generate_to(Cli::command(), &directory))
+            .map(|()| ExitCode::SUCCESS)
+            .map_err(|error| format!("failed to write to {}: {error}", directory.display()).into()),
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "stanchion", &mut script);

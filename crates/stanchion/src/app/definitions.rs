@@ -15,9 +15,11 @@ pub fn show(name: Option<&str>, output: Option<Output>) -> Result<(), Failure> {
     all.retain(|definition| name.is_none_or(|name| definition.name() == name));
     print(&match (document, all.as_slice()) {
         (_, []) => {
-            return Err(
-                format!("built-in definition {:?} not found; see stanchion def list", name.unwrap_or_default()).into()
-            );
+            return Err(format!(
+                "built-in definition {:?} not found; see stanchion def list",
+                name.unwrap_or_default()
+            )
+            .into());
         }
         (Some(document), [one]) => document.one(one.clone()),
         (Some(document), _) => document.list(all),

@@ -1,22 +1,20 @@
 //! `stanchion check --cost`: what each rule is estimated to cost, against the two budgets, and what would make it cheaper.
 
-use super::input::{Document, Source};
-use super::place;
-use crate::terminal::say;
+use crate::terminal::{escape, say};
+use ::check::input::Manifest;
 use object::{Map, Value, json, map};
 use schema::crd::{self, RuleCost};
 use schema::{RULE_COST_LIMIT, SCHEMA_COST_LIMIT};
 
 /// The costs of one definition's rules.
 struct Costs<'s> {
-    source: &'s Source,
-    document: &'s Document,
+    manifest: &'s Manifest,
     rules: Vec<(String, RuleCost)>,
 }
 
-/// Prints the costs of all definitions, dearest first within each.
-pub fn print(sources: &[Source], as_json: bool) {
-    let all: Vec<Costs<'_>> = sources.iter().flat_map(|s| s.objects.iter().filter_map(|d| costs(s, d))).collect();
+/// Prints the costs of all definitions, most expensive first within each.
+pub fn print<'s>(crds: impl Iterator<Item = &'s Manifest>, as_json: bool) {
+    let all: Vec<Costs<'_>> = crds.filter_map(costs).collect();
     if as_json {
         let rows = all.iter().flat_map(|c| c.rules.iter().map(|(versions, rule)| value(c, versions, rule)));
         say!("{}", json::to_string(&Value::from(rows.collect::<Vec<Map>>())));
@@ -24,19 +22,21 @@ pub fn print(sources: &[Source], as_json: bool) {
     }
     for costs in all.iter().filter(|c| !c.rules.is_empty()) {
         let total: u64 = costs.rules.iter().fold(0, |sum: u64, (_, r)| sum.saturating_add(r.total));
-        let (name, share) = (costs.document.value.name(), share(total, SCHEMA_COST_LIMIT));
-        say!("{name} ({}): {share} of the definition's budget", costs.source.name);
+        let (name, share) = (costs.manifest.value.name(), share(total, SCHEMA_COST_LIMIT));
+        say!("{name} ({}): {share} of the definition's budget", escape(costs.manifest.file()));
         for (versions, rule) in &costs.rules {
             text(costs, versions, rule);
         }
     }
 }
 
-fn costs<'s>(source: &'s Source, document: &'s Document) -> Option<Costs<'s>> {
-    if document.value.str_at(&["kind"]) != Some("CustomResourceDefinition") {
-        return None;
-    }
-    let mut definition = crd::decode(&document.value).ok()?.definition;
+/// Returns whether a validation error is about an exceeded cost budget.
+pub fn is_budget_error(message: &str) -> bool {
+    message.contains("Forbidden: ") && ["exceeds budget", "exceeding cost limit"].iter().any(|s| message.contains(s))
+}
+
+fn costs(manifest: &Manifest) -> Option<Costs<'_>> {
+    let mut definition = crd::decode(&manifest.value).ok()?.definition;
     crd::default(&mut definition);
     let mut rules: Vec<(String, RuleCost)> = crd::rule_costs(&definition)
         .into_iter()
@@ -46,13 +46,13 @@ fn costs<'s>(source: &'s Source, document: &'s Document) -> Option<Costs<'s>> {
         })
         .collect();
     rules.sort_by_key(|(_, rule)| std::cmp::Reverse(rule.total));
-    Some(Costs { source, document, rules })
+    Some(Costs { manifest, rules })
 }
 
 fn text(costs: &Costs<'_>, versions: &str, rule: &RuleCost) {
-    let line = place::line(costs.source, costs.document, &rule.field);
+    let line = costs.manifest.line(&rule.field);
     let expression = rule.expression.split_whitespace().collect::<Vec<_>>().join(" ");
-    say!("  {}:{line} ({versions}) {expression}", costs.source.name);
+    say!("  {}:{line} ({versions}) {expression}", escape(costs.manifest.file()));
     let times =
         if rule.times > 1 { format!(" = {} x {} times", number(rule.once), number(rule.times)) } else { String::new() };
     say!("    cost {}{times}, {} of a rule's budget", number(rule.total), share(rule.total, RULE_COST_LIMIT));
@@ -81,9 +81,9 @@ fn value(costs: &Costs<'_>, versions: &str, rule: &RuleCost) -> Map {
         out
     });
     map! {
-        "file" => costs.source.name.as_str(),
-        "line" => place::line(costs.source, costs.document, &rule.field) as i64,
-        "definition" => costs.document.value.name(),
+        "file" => costs.manifest.file(),
+        "line" => costs.manifest.line(&rule.field) as i64,
+        "definition" => costs.manifest.value.name(),
         "versions" => versions,
         "field" => rule.field.as_str(),
         "expression" => rule.expression.as_str(),

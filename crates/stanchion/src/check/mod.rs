@@ -1,71 +1,137 @@
-//! `stanchion check`: what the API server would say of definitions and objects, offline.
+//! `stanchion check`: flags and terminal output.
 
 mod cost;
-mod input;
-mod judge;
-mod place;
-mod report;
 
 use crate::cluster::Failure;
+use crate::terminal::{Colour, Style, escape, note, print, print_error};
+use ::check::input::{self, Pattern};
+use ::check::{Finding, Options, Outcome, Severity, report};
 use clap::{Args as ClapArgs, ValueEnum};
+use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Say what the API server would say of CRDs and objects, offline.
+/// Validate manifests offline, as the API server would.
 ///
-/// Reads YAML and JSON from files, folders (all .yaml, .yml and .json below them) or standard input (-). Objects are
-/// checked against the definitions found beside them, and against the built-in kinds. The exit code is 0 when nothing
-/// is wrong, 1 when something is, and 2 when something cannot be read.
+/// CRDs, admission policies, Pod Security labels and LimitRanges among the files apply to the other objects.
 #[derive(Debug, ClapArgs)]
-#[command(verbatim_doc_comment)]
+#[command(after_help = "The exit code is 0 if the check passes, 1 if it fails, and 2 if some input cannot be read.")]
 pub struct Args {
-    /// Files and folders; - for standard input
+    /// YAML or JSON files, or directories to search recursively; - for standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 
-    /// Take warnings (unknown and repeated fields, for example) for errors
+    /// Also fail on warnings, objects without a CRD, and empty input
     #[arg(long)]
     strict: bool,
 
-    /// Print what each rule of the definitions is estimated to cost instead of checking
-    #[arg(long, conflicts_with = "strict")]
+    /// Allow objects whose CRD is not among the files
+    #[arg(long)]
+    ignore_missing_schemas: bool,
+
+    /// Validate objects as updates of this file or directory, and report breaking CRD changes; can be repeated
+    #[arg(long, value_name = "OLD")]
+    previous: Vec<PathBuf>,
+
+    /// Skip files and directories that match this glob pattern; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
+    exclude: Vec<Pattern>,
+
+    /// Namespace of objects that specify none
+    #[arg(short, long, value_name = "NAME", default_value = "default", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    namespace: String,
+
+    /// Print the estimated cost of each CEL rule in the CRDs
+    #[arg(long, conflicts_with_all = ["strict", "previous"])]
     cost: bool,
 
-    /// Form of the output
+    /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Output {
-    /// A line for each finding, and a summary
+    /// One line per finding, and a summary
     Text,
-    /// JSON for programs
+    /// One JSON object
     Json,
+    /// JUnit XML, with one test case per object
+    Junit,
+    /// SARIF 2.1.0, for code scanning
+    Sarif,
+    /// GitHub Actions annotations
+    Github,
+}
+
+fn pattern(text: &str) -> Result<Pattern, String> {
+    Pattern::new(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
 }
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
-    let (sources, unread) = input::read(&args.files);
-    if args.cost {
-        for finding in &unread {
-            eprintln!("{}: {}", finding.file, finding.message);
-        }
-        cost::print(&sources, args.output == Output::Json);
-        return Ok(if unread.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(2) });
+    if args.cost && !matches!(args.output, Output::Text | Output::Json) {
+        return Err("--cost supports only the text and json output formats".into());
     }
-    let mut outcome = judge::judge(&sources);
-    outcome.findings.splice(0..0, unread);
+    let mut input = input::read(&args.files, &args.exclude);
+    input.manifests.retain(|manifest| !args.cost || input::is_crd(&manifest.value));
+    let previous = (!args.previous.is_empty()).then(|| input::read(&args.previous, &args.exclude));
+    let Args { namespace, strict, ignore_missing_schemas, .. } = args;
+    let options = Options { namespace, strict, ignore_missing_schemas };
+    let mut outcome = ::check::validate(&input, previous.as_ref(), &options)?;
     match args.output {
-        Output::Text => report::text(&outcome),
-        Output::Json => report::json(&outcome),
+        _ if args.cost => {
+            // An exceeded budget is the report's subject. Any other error leaves the estimates unreliable.
+            outcome.findings.retain(|f| f.severity.name() == "error" && !cost::is_budget_error(&f.message));
+            let is_invalid: std::collections::HashSet<_> = outcome.findings.iter().map(|f| f.manifest).collect();
+            let valid = input.manifests.iter().enumerate().filter(|(index, _)| !is_invalid.contains(&Some(*index)));
+            cost::print(valid.map(|(_, manifest)| manifest), args.output == Output::Json);
+            print_error(&text(&outcome.findings, false));
+        }
+        Output::Text => print(&text(&outcome.findings, std::io::stdout().is_terminal())),
+        Output::Json => print(&report::json(&outcome)),
+        Output::Junit => print(&report::junit(&input, &outcome)),
+        Output::Sarif => print(&report::sarif(&outcome)),
+        Output::Github => print(&report::github(&outcome)),
     }
-    Ok(if outcome.count(report::Severity::Unreadable) > 0 {
-        ExitCode::from(2)
-    } else if outcome.count(report::Severity::Error) > 0 || args.strict && outcome.count(report::Severity::Warning) > 0
-    {
-        ExitCode::FAILURE
-    } else {
-        ExitCode::SUCCESS
-    })
+    if !args.cost && args.output != Output::Json {
+        note!("{}", summary(&outcome));
+    }
+    // The process is about to exit; freeing every object would only delay it.
+    std::mem::forget(input);
+    Ok(outcome.exit_code().into())
+}
+
+fn text(findings: &[Finding], with_excerpts: bool) -> String {
+    let (mut out, style) = (String::new(), Style::of_stdout());
+    for finding in findings {
+        let colour = match finding.severity {
+            Severity::Unreadable | Severity::Error => Colour::Red,
+            Severity::Warning => Colour::Yellow,
+            Severity::Unchecked | Severity::Note => Colour::Cyan,
+        };
+        let line = if finding.line > 0 { format!(":{}", finding.line) } else { String::new() };
+        let severity = style.paint(colour, finding.severity.name());
+        out += &format!("{}{line}: {severity}: {}\n", escape(&finding.file), escape(&report::describe(finding)));
+        if with_excerpts && !finding.excerpt.is_empty() {
+            out += &format!("{:>6} | {}\n", finding.line, escape(&finding.excerpt));
+        }
+    }
+    out
+}
+
+fn summary(outcome: &Outcome) -> String {
+    let [files, definitions, objects, errors, warnings] = [
+        (outcome.files, "file"),
+        (outcome.definitions, "definition"),
+        (outcome.objects, "object"),
+        (outcome.count(Severity::Error) + outcome.count(Severity::Unreadable), "error"),
+        (outcome.count(Severity::Warning), "warning"),
+    ]
+    .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }));
+    let unchecked = match outcome.count(Severity::Unchecked) {
+        0 => String::new(),
+        count => format!(", {count} not checked for lack of a CRD"),
+    };
+    format!("{files}, {definitions}, {objects}: {errors}, {warnings}{unchecked}")
 }

@@ -1,17 +1,11 @@
-//! From the path in an error to a line of the file.
+//! Translates the field paths of server messages into paths in a manifest.
 
-use super::input::{Document, Source};
-use object::yaml;
-
-/// The line of the field that an error is about; that of the object where the field is nowhere.
-pub fn line(source: &Source, document: &Document, field: &str) -> usize {
-    let mut path = document.within.clone();
-    path.extend(steps(&published(field)));
-    let path: Vec<&str> = path.iter().map(String::as_str).collect();
-    yaml::locate(&source.text, document.number, &path).unwrap_or(document.line)
+/// Returns the keys and list indices of a field.
+pub(super) fn parse(field: &str, is_crd: bool) -> Vec<String> {
+    if is_crd { steps(&published(field)) } else { steps(field) }
 }
 
-/// The path as the author wrote it: errors of definitions name the fields of an internal form.
+/// Maps the fields of a CRD's internal version, which errors name, to those of `v1`.
 fn published(field: &str) -> String {
     for (internal, public) in [
         ("spec.validation.", "spec.versions[0].schema."),
@@ -28,7 +22,7 @@ fn published(field: &str) -> String {
     field.replace(".JSONPath", ".jsonPath")
 }
 
-/// The steps of a path: names between dots, keys and indices in brackets.
+/// Splits a path into names between dots, keys and indices in brackets.
 fn steps(field: &str) -> Vec<String> {
     let mut out = Vec::new();
     let mut rest = field;
@@ -57,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_taken_apart() {
+    fn paths_are_split() {
         for (field, expected) in [
             ("spec.a[0].b", vec!["spec", "a", "0", "b"]),
             ("metadata.annotations[a.b/c]", vec!["metadata", "annotations", "a.b/c"]),

@@ -1,0 +1,104 @@
+//! The results of a check.
+
+/// How a finding affects the verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// The input cannot be read.
+    Unreadable,
+    /// The server would reject the object, or a CRD change is breaking.
+    Error,
+    /// The server would accept the object with a warning, or some input was not validated.
+    Warning,
+    /// The object has no schema.
+    Unchecked,
+    /// Information only.
+    Note,
+}
+
+impl Severity {
+    /// Returns the level shown in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Severity::Unreadable | Severity::Error => "error",
+            Severity::Warning => "warning",
+            Severity::Unchecked | Severity::Note => "note",
+        }
+    }
+}
+
+/// A message about a field of an object, before it is located in a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Diagnostic {
+    pub severity: Severity,
+    pub field: String,
+    pub message: String,
+}
+
+impl Diagnostic {
+    pub fn new(severity: Severity, field: &str, message: impl Into<String>) -> Self {
+        Diagnostic { severity, field: field.to_owned(), message: message.into() }
+    }
+}
+
+/// A message about a place in the input. Strings that do not apply are empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// The severity.
+    pub severity: Severity,
+    /// The file name.
+    pub file: String,
+    /// The line, starting at 1; 0 for the whole file.
+    pub line: usize,
+    /// The text of the line; empty for Secrets.
+    pub excerpt: String,
+    /// The object's index in [`crate::input::Input::manifests`].
+    pub manifest: Option<usize>,
+    /// The object's kind.
+    pub kind: String,
+    /// The object's name.
+    pub name: String,
+    /// The field path, as the server reports it.
+    pub field: String,
+    /// The message.
+    pub message: String,
+}
+
+impl Finding {
+    pub(crate) fn in_file(severity: Severity, file: &str, line: usize, message: impl Into<String>) -> Self {
+        let (file, message) = (file.to_owned(), message.into());
+        let (excerpt, kind, name, field) = Default::default();
+        Finding { severity, file, line, excerpt, manifest: None, kind, name, field, message }
+    }
+}
+
+/// All findings of a check.
+#[derive(Debug, Default)]
+pub struct Outcome {
+    /// The number of files read.
+    pub files: usize,
+    /// The number of CRDs.
+    pub definitions: usize,
+    /// The number of other objects.
+    pub objects: usize,
+    /// Findings about files, followed by findings about objects in input order.
+    pub findings: Vec<Finding>,
+    /// The severities that fail the check.
+    pub failing: Vec<Severity>,
+}
+
+impl Outcome {
+    /// Counts the findings of one severity.
+    pub fn count(&self, severity: Severity) -> usize {
+        self.findings.iter().filter(|finding| finding.severity == severity).count()
+    }
+
+    /// Returns whether a finding fails the check.
+    pub fn fails(&self, finding: &Finding) -> bool {
+        self.failing.contains(&finding.severity)
+    }
+
+    /// Returns 2 if some input is unreadable, 1 if the check failed, and otherwise 0.
+    pub fn exit_code(&self) -> u8 {
+        if self.count(Severity::Unreadable) > 0 { 2 } else { self.findings.iter().any(|f| self.fails(f)).into() }
+    }
+}

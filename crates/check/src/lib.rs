@@ -1,0 +1,20 @@
+//! Offline validation of manifests.
+//!
+//! [`input::read`] turns files into manifests, [`validate`] sends each one to an API server in this process, and
+//! [`report`] formats the findings. The crate has no validation rules for objects of its own, and opens no socket.
+
+mod assumptions;
+mod breaking;
+mod finding;
+pub mod input;
+mod parallel;
+mod platform;
+pub mod report;
+mod sandbox;
+mod unserved;
+mod upgrade;
+mod validate;
+
+pub use finding::{Finding, Outcome, Severity};
+pub use sandbox::StartError;
+pub use validate::{Options, validate};

@@ -1,0 +1,71 @@
+//! Tenants, permits and Applications, whose templates a schema cannot validate.
+
+use crate::finding::{Diagnostic, Severity};
+use crate::input::{is_crd, type_of};
+use crate::sandbox::Sandbox;
+use object::Value;
+use std::collections::HashSet;
+use tenancy::permit::template::PermitTemplate;
+use tenancy::replication::Replication;
+
+const CAPSULE: &str = tenancy::api::GROUP;
+const KUBEVELA: &str = "core.oam.dev";
+
+/// Installs the manager's CRDs for the groups that `objects` use, except those that the files define themselves.
+pub(crate) fn install_crds(sandbox: &Sandbox, objects: &[&Value], previous: &[&Value]) {
+    let supplied: HashSet<_> = objects.iter().chain(previous).filter(|o| is_crd(o)).map(|crd| crd.name()).collect();
+    let uses = |group| objects.iter().any(|object| type_of(object).0 == group);
+    let families =
+        [uses(CAPSULE).then(tenancy::api::definitions), uses(KUBEVELA).then(application::api::kinds::definitions)];
+    for crds in families.into_iter().flatten().flatten() {
+        crds.iter().filter(|crd| !supplied.contains(crd.name())).for_each(|crd| sandbox.assume(crd));
+    }
+}
+
+/// The result of compiling or rendering one object.
+#[derive(Default)]
+pub(crate) struct Rendering {
+    pub diagnostics: Vec<Diagnostic>,
+    /// What an Application would apply.
+    pub objects: Vec<Value>,
+}
+
+/// Returns a rendering for each object; it is empty for other kinds.
+pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], namespace: &str) -> Vec<Rendering> {
+    let placed = |object: &Value| {
+        let mut object = object.clone();
+        if object.namespace().is_empty() {
+            object.metadata_mut().insert("namespace", namespace);
+        }
+        object
+    };
+    let is_definition = |object: &&&Value| matches!(type_of(object), (KUBEVELA, _, kind) if kind != "Application");
+    let definitions: Vec<Value> = objects.iter().filter(is_definition).map(|object| placed(object)).collect();
+    crate::parallel::map(objects, |object| {
+        let compiled = match type_of(object) {
+            (KUBEVELA, _, "Application") => return application(sandbox, &placed(object), &definitions),
+            (KUBEVELA, _, kind) if kind.ends_with("Definition") => application::definition::validate(object),
+            (CAPSULE, _, "TenantResource") => Replication::read(&placed(object)).map(drop),
+            (CAPSULE, _, "GlobalTenantResource") => Replication::read(object).map(drop),
+            (CAPSULE, _, "ResourcePermitTemplate") => PermitTemplate::read(&placed(object)).map(drop),
+            (CAPSULE, _, "GlobalResourcePermitTemplate") => PermitTemplate::read(object).map(drop),
+            _ => Ok(()),
+        };
+        compiled.map_or_else(|cause| failure(&cause), |()| Rendering::default())
+    })
+}
+
+fn application(sandbox: &Sandbox, object: &Value, definitions: &[Value]) -> Rendering {
+    match sandbox.block_on(application::ops::dry_run::render(object, definitions)) {
+        Ok(preview) => {
+            let notes = preview.omissions.into_iter().map(|part| Diagnostic::new(Severity::Note, "spec", part.message));
+            Rendering { diagnostics: notes.collect(), objects: preview.objects }
+        }
+        Err(error) => failure(&error.to_string()),
+    }
+}
+
+fn failure(cause: &str) -> Rendering {
+    let field = cause.split(": ").next().filter(|path| path.starts_with("spec")).unwrap_or("spec");
+    Rendering { diagnostics: vec![Diagnostic::new(Severity::Error, field, cause)], objects: Vec::new() }
+}

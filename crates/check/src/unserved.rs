@@ -1,0 +1,52 @@
+//! Explains why no resource serves an object.
+
+use crate::finding::{Diagnostic, Severity};
+use crate::input::type_of;
+use apiserver::catalogue::{Catalogue, Resource};
+use object::Value;
+
+/// Returns an error that names the replacement, or reports that the object's CRD is missing.
+pub(crate) fn explain(catalogue: &Catalogue, object: &Value, ignore_missing_schemas: bool) -> Diagnostic {
+    let (group, _, kind) = type_of(object);
+    let api_version = object.str_at(&["apiVersion"]).unwrap_or_default();
+    if object.as_object().is_none() {
+        return Diagnostic::new(Severity::Error, "", format!("not an object: {}", object.type_name()));
+    }
+    if kind.is_empty() || api_version.is_empty() {
+        let missing = if kind.is_empty() { "Kind" } else { "apiVersion" };
+        return Diagnostic::new(Severity::Error, "", format!("Object '{missing}' is missing"));
+    }
+    let report = |severity, field, advice: &str| {
+        Diagnostic::new(
+            severity,
+            field,
+            format!("no matches for kind \"{kind}\" in version \"{api_version}\": {advice}"),
+        )
+    };
+    // The group of a CRD contains a dot.
+    let is_built_in = !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom);
+    let is_related = |r: &Resource| r.group == group || !r.is_custom() && (is_built_in || is_typo(&r.group, group));
+    let mut related: Vec<_> = catalogue.resources().filter(|resource| is_related(resource)).collect();
+    related.sort_by_cached_key(|resource| (strsim::osa_distance(&resource.kind, kind), resource.group != group));
+    match related.first() {
+        Some(other) if other.kind == kind => {
+            report(Severity::Error, "apiVersion", &format!("use {}", other.api_version()))
+        }
+        Some(other) if is_typo(&other.kind, kind) && (is_built_in || other.group == group) => {
+            report(Severity::Error, "kind", &format!("did you mean {} in {}?", other.kind, other.api_version()))
+        }
+        _ if is_built_in && kind == "PodSecurityPolicy" => {
+            report(Severity::Error, "kind", "removed in Kubernetes 1.25; use Pod Security labels on the namespace")
+        }
+        _ if is_built_in => report(Severity::Error, "kind", "Kubernetes 1.33 does not serve this kind"),
+        Some(_) if catalogue.group(group).is_some() && !ignore_missing_schemas => {
+            report(Severity::Error, "kind", "none of the group's CRDs defines it; add its CRD to the files")
+        }
+        _ => report(Severity::Unchecked, "", "not checked"),
+    }
+}
+
+/// Allows one edit only: TCPRoute and TLSRoute, or `k8s.io` and `x-k8s.io`, are two apart.
+fn is_typo(known: &str, written: &str) -> bool {
+    strsim::osa_distance(&known.to_lowercase(), &written.to_lowercase()) <= 1
+}
