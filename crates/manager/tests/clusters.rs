@@ -305,7 +305,7 @@ async fn selectors_follow_the_labels_of_clusters() {
 async fn what_topologies_cannot_mean_is_told() {
     let f = Fixture::new().await;
     for (policy, message) in [
-        ("{clusterLabelSelector: {}}", "an empty selector matches nothing"),
+        ("{clusterLabelSelector: eu}", "must be an object"),
         ("{clusterLabelSelector: {tier: none}}", "failed to find any cluster matches given labels"),
         ("{clusters: [asia]}", "failed to get cluster asia: no such cluster"),
         ("{clusters: [eu], clusterLabelSelector: {tier: prod}}", "exclude each other"),
@@ -605,4 +605,27 @@ async fn another_credential_makes_another_connection() {
     f.edit_secret("us", "{data: {endpoint: aHR0cHM6Ly91cw==}}").await;
     f.is("us", "a", r#"{"k":"1"}"#).await;
     f.ready().await;
+}
+
+#[tokio::test]
+async fn an_object_is_copied_from_another_cluster() {
+    let f = Fixture::new().await;
+    f.of("eu").api(&CONFIG_MAPS).create("default", &parse("{metadata: {name: a}, data: {k: '1'}}")).await.unwrap();
+    f.apply(
+        "{components: [{name: a, type: ref-objects, properties: {objects: [{resource: configmap, cluster: eu}]}}]}",
+    )
+    .await;
+    f.is("", "a", r#"{"k":"1"}"#).await;
+    let revision = f.hub.api(&kinds::REVISIONS).get("default", "app-v1").await.unwrap();
+    assert_eq!(revision.at(&["spec", "referredObjects"]).and_then(Value::as_array).map(<[Value]>::len), Some(1));
+}
+
+#[tokio::test]
+async fn an_empty_cluster_selector_matches_every_cluster() {
+    let f = Fixture::new().await;
+    f.apply(&spec("a", "1", "{name: t, type: topology, properties: {clusterLabelSelector: {}}}")).await;
+    f.ready().await;
+    for cluster in ["", "eu", "us"] {
+        f.is(cluster, "a", r#"{"k":"1"}"#).await;
+    }
 }

@@ -219,6 +219,31 @@ fn objects_are_adopted_and_a_stuck_deletion_is_forced() {
 }
 
 #[test]
+fn admission_rejects_invalid_applications() {
+    let f = Fixture::new(&["--manager"]);
+    let web = "{name: a, type: webservice, properties: {image: i}}";
+    for (components, rest, why) in [
+        ("{name: a, type: webservce}", "", "definition webservce not found"),
+        ("{name: a, type: webservice}", "", "image"),
+        ("{name: a, type: webservice, properties: {image: i, cpu: 1}}", "", "cpu"),
+        (&format!("{web}, {web}"), "", "spec.components[1].name: Duplicate value"),
+        (&web.replace("type", "dependsOn: [b], type"), "", "component b not found"),
+        (&web.replace("type", "dependsOn: [a], type"), "", "cycle"),
+        ("", "workflow: {steps: [{name: s, type: suspend, timeout: soon}]}", "invalid timeout"),
+        ("", "policies: [{type: garbage-collect, properties: {keepLegacyResource: 'true'}}]", "must be a boolean"),
+    ] {
+        let up = f.file(&manifest(&format!("{{components: [{components}], {rest}}}")));
+        f.cli.fails(&up, why);
+        f.cli.fails(&up.replace("app up", "app dry-run"), why);
+    }
+    f.cli.fails("app status app", "not found");
+    let definition = "{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: note}, spec: {schematic: {template: {output: {apiVersion: v1, kind: ConfigMap}}}}}";
+    let both =
+        format!("{}---\n{definition}", manifest("{components: [{name: a, type: note}, {name: b, type: note@v1}]}"));
+    f.cli.ok(&format!("{} --wait", f.file(&both)));
+}
+
+#[test]
 fn waiting_stops_at_a_final_error() {
     let f = Fixture::new(&["--manager"]);
     let up =

@@ -12,6 +12,7 @@ use crate::api::status::Status;
 use crate::dispatch::Dispatcher;
 use crate::policy::placement;
 use crate::tracker::Trackers;
+use crate::version::Version;
 
 /// The field of the status with the clusters that selectors found.
 const SELECTED: &str = "selectedClusters";
@@ -29,6 +30,15 @@ impl Controller {
             true => status.drop_conditions(&["ClustersReachable"]),
             false => status.condition("ClustersReachable", false, "Unreachable", &troubles.join("; ")),
         }
+    }
+
+    /// Returns the clusters that a version deploys to, including those that only an external Workflow names.
+    pub(super) fn reach(&self, version: &Version) -> Vec<String> {
+        let mut application = version.application.clone();
+        if let Some(steps) = version.definitions.workflow().and_then(|workflow| workflow.get("steps")) {
+            application.set_at(&["spec", "workflow", "steps"], steps.clone());
+        }
+        placement::reach(&application, self.fleet.as_ref())
     }
 
     /// Returns the clusters that the label selectors of an Application match, if it has any.

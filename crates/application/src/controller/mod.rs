@@ -48,7 +48,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 const SHORTEST: Duration = Duration::from_secs(10);
 
 /// The time for which changes of managed objects are collected before health is assessed.
-const HEALTH_DELAY: Duration = Duration::from_millis(250);
+const HEALTH_DELAY: Duration = Duration::from_millis(100);
 
 /// How the controller runs.
 #[derive(Clone)]

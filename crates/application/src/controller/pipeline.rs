@@ -18,7 +18,7 @@ use crate::api::status::{AppPhase, Status};
 use crate::dispatch::Dispatcher;
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
-use crate::policy::placement;
+
 use crate::tracker::{Owner, Tracker, Trackers};
 use crate::version::Stopped;
 use crate::version::preview::AnyCluster;
@@ -112,11 +112,12 @@ impl Controller {
         }
         // A version without objects has a tracker, too.
         dispatcher.ensure_current().await?;
-        record_selection(selection, status, dispatcher).await?;
         dispatcher.is_complete = run.phase == RunPhase::Succeeded;
-        if dispatcher.is_complete && placement::selects(&version.application) {
-            dispatcher.retire(&placement::reach(&version.application, self.fleet.as_ref())).await?;
+        // Only a run that has just succeeded shows that a cluster is no longer selected.
+        if has_ended && dispatcher.is_complete && selection.is_some() {
+            dispatcher.retire(&self.reach(version)).await?;
         }
+        record_selection(selection, status, dispatcher).await?;
         self.keep(application, dispatcher, status).await;
         *objects = self.fleet.versions(&key);
         if dispatcher.is_complete {

@@ -26,7 +26,10 @@ impl Controller {
         let (clusters, definitions) = (self.fleet.generation(), self.catalogue.changes());
         let mut status = Status::of(application, self.now());
         let declared = self.declared(application).await.and_then(|declared| {
-            Ok((Policies::read(&declared.version.application).map_err(Stopped::at("Parsed"))?, declared))
+            Ok((
+                Policies::from_list(Policies::list_of(&declared.version.application)).map_err(Stopped::at("Parsed"))?,
+                declared,
+            ))
         });
         let revision = declared.as_ref().map_or("", |(_, declared)| &declared.revision.name);
         let mut trackers = match self.trackers(application, revision, publish_version(application)).await? {

@@ -207,7 +207,7 @@ impl Writer<'_> {
                 let Some(mut wanted) = self.policies.once(desired, live.as_ref(), stage)? else {
                     return Ok((Applied::Stale, None));
                 };
-                if live.as_ref() == Some(&*wanted) {
+                if live.as_ref() == Some(&*wanted) || is_applied && self.policies.apply_once {
                     return Ok((Applied::Done { written: false }, live));
                 }
                 let mut declared = Cow::Borrowed(desired);

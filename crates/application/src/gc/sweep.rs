@@ -235,7 +235,8 @@ impl Rest {
             message += &format!(" {why};");
         }
         if !self.away.is_empty() {
-            message += " this goes on when it can be asked again, or is detached (`stanchion cluster detach --orphan`)";
+            message +=
+                " deletion continues when the cluster is reachable or detached (`stanchion cluster detach --orphan`)";
         }
         Ok(Some(Waiting { message, is_away: self.present == 0 }))
     }
@@ -281,6 +282,6 @@ mod tests {
         let waiting = Waiting { message: message.to_owned(), is_away: false };
         assert_eq!(rest(&["a", "b"], 2, &[], &[]).told(), Ok(Some(waiting)));
         let told = rest(&["a"], 0, &["eu is away"], &[]).told().unwrap_or_default().unwrap_or_default();
-        assert!(told.is_away && told.message.contains("eu is away; this goes on"), "{told:?}");
+        assert!(told.is_away && told.message.contains("eu is away; deletion continues"), "{told:?}");
     }
 }

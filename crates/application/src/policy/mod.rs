@@ -274,8 +274,14 @@ impl Policies {
         Value::Array(all)
     }
 
-    /// Reads the result of [`Policies::list_of`].
-    pub(crate) fn from_list(policies: Value) -> Result<Self, String> {
+    /// Reads the result of [`Policies::list_of`] for a version that has been accepted. KubeVela accepts rules with an
+    /// empty selector, which match nothing.
+    pub(crate) fn from_list(mut policies: Value) -> Result<Self, String> {
+        for policy in policies.as_array_mut().into_iter().flatten() {
+            if let Some(rules) = policy.get_mut("properties").and_then(|it| it.get_mut("rules")?.as_array_mut()) {
+                rules.retain(|rule| Selector::read(rule.get("selector"), "").is_ok());
+            }
+        }
         Policies::read(&map! { "spec" => map! { "policies" => policies } }.into())
     }
 
@@ -405,6 +411,8 @@ mod tests {
             ));
             let message = "policy p: rules[0].selector: an empty selector matches nothing; set at least one field";
             assert_eq!(read, Err(message.to_owned()), "{kind}");
+            let inherited = object(&format!(r#"[{{"type":"{kind}","properties":{{"enable":true,"rules":[{{}}]}}}}]"#));
+            assert!(Policies::from_list(inherited).is_ok_and(|policies| !policies.apply_once), "{kind}");
         }
     }
 

@@ -71,7 +71,7 @@ impl Directory for Fleet {
 ///
 /// # Errors
 ///
-/// If a cluster is not there, or a selector is empty or finds none (unless that is allowed).
+/// If a cluster is not there, or a selector finds none (unless that is allowed).
 pub fn placements(policies: &[Policy], directory: &dyn Directory) -> Result<Vec<Placement>, String> {
     let mut all: Vec<Placement> = Vec::new();
     let mut is_any = false;
@@ -123,9 +123,8 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
 }
 
 fn labels(name: &str, selector: &Value) -> Result<Vec<(String, String)>, String> {
-    let wanted = selector.as_object().filter(|labels| !labels.is_empty());
-    let wanted = wanted
-        .ok_or_else(|| format!("topology policy {name}: clusterLabelSelector: an empty selector matches nothing"))?;
+    let wanted = selector.as_object();
+    let wanted = wanted.ok_or_else(|| format!("topology policy {name}: clusterLabelSelector: must be an object"))?;
     let pair = |(key, value): (&str, &Value)| match value.as_str() {
         Some(value) => Ok((key.to_owned(), value.to_owned())),
         None => Err(format!("topology policy {name}: clusterLabelSelector[{key}]: must be a string")),
@@ -445,10 +444,7 @@ mod tests {
                 r#"{"clusterLabelSelector":{"tier":"test"}}"#,
                 Err("topology policy t: failed to find any cluster matches given labels"),
             ),
-            (
-                r#"{"clusterLabelSelector":{}}"#,
-                Err("topology policy t: clusterLabelSelector: an empty selector matches nothing"),
-            ),
+            (r#"{"clusterLabelSelector":"eu"}"#, Err("topology policy t: clusterLabelSelector: must be an object")),
             (
                 r#"{"clusterLabelSelector":{"tier":1}}"#,
                 Err("topology policy t: clusterLabelSelector[tier]: must be a string"),

@@ -82,7 +82,7 @@ fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Resu
         let of = |namespace: &&str| definitions.iter().find(|d| d.name() == kind && d.namespace() == *namespace);
         let Some(definition) = pinned.get(kind).or_else(|| namespaces.iter().find_map(of)) else { continue };
         if is_global(definition) {
-            return Err(format!("policy {kind} is for every application and cannot be named by one"));
+            return Err(format!("policy {kind} is global and cannot be listed in spec.policies"));
         }
         all.push(Shaping {
             definition: definition.clone(),
@@ -116,7 +116,7 @@ fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
     };
     let output = Schematic::of(&shaping.definition)?.render(&shaping.properties, &context.into())?;
     let Some(output) = output.main else { return Ok(false) };
-    let members = output.as_object().ok_or("what is rendered is no object")?;
+    let members = output.as_object().ok_or("output must be an object")?;
     for (key, value) in members.iter() {
         match key {
             "components" | "policies" | "workflow" => shaped.application.set_at(&["spec", key], value.clone()),

@@ -23,7 +23,7 @@ pub(crate) async fn referred(
     let told = |why: &dyn std::fmt::Display| format!("component {}: {why}", component.name);
     if component.properties.get("urls").is_some() {
         return Err(told(
-            &"properties.urls: objects are not fetched from addresses; list them in a component of type k8s-objects",
+            &"properties.urls: fetching objects from URLs is not supported; list them in a component of type k8s-objects",
         ));
     }
     let wanted = component.properties.get("objects").and_then(Value::as_array);
@@ -115,7 +115,7 @@ pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource
     }
     match name.as_str() {
         "" => Err(format!("{kind}: no matches for kind in version {api_version:?}")),
-        name => Err(format!("the server serves no resource {name:?}")),
+        name => Err(format!("the server does not have a resource type {name:?}")),
     }
 }
 

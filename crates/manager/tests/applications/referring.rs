@@ -36,11 +36,11 @@ fn rows() -> Vec<Row> {
             "what cannot be referred to is told",
             vec![
                 Up(referring("{objects: [{resource: nothings, name: x}]}")),
-                Says("component r: the server serves no resource \\\"nothings\\\""),
+                Says("component r: the server does not have a resource type \\\"nothings\\\""),
                 Up(referring("{objects: [{resource: deployments, group: apps, name: none}]}")),
                 Says("component r: Deployment: deployments.apps \\\"none\\\" not found"),
                 Up(referring("{urls: ['https://x.io/a.yaml']}")),
-                Says("objects are not fetched from addresses"),
+                Says("fetching objects from URLs is not supported"),
                 Up(referring("{objects: [{resource: configmap, name: x, cluster: eu}]}")),
                 Says("component r: cluster eu is not known"),
             ],

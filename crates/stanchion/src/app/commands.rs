@@ -14,7 +14,7 @@ use object::Value;
 
 use super::{Shown, files, view};
 use crate::cluster::{Connections, Failure};
-use crate::terminal::{Document, Output, Wait, print, say};
+use crate::terminal::{Document, Output, Wait, note, print, say};
 
 /// A connection to a cluster, and the default namespace.
 pub struct Session {
@@ -34,7 +34,7 @@ impl Session {
     pub async fn fleet(&self) -> Result<Arc<Fleet>, Failure> {
         match Fleet::read(&self.client, Arc::new(Connections), &self.cluster_namespace).await {
             Err(error) if error.is_forbidden() => {
-                eprintln!("warning: only the local cluster is considered: {error}");
+                note!("warning: only the local cluster is considered: {error}");
                 Ok(Fleet::local(&self.client))
             }
             fleet => Ok(fleet?),
@@ -59,8 +59,8 @@ impl Session {
             if ops::is_application(&applied) {
                 match rollback::hidden_edit(&self.client, &applied).await {
                     Ok(None) => {}
-                    Ok(Some(warning)) => eprintln!("warning: {warning}"),
-                    Err(error) => eprintln!("warning: failed to compare the spec with its publish version: {error}"),
+                    Ok(Some(warning)) => note!("warning: {warning}"),
+                    Err(error) => note!("warning: failed to compare the spec with its publish version: {error}"),
                 }
                 applications.push(applied);
             }
@@ -122,8 +122,8 @@ impl Session {
         match Document::of(output) {
             Some(document) => print(&document.list(list.items)),
             None if list.items.is_empty() => match namespace {
-                "" => eprintln!("No Applications found."),
-                namespace => eprintln!("No Applications found in namespace {namespace}."),
+                "" => note!("No Applications found."),
+                namespace => note!("No Applications found in namespace {namespace}."),
             },
             None => print(&view::applications(&list.items, output == Some(Output::Wide))),
         }
@@ -208,7 +208,7 @@ impl Session {
             if force {
                 let fleet = self.fleet_of(&resources::trackers(&self.client, application).await?).await?;
                 for left in delete::force(&self.client, &fleet, application, orphan).await? {
-                    eprintln!("warning: {left}");
+                    note!("warning: {left}");
                 }
             } else {
                 delete::delete(&self.client, &self.namespace, name, orphan).await?;

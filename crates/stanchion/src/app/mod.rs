@@ -8,7 +8,7 @@ mod view;
 mod wait;
 
 use crate::cluster::{ClusterArgs, Failure};
-use crate::terminal::{Output, Wait};
+use crate::terminal::{Output, Wait, note};
 use application::multicluster::names::NAMESPACE;
 use application::ops::adopt::Mode;
 use application::ops::workflow::Control;
@@ -233,7 +233,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     let signals_differences = matches!(args.command, Command::Cluster(Action::Diff { exit_code: true, .. }));
     match tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(execute(args)) {
         Err(error) if signals_differences => {
-            eprintln!("stanchion: {error}");
+            note!("stanchion: {error}");
             Ok(ExitCode::from(2))
         }
         outcome => outcome,

@@ -9,7 +9,7 @@ use object::Value;
 use super::commands::Session;
 use super::files;
 use crate::cluster::Failure;
-use crate::terminal::{Colour, Document, Output, Style, print, say};
+use crate::terminal::{Colour, Document, Output, Style, note, print, say};
 
 /// Reads files that must contain an Application. Objects without a namespace get `namespace`.
 fn read(paths: &[PathBuf], publish_version: Option<&str>, namespace: &str) -> Result<Vec<Value>, Failure> {
@@ -39,7 +39,7 @@ pub async fn dry_run(
     for application in objects.iter().filter(|object| ops::is_application(object)) {
         let preview = dry_run::render(application, &objects).await.map_err(about(application))?;
         for omission in preview.omissions {
-            eprintln!("warning: not rendered: {}", omission.message);
+            note!("warning: not rendered: {}", omission.message);
         }
         rendered.extend(preview.objects);
     }
@@ -86,7 +86,7 @@ impl Session {
 fn show(diff: &Diff) {
     let style = Style::of_stdout();
     for warning in &diff.warnings {
-        eprintln!("warning: {warning}");
+        note!("warning: {warning}");
     }
     for difference in &diff.differences {
         let object = &difference.object;

@@ -1,6 +1,6 @@
 //! What is shown of Applications: texts made of objects.
 
-use crate::terminal::{Document, table};
+use crate::terminal::{Document, printable, table};
 use application::api::{names, status};
 use application::health;
 use application::ops::endpoints::Endpoint;
@@ -99,6 +99,7 @@ fn cluster(service: &Value) -> &str {
 
 /// What one application has come to.
 pub fn status(application: &Value) -> String {
+    let application = &printable(application);
     let mut out = format!(
         "About:\n\n  Name:      {}\n  Namespace: {}\n  Created:   {}\n  Phase:     {}\n  Revision:  {}\n",
         application.name(),

@@ -11,7 +11,7 @@ use clap::{Args as ClapArgs, Subcommand};
 use manager::application::clusters::names::NAMESPACE;
 use std::path::PathBuf;
 
-/// Join clusters into which Applications deploy, and look after them.
+/// Manage the clusters that Applications deploy to.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
     #[command(subcommand)]
@@ -32,29 +32,29 @@ enum Command {
     /// List clusters
     #[command(visible_alias = "ls")]
     List {
-        /// Form of the output [default: a table]
+        /// Output format [default: a table]
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
-        /// Do not ask the clusters how they are
+        /// Skip the health check
         #[arg(long)]
         no_probe: bool,
     },
-    /// Ask clusters whether they answer, and how fast
+    /// Check the connectivity and latency of clusters
     Probe {
         /// Names of clusters
         #[arg(required = true)]
         names: Vec<String>,
     },
-    /// Let a cluster go
+    /// Detach a cluster
     Detach(Detach),
-    /// Give a cluster another name; what Applications have there stays, and the former name goes on to mean it
+    /// Rename a cluster without changing its objects; the former name remains valid
     Rename {
         /// Name of the cluster
         name: String,
-        /// Name that it is to have
+        /// New name
         to: String,
     },
-    /// Give a cluster a name for people
+    /// Set the display name of a cluster
     Alias {
         /// Name of the cluster
         name: String,
@@ -73,38 +73,38 @@ enum Command {
 struct Join {
     /// Kubeconfig file of the cluster
     file: PathBuf,
-    /// Name that it is to have [default: that of the cluster in the file]
+    /// Name of the cluster [default: its name in the kubeconfig]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// Context of the file [default: its current one]
     #[arg(long, value_name = "NAME")]
     from_context: Option<String>,
-    /// Name for people
+    /// Display name
     #[arg(long, value_name = "TEXT")]
     alias: Option<String>,
     /// Labels, by which topologies select it
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     labels: Vec<String>,
-    /// Namespace that is made in the cluster; empty for none
+    /// Namespace to create in the cluster; empty for none
     #[arg(long, value_name = "NAME", default_value = NAMESPACE)]
     create_namespace: String,
-    /// Join it although the name was another cluster's before: from now on it means this one
+    /// Reuse the former name of a renamed cluster
     #[arg(long)]
     take_name: bool,
 }
 
-/// What becomes of what Applications have in a cluster that is let go.
+/// The flags of `detach`.
 #[derive(Debug, ClapArgs)]
 struct Detach {
     /// Name of the cluster
     name: String,
-    /// Leave the objects of Applications there, and forget them; for a cluster that is gone, too
+    /// Leave the objects of Applications in place; also works if the cluster is unreachable
     #[arg(long, conflicts_with = "delete")]
     orphan: bool,
     /// Delete the objects of Applications there first
     #[arg(long)]
     delete: bool,
-    /// Go on although objects are there that cannot be deleted; without --delete the same as --orphan
+    /// Continue if objects cannot be deleted; without --delete the same as --orphan
     #[arg(long)]
     force: bool,
     /// How long to wait for the deletion: seconds, or a time like 5m
@@ -122,7 +122,7 @@ enum Labels {
         #[arg(value_name = "KEY=VALUE,...", value_delimiter = ',', required = true)]
         labels: Vec<String>,
     },
-    /// Take labels away
+    /// Remove labels
     #[command(visible_alias = "delete")]
     Del {
         /// Name of the cluster
