@@ -4,6 +4,7 @@ mod certificate;
 mod certificate_request;
 pub mod impersonation;
 mod issued_certificates;
+mod jose;
 mod oidc;
 mod service_accounts;
 mod tokens;
@@ -162,12 +163,30 @@ impl Authenticator {
             Some(Some(token)) => match self.tokens.authenticate(token, &[]).await {
                 Ok(found) => Some(found.user.authenticated()),
                 Err(why) => {
-                    tracing::debug!(why, "a token is refused");
+                    log_rejection(&why);
                     None
                 }
             },
             _ => self.anonymous.then(UserInfo::anonymous),
         }
+    }
+}
+
+/// Logs why a token was rejected. Anyone can cause this, so only a few rejections per second are warnings.
+fn log_rejection(reason: &str) {
+    const WARNINGS_PER_SECOND: u64 = 10;
+    static WINDOW: parking_lot::Mutex<(i64, u64)> = parking_lot::Mutex::new((0, 0));
+    let now = jiff::Timestamp::now().as_second();
+    let count = {
+        let mut window = WINDOW.lock();
+        *window = (now, if window.0 == now { window.1 + 1 } else { 1 });
+        window.1
+    };
+    let reason = &reason[..reason.floor_char_boundary(1024)];
+    if count <= WARNINGS_PER_SECOND {
+        tracing::warn!(reason, "rejected a bearer token");
+    } else {
+        tracing::debug!(reason, "rejected a bearer token");
     }
 }
 

@@ -1,25 +1,25 @@
-//! Tokens of an OpenID Connect issuer (`--oidc-…`).
-//!
-//! The issuer's keys are read when a token asks for one that is not known, and kept. A token counts only if its issuer,
-//! its audience, its times and its signature are good.
+//! Authentication with OpenID Connect ID tokens (`--oidc-*`).
 
+mod key_set;
+
+use self::key_set::{Fetch, KeySet};
 use super::UserInfo;
-use crate::generated::Clock;
+use super::jose::{ALGORITHMS, Token};
+use crate::server::Clock;
 use crate::webhooks::WebhookClient;
-use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD as BASE64};
-use object::{Value, go, json};
-use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use object::{Value, go};
+use parking_lot::Mutex;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
 
-/// How much earlier than `nbf` a token may come, in seconds (upstream's).
-const LEEWAY: i64 = 300;
-/// How long the issuer may take to answer.
-const TIMEOUT: Duration = Duration::from_secs(10);
-/// How often keys are read again at most, in seconds.
-const PAUSE: i64 = 10;
+/// How long before its `nbf` a token is accepted, in seconds, as in kube-apiserver.
+const LEEWAY: i64 = 60;
+/// The timeout of requests to the issuer.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// For how many issuers of distributed claims the keys are cached.
+const MAX_ISSUERS: usize = 64;
 
 /// What tokens have to be, and how users are made of them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,22 +47,10 @@ pub struct OidcOptions {
 /// Checks the tokens of an issuer.
 pub struct Oidc {
     options: OidcOptions,
-    client: Arc<WebhookClient>,
+    fetch: Fetch,
     clock: Clock,
-    keys: Mutex<Keys>,
+    keys: Mutex<HashMap<String, Arc<KeySet>>>,
 }
-
-#[derive(Default)]
-struct Keys {
-    /// Where they are, once that is known.
-    address: String,
-    keys: Arc<Vec<Value>>,
-    /// When they were read, in seconds; 0 for never.
-    read: i64,
-}
-
-/// The algorithms that can be checked.
-const ALGORITHMS: [&str; 8] = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384"];
 
 impl Oidc {
     /// Checks the options; the error names the flag.
@@ -80,125 +68,118 @@ impl Oidc {
             options.algorithms = vec!["RS256".to_owned()];
         }
         if let Some(unknown) = options.algorithms.iter().find(|a| !ALGORITHMS.contains(&a.as_str())) {
-            return Err(format!("--oidc-signing-algs: there is no {unknown:?}, there are: {}", ALGORITHMS.join(", ")));
+            return Err(format!(
+                "--oidc-signing-algs: {unknown:?} is not supported; use one of {}",
+                ALGORITHMS.join(", ")
+            ));
         }
         options.username_prefix = match options.username_prefix.as_str() {
             "" if options.username_claim != "email" => format!("{}#", options.issuer),
             "-" => String::new(),
             prefix => prefix.to_owned(),
         };
-        Ok(Oidc { options, client, clock, keys: Mutex::default() })
+        let bundle = STANDARD.encode(&options.authorities);
+        let fetch: Fetch = Box::new(move |url, bearer| {
+            let (client, bundle) = (client.clone(), bundle.clone());
+            Box::pin(async move { client.get_as(&url, &bundle, bearer.as_deref(), TIMEOUT).await })
+        });
+        Ok(Oidc { options, fetch, clock, keys: Mutex::default() })
     }
 
-    /// The user of a token; nothing if the token is not of this issuer, an error if it is and is not good.
+    /// Returns the user of a token or why it is rejected; `None` if the token is not from this issuer.
     pub async fn authenticate(&self, token: &str) -> Option<Result<UserInfo, String>> {
-        let (text, _) = token.rsplit_once('.')?;
-        let (_, body) = text.split_once('.')?;
-        let claims = json::parse(&BASE64.decode(body).ok()?).ok()?;
-        if claims.str_at(&["iss"]) != Some(self.options.issuer.as_str()) {
-            return None;
-        }
-        let verified = self.verify(token).await.map_err(|why| format!("oidc: verify token: {why}"));
-        Some(verified.and_then(|()| self.judge(&claims)).and_then(|()| self.user(&claims)))
+        let token = Token::parse(token).filter(|token| issuer_of(token) == self.options.issuer)?;
+        Some(self.identify(token).await)
     }
 
-    /// Checks the signature.
-    async fn verify(&self, token: &str) -> Result<(), String> {
-        const MALFORMED: &str = "malformed jwt";
-        let (text, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
-        let (head, _) = text.split_once('.').ok_or(MALFORMED)?;
-        let head = BASE64.decode(head).ok().and_then(|h| json::parse(&h).ok()).ok_or(MALFORMED)?;
-        let signature = BASE64.decode(signature).map_err(|_| MALFORMED)?;
-        let algorithm = head.str_at(&["alg"]).unwrap_or_default();
-        if !self.options.algorithms.iter().any(|a| a == algorithm) {
-            return Err(format!("id token signed with unsupported algorithm, got {}", go::quote(algorithm)));
-        }
-        let id = head.str_at(&["kid"]).unwrap_or_default();
-        let good = |keys: &[Value]| {
-            let mut named = keys.iter().filter(|key| id.is_empty() || key.str_at(&["kid"]) == Some(id));
-            named.any(|key| check(key, algorithm, text.as_bytes(), &signature))
-        };
-        let held = self.keys.lock().await.keys.clone();
-        if good(&held) {
-            return Ok(());
-        }
-        let fresh = self.fresh_keys().await.map_err(|why| format!("fetching keys {why}"))?;
-        if good(&fresh) { Ok(()) } else { Err("failed to verify id token signature".to_owned()) }
-    }
-
-    /// The issuer's keys, read again unless they just were.
-    async fn fresh_keys(&self) -> Result<Arc<Vec<Value>>, String> {
-        let now = (self.clock)().as_second();
-        let mut keys = self.keys.lock().await;
-        if keys.read != 0 && now - keys.read < PAUSE {
-            return Ok(keys.keys.clone());
-        }
-        keys.read = now.max(1);
-        if keys.address.is_empty() {
-            let issuer = self.options.issuer.trim_end_matches('/');
-            let document = self.read(&format!("{issuer}/.well-known/openid-configuration")).await?;
-            let named = document.str_at(&["issuer"]).unwrap_or_default();
-            if named != self.options.issuer {
-                let (wanted, named) = (go::quote(&self.options.issuer), go::quote(named));
-                return Err(format!(
-                    "oidc: issuer did not match the issuer returned by provider, expected {wanted} got {named}"
-                ));
-            }
-            keys.address = document.str_at(&["jwks_uri"]).unwrap_or_default().to_owned();
-        }
-        let set = self.read(&keys.address).await?;
-        let all = set.get("keys").and_then(Value::as_array).unwrap_or_default();
-        keys.keys = Arc::new(all.to_vec());
-        Ok(keys.keys.clone())
-    }
-
-    async fn read(&self, url: &str) -> Result<Value, String> {
-        let authorities = &self.options.authorities;
-        let bundle = if authorities.is_empty() { String::new() } else { STANDARD.encode(authorities) };
-        let text = self.client.get(url, &bundle, TIMEOUT).await?;
-        json::parse(&text).map_err(|e| format!("Get {}: {e}", go::quote(url)))
-    }
-
-    /// Whether claims hold now, for this server.
-    fn judge(&self, claims: &Value) -> Result<(), String> {
-        let audiences: Vec<&str> = match claims.get("aud") {
-            Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
-            Some(Value::String(one)) => vec![one.as_str()],
-            _ => Vec::new(),
-        };
-        let client = &self.options.client_id;
-        if !audiences.contains(&client.as_str()) {
-            let client = go::quote(client);
-            let audiences: Vec<String> = audiences.iter().map(|a| go::quote(a)).collect();
-            return Err(format!("oidc: verify token: oidc: expected audience {client} got [{}]", audiences.join(" ")));
-        }
-        let now = (self.clock)().as_second();
-        let time = |key: &str| match claims.get(key) {
-            Some(Value::Int(seconds)) => Some(*seconds),
-            Some(Value::Float(seconds)) => Some(*seconds as i64),
-            _ => None,
-        };
-        let end = time("exp").unwrap_or(0);
-        if end < now {
-            return Err("oidc: verify token: oidc: token is expired".to_owned());
-        }
-        if time("nbf").is_some_and(|start| now + LEEWAY < start) {
-            return Err("oidc: verify token: oidc: current time is before the nbf (not before) time".to_owned());
+    async fn identify(&self, token: Token<'_>) -> Result<UserInfo, String> {
+        self.verify(&token).await.map_err(|error| format!("oidc: verify token: {error}"))?;
+        let mut claims = token.claims;
+        self.resolve_groups(&mut claims)
+            .await
+            .map_err(|error| format!("oidc: could not expand distributed claims: {error}"))?;
+        let mut user = self.user(&claims)?;
+        if let Some(id) = claims.str_at(&["jti"]).filter(|id| !id.is_empty()) {
+            user.extra.insert("authentication.kubernetes.io/credential-id".to_owned(), vec![format!("JTI={id}")]);
         }
         for (claim, wanted) in &self.options.required_claims {
-            let quoted = go::quote(claim);
-            match claims.get(claim).and_then(Value::as_str) {
+            match claims.str_at(&[claim]) {
                 None => return Err(format!("oidc: required claim {claim} not present in ID token")),
                 Some(found) if found != wanted => {
                     return Err(format!(
-                        "oidc: required claim {quoted} value does not match. Got = {}, want = {}",
-                        go::quote(found),
-                        go::quote(wanted)
+                        "oidc: required claim {claim} value does not match. Got = {found}, want = {wanted}"
                     ));
                 }
                 Some(_) => {}
             }
         }
+        Ok(user)
+    }
+
+    /// Validates the standard claims and then the signature, which may take a request to the issuer.
+    async fn verify(&self, token: &Token<'_>) -> Result<(), String> {
+        self.validate(&token.claims)?;
+        if !self.options.algorithms.iter().any(|allowed| allowed == token.algorithm()) {
+            return Err(format!(
+                "oidc: id token signed with unsupported algorithm, got {}",
+                go::quote(token.algorithm())
+            ));
+        }
+        let issuer = issuer_of(token);
+        let keys = {
+            let mut all = self.keys.lock();
+            if all.len() > MAX_ISSUERS {
+                all.retain(|issuer, _| *issuer == self.options.issuer);
+            }
+            all.entry(issuer.to_owned()).or_default().clone()
+        };
+        keys.verify(token, issuer, &self.fetch).await.map_err(|error| format!("failed to verify signature: {error}"))
+    }
+
+    fn validate(&self, claims: &Value) -> Result<(), String> {
+        let malformed = |claim: &str| format!("oidc: failed to unmarshal claims: {claim} has the wrong type");
+        let audiences = strings(claims.get("aud")).ok_or_else(|| malformed("aud"))?;
+        if !audiences.contains(&self.options.client_id.as_str()) {
+            let audiences: Vec<String> = audiences.into_iter().map(go::quote).collect();
+            return Err(format!(
+                "oidc: expected audience {} got [{}]",
+                go::quote(&self.options.client_id),
+                audiences.join(" ")
+            ));
+        }
+        let time = |claim: &str| {
+            claims.get(claim).filter(|time| !time.is_null()).map_or(Some(0), seconds).ok_or_else(|| malformed(claim))
+        };
+        time("iat")?;
+        let now = (self.clock)().as_second();
+        if time("exp")? <= now {
+            return Err("oidc: token is expired".to_owned());
+        }
+        if time("nbf")? > now + LEEWAY {
+            return Err("oidc: current time is before the nbf (not before) time".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Fetches the groups claim if the verified `claims` only name an endpoint for it (OpenID Connect Core, section 5.6.2).
+    async fn resolve_groups(&self, claims: &mut Value) -> Result<(), String> {
+        let claim = self.options.groups_claim.as_str();
+        if claim.is_empty() || claims.get(claim).is_some() {
+            return Ok(());
+        }
+        let Some(name) = claims.str_at(&["_claim_names", claim]) else { return Ok(()) };
+        let source =
+            claims.at(&["_claim_sources", name]).ok_or_else(|| format!("the claim source {name:?} does not exist"))?;
+        let field = |name| source.str_at(&[name]).filter(|text| !text.is_empty()).map(str::to_owned);
+        let Some(endpoint) = field("endpoint") else { return Ok(()) };
+        let response = (self.fetch)(endpoint, field("access_token")).await?;
+        let token = std::str::from_utf8(response.trim_ascii())
+            .ok()
+            .and_then(Token::parse)
+            .ok_or("the response is not a JWT")?;
+        self.verify(&token).await?;
+        let groups = token.claims.get(claim).ok_or_else(|| format!("the response has no claim {claim:?}"))?;
+        claims.set_at(&[claim], groups.clone());
         Ok(())
     }
 
@@ -219,15 +200,8 @@ impl Oidc {
         if name.is_empty() {
             return Err("oidc: the name of the user is empty".to_owned());
         }
-        let groups = match claims.get(&options.groups_claim).filter(|_| !options.groups_claim.is_empty()) {
-            None | Some(Value::Null) => Vec::new(),
-            Some(Value::String(one)) => vec![one.to_string()],
-            Some(Value::Array(items)) => {
-                let texts: Option<Vec<String>> = items.iter().map(|g| g.as_str().map(str::to_owned)).collect();
-                texts.ok_or_else(|| self.bad_groups())?
-            }
-            Some(_) => return Err(self.bad_groups()),
-        };
+        let groups = strings(claims.get(&options.groups_claim).filter(|_| !options.groups_claim.is_empty()))
+            .ok_or_else(|| self.bad_groups())?;
         let groups = groups.into_iter().map(|g| format!("{}{g}", options.groups_prefix)).collect();
         Ok(UserInfo { name: format!("{}{name}", options.username_prefix), groups, ..UserInfo::default() })
     }
@@ -238,34 +212,31 @@ impl Oidc {
     }
 }
 
-/// Whether a key of a key set signed a text.
-fn check(key: &Value, algorithm: &str, text: &[u8], signature: &[u8]) -> bool {
-    let part = |name: &str| BASE64.decode(key.str_at(&[name]).unwrap_or_default()).unwrap_or_default();
-    if !matches!(key.str_at(&["use"]), None | Some("" | "sig")) {
-        return false;
+fn issuer_of<'t>(token: &'t Token<'_>) -> &'t str {
+    match token.claims.str_at(&["iss"]).unwrap_or_default() {
+        // Google omits the scheme in some tokens.
+        "accounts.google.com" => "https://accounts.google.com",
+        issuer => issuer,
     }
-    let rsa = |parameters: &'static RsaParameters| {
-        let key = RsaPublicKeyComponents { n: part("n"), e: part("e") };
-        key.verify(parameters, text, signature).is_ok()
-    };
-    let curve = |name: &str, size: usize, algorithm: &'static dyn VerificationAlgorithm| {
-        let (x, y) = (part("x"), part("y"));
-        if key.str_at(&["crv"]) != Some(name) || x.len() != size || y.len() != size {
-            return false;
+}
+
+/// Reads a claim that is absent, a string or a list of strings.
+fn strings(claim: Option<&Value>) -> Option<Vec<&str>> {
+    match claim {
+        None | Some(Value::Null) => Some(Vec::new()),
+        Some(Value::Array(items)) => items.iter().map(Value::as_str).collect(),
+        Some(other) => Some(vec![other.as_str()?]),
+    }
+}
+
+/// Reads a time claim: a number, which some issuers put in a string.
+fn seconds(claim: &Value) -> Option<i64> {
+    match claim {
+        Value::Int(seconds) => Some(*seconds),
+        Value::Float(seconds) => Some(*seconds as i64),
+        other => {
+            other.as_str()?.parse::<f64>().ok().filter(|seconds| seconds.is_finite()).map(|seconds| seconds as i64)
         }
-        let point: Vec<u8> = [&[4u8][..], &x, &y].concat();
-        UnparsedPublicKey::new(algorithm, point).verify(text, signature).is_ok()
-    };
-    match (key.str_at(&["kty"]).unwrap_or_default(), algorithm) {
-        ("RSA", "RS256") => rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-        ("RSA", "RS384") => rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-        ("RSA", "RS512") => rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-        ("RSA", "PS256") => rsa(&signature::RSA_PSS_2048_8192_SHA256),
-        ("RSA", "PS384") => rsa(&signature::RSA_PSS_2048_8192_SHA384),
-        ("RSA", "PS512") => rsa(&signature::RSA_PSS_2048_8192_SHA512),
-        ("EC", "ES256") => curve("P-256", 32, &signature::ECDSA_P256_SHA256_FIXED),
-        ("EC", "ES384") => curve("P-384", 48, &signature::ECDSA_P384_SHA384_FIXED),
-        _ => false,
     }
 }
 
@@ -278,6 +249,8 @@ impl std::fmt::Debug for Oidc {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+    use object::json;
     use ring::rand::SystemRandom;
     use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 
@@ -318,8 +291,58 @@ mod tests {
             ..options
         };
         let oidc = Oidc::new(options, Arc::new(WebhookClient::new(store)), clock).unwrap();
-        *oidc.keys.lock().await = Keys { address: String::new(), keys: Arc::new(vec![issuer.key()]), read: 1000 };
-        oidc
+        Oidc { fetch: serving(issuer, String::new()), ..oidc }
+    }
+
+    /// Serves discovery, the issuer's key and a distributed claim, without a network.
+    fn serving(issuer: &Issuer, groups: String) -> Fetch {
+        let keys = format!(r#"{{"keys":[{}]}}"#, json::to_string(&issuer.key()));
+        Box::new(move |url, bearer| {
+            let body = match (url.as_str(), bearer.as_deref()) {
+                ("keys", None) => keys.clone(),
+                ("groups", Some("secret")) => groups.clone(),
+                _ => format!(r#"{{"issuer":"{ISSUER}","jwks_uri":"keys"}}"#),
+            };
+            Box::pin(async { Ok(body.into()) })
+        })
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_issuer_delays_only_unknown_keys_and_a_new_key_works_immediately() {
+        use futures_util::FutureExt;
+        let (old, new) = (Issuer::new(), Issuer::new());
+        let [known, unknown] = [&old, &new].map(|issuer| issuer.sign("ES256", &claims("")));
+        let mut oidc = oidc(&old, OidcOptions::default()).await;
+        oidc.authenticate(&known).await.unwrap().unwrap();
+        oidc.fetch = Box::new(|_, _| Box::pin(std::future::pending()));
+        let mut waiting = Box::pin(oidc.authenticate(&unknown));
+        assert!(tokio::time::timeout(Duration::from_millis(600), &mut waiting).await.is_err());
+        assert!(matches!(oidc.authenticate(&known).now_or_never(), Some(Some(Ok(_)))));
+        drop(waiting);
+        oidc.fetch = serving(&new, String::new());
+        oidc.authenticate(&unknown).await.unwrap().unwrap();
+        oidc.authenticate(&known).await.unwrap().unwrap_err();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn distributed_groups_are_fetched_and_verified() {
+        let issuer = Issuer::new();
+        let mut oidc = oidc(&issuer, OidcOptions { groups_claim: "g".to_owned(), ..OidcOptions::default() }).await;
+        let source =
+            r#","_claim_names":{"g":"s"},"_claim_sources":{"s":{"endpoint":"groups","access_token":"secret"}}"#;
+        for (signer, expected) in [(&issuer, Some(vec!["a".to_owned()])), (&Issuer::new(), None)] {
+            oidc.fetch = serving(&issuer, signer.sign("ES256", &claims(r#","g":["a"]"#)));
+            let user = oidc.authenticate(&issuer.sign("ES256", &claims(source))).await.unwrap();
+            assert_eq!(user.ok().map(|user| user.groups), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn times_may_be_strings_and_jti_identifies_the_credential() {
+        let issuer = Issuer::new();
+        let token = issuer.sign("ES256", &claims(r#","nbf":"1060","jti":"j""#).replace("2000", r#""2000""#));
+        let user = oidc(&issuer, OidcOptions::default()).await.authenticate(&token).await.unwrap().unwrap();
+        assert_eq!(user.extra["authentication.kubernetes.io/credential-id"], ["JTI=j"]);
     }
 
     fn claims(more: &str) -> String {
@@ -352,7 +375,7 @@ mod tests {
             (r#","email":"a@x.io""#, "oidc: required claim hd not present in ID token"),
             (
                 r#","email":"a@x.io","hd":"y.io""#,
-                "oidc: required claim \"hd\" value does not match. Got = \"y.io\", want = \"x.io\"",
+                "oidc: required claim hd value does not match. Got = y.io, want = x.io",
             ),
             (r#","hd":"x.io""#, "oidc: parse username claims \"email\": claim not present"),
         ] {
@@ -382,7 +405,7 @@ mod tests {
             ),
             (format!(r#"{{"iss":"{ISSUER}","aud":"me","exp":999,"sub":"s"}}"#), "token is expired"),
             (format!(r#"{{"iss":"{ISSUER}","aud":"me","sub":"s"}}"#), "token is expired"),
-            (format!(r#"{{"iss":"{ISSUER}","aud":"me","exp":2000,"nbf":1301,"sub":"s"}}"#), "before the nbf"),
+            (format!(r#"{{"iss":"{ISSUER}","aud":"me","exp":2000,"nbf":1061,"sub":"s"}}"#), "before the nbf"),
         ] {
             let error = oidc.authenticate(&issuer.sign("ES256", &claims)).await.unwrap().unwrap_err();
             assert!(error.contains(why), "{error}");

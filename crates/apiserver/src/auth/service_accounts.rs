@@ -4,12 +4,12 @@ mod keys;
 
 pub use keys::{KeyError, SigningKey, VerifyingKey};
 
+use super::jose::{self, Token};
 use super::{UserInfo, service_account_groups};
 use crate::generated::Clock;
 use crate::registry::Stored;
 use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use object::{Map, Value, json, map};
+use object::{Map, Value, map};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use ring::rand::SystemRandom;
@@ -151,11 +151,7 @@ impl ServiceAccounts {
 
     /// A signed token with these claims.
     fn seal(&self, body: &Value) -> Result<String, KeyError> {
-        let head = Value::Object(map! { "alg" => self.key.public.algorithm, "kid" => self.key.public.id.as_str() });
-        let encode = |value: &Value| BASE64.encode(json::to_string(value));
-        let text = format!("{}.{}", encode(&head), encode(body));
-        let signature = self.key.sign(text.as_bytes())?;
-        Ok(format!("{text}.{}", BASE64.encode(signature)))
+        jose::encode(self.key.public.algorithm, &self.key.public.id, body, |message| self.key.sign(message))
     }
 
     /// The user of a token and the audiences that it is for; nothing if the token is not of this issuer, an error if it
@@ -184,20 +180,15 @@ impl ServiceAccounts {
         if let Some(claims) = self.good.lock().get(&key) {
             return Some(Ok(claims.clone()));
         }
-        let (text, signature) = token.rsplit_once('.')?;
-        let (head, body) = text.split_once('.')?;
-        let decode = |part: &str| json::parse(&BASE64.decode(part).ok()?).ok();
-        let claims = decode(body)?;
-        let issuer = claims.str_at(&["iss"])?;
+        let token = Token::parse(token)?;
+        let issuer = token.claims.str_at(&["iss"])?;
         if issuer != self.issuer && issuer != LEGACY_ISSUER && !self.options.other_issuers.iter().any(|i| i == issuer) {
             return None;
         }
-        let (head, signature) = (decode(head).unwrap_or_default(), BASE64.decode(signature).unwrap_or_default());
-        let algorithm = head.str_at(&["alg"]).unwrap_or_default();
-        if !self.options.verifying_keys.iter().any(|key| key.verifies(algorithm, text.as_bytes(), &signature)) {
+        if !self.options.verifying_keys.iter().any(|key| key.verifies(&token)) {
             return Some(Err("failed to verify signature".to_owned()));
         }
-        let claims = Arc::new(claims);
+        let claims = Arc::new(token.claims);
         let mut good = self.good.lock();
         if good.len() >= REMEMBERED {
             good.clear();
@@ -375,6 +366,8 @@ impl std::fmt::Debug for ServiceAccounts {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+    use object::json;
     use std::sync::atomic::{AtomicI64, Ordering};
     use store::{Embedded, Expect, Options, Write};
 

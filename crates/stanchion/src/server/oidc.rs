@@ -11,19 +11,19 @@ use std::sync::Arc;
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 pub struct Args {
-    /// OpenID Connect issuer whose tokens are accepted: an https URL
+    /// HTTPS URL of the OpenID Connect issuer whose ID tokens are accepted
     #[arg(long, value_name = "URL", requires = "oidc_client_id", env = "STANCHION_OIDC_ISSUER_URL")]
     oidc_issuer_url: Option<String>,
 
-    /// Client that the issuer's tokens have to be for
+    /// Client ID that ID tokens must have as their audience
     #[arg(long, value_name = "NAME", requires = "oidc_issuer_url", env = "STANCHION_OIDC_CLIENT_ID")]
     oidc_client_id: Option<String>,
 
-    /// Claim that names the user
+    /// Claim to use as the username
     #[arg(long, value_name = "NAME", default_value = "sub", env = "STANCHION_OIDC_USERNAME_CLAIM")]
     oidc_username_claim: String,
 
-    /// What goes before the user's name; - for nothing [default: the issuer and #, nothing for the claim email]
+    /// Prefix for usernames; - for none [default: the issuer URL and #, or none for the email claim]
     #[arg(
         long,
         value_name = "TEXT",
@@ -44,7 +44,7 @@ pub struct Args {
     )]
     oidc_groups_claim: String,
 
-    /// What goes before the groups' names
+    /// Prefix for group names
     #[arg(
         long,
         value_name = "TEXT",
@@ -58,7 +58,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME=VALUE,...", value_delimiter = ',', env = "STANCHION_OIDC_REQUIRED_CLAIM")]
     oidc_required_claim: Vec<String>,
 
-    /// Authorities of the issuer's certificate, in PEM form [default: the system's]
+    /// PEM file with the CAs of the issuer's certificate [default: the system's CAs]
     #[arg(long, value_name = "FILE", env = "STANCHION_OIDC_CA_FILE")]
     oidc_ca_file: Option<PathBuf>,
 

@@ -1,10 +1,10 @@
 //! The keys that sign and verify service account tokens: RSA (RS256), P-256 (ES256) and P-384 (ES384).
 
+use crate::auth::jose;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use object::{Map, Value, map};
+use object::Value;
 use ring::digest::{SHA256, digest};
-use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use rustls::SignatureScheme::{ECDSA_NISTP256_SHA256, ECDSA_NISTP384_SHA384, RSA_PKCS1_SHA256};
 use rustls::sign::Signer;
 use rustls_pki_types::pem::PemObject;
@@ -47,11 +47,9 @@ impl SigningKey {
     /// Returns a signature in the format of RFC 7518.
     pub(super) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, KeyError> {
         let signature = self.signer.sign(message).map_err(invalid)?;
-        if self.signer.scheme() == RSA_PKCS1_SHA256 {
-            return Ok(signature);
-        }
+        let jose::PublicKey::Ec { point, .. } = &self.public.key else { return Ok(signature) };
         let (_, EcdsaSigValue { r, s }) = EcdsaSigValue::from_der(&signature).map_err(invalid)?;
-        let width = self.public.bytes.len() / 2;
+        let width = point.len() / 2;
         let pad = |number: &[u8]| [&vec![0; width.saturating_sub(number.len())], number].concat();
         Ok([pad(unsigned(r.as_ref())), pad(unsigned(s.as_ref()))].concat())
     }
@@ -62,10 +60,7 @@ impl SigningKey {
 pub struct VerifyingKey {
     pub(super) id: String,
     pub(super) algorithm: &'static str,
-    verifier: &'static dyn VerificationAlgorithm,
-    bytes: Vec<u8>,
-    /// The JWK fields that depend on the key type.
-    parameters: Map,
+    key: jose::PublicKey,
 }
 
 impl VerifyingKey {
@@ -87,35 +82,25 @@ impl VerifyingKey {
 
     fn from_der(der: &[u8]) -> Result<Self, KeyError> {
         let (_, info) = SubjectPublicKeyInfo::from_der(der).map_err(invalid)?;
-        let bytes = info.subject_public_key.data.to_vec();
-        let point = |curve: &str| {
-            let (x, y) = bytes[1..].split_at(bytes.len() / 2);
-            map! { "kty" => "EC", "crv" => curve, "x" => BASE64.encode(x), "y" => BASE64.encode(y) }
-        };
-        let (algorithm, verifier, parameters): (_, &dyn VerificationAlgorithm, _) = match info.parsed() {
+        let point = info.subject_public_key.data.to_vec();
+        let (algorithm, key) = match info.parsed() {
             Ok(PublicKey::RSA(key)) if unsigned(key.modulus).len() >= 256 => {
-                let [n, e] = [key.modulus, key.exponent].map(|number| BASE64.encode(unsigned(number)));
-                ("RS256", &signature::RSA_PKCS1_2048_8192_SHA256, map! { "kty" => "RSA", "n" => n, "e" => e })
+                ("RS256", jose::PublicKey::rsa(key.modulus, key.exponent))
             }
-            Ok(PublicKey::EC(_)) if bytes.len() == 65 => ("ES256", &signature::ECDSA_P256_SHA256_FIXED, point("P-256")),
-            Ok(PublicKey::EC(_)) if bytes.len() == 97 => ("ES384", &signature::ECDSA_P384_SHA384_FIXED, point("P-384")),
+            Ok(PublicKey::EC(_)) if point.len() == 65 => ("ES256", jose::PublicKey::Ec { curve: "P-256", point }),
+            Ok(PublicKey::EC(_)) if point.len() == 97 => ("ES384", jose::PublicKey::Ec { curve: "P-384", point }),
             _ => return Err(invalid(UNSUPPORTED)),
         };
-        Ok(VerifyingKey { id: BASE64.encode(digest(&SHA256, der)), algorithm, verifier, bytes, parameters })
+        Ok(VerifyingKey { id: BASE64.encode(digest(&SHA256, der)), algorithm, key })
     }
 
-    pub(super) fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
-        algorithm == self.algorithm
-            && UnparsedPublicKey::new(self.verifier, &self.bytes).verify(message, signature).is_ok()
+    pub(super) fn verifies(&self, token: &jose::Token<'_>) -> bool {
+        token.algorithm() == self.algorithm && token.is_signed_by(&self.key)
     }
 
     /// Returns the key as a JSON Web Key.
     pub(super) fn to_jwk(&self) -> Value {
-        let mut key = self.parameters.clone();
-        key.insert("use", "sig");
-        key.insert("kid", self.id.as_str());
-        key.insert("alg", self.algorithm);
-        key.into()
+        self.key.to_jwk(self.algorithm, &self.id)
     }
 }
 
