@@ -55,6 +55,10 @@ pub(crate) fn checks(server: &Server, page: &str) -> Vec<Check> {
         Check { name: "etcd", failure: server.store().trouble().map(|_| "etcd failed") },
     ];
     if page == "readyz" {
+        // A restart frees no space, so this is not a liveness check.
+        let failure =
+            server.store().out_of_space().map(|_| "the storage is out of space; reads and deletes still work");
+        out.push(Check { name: "storage-space", failure });
         out.push(Check { name: "shutdown", failure: server.is_ending().then_some("process is shutting down") });
     }
     out

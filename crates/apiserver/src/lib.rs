@@ -35,6 +35,7 @@ pub mod debug;
 mod definition;
 pub mod discovery;
 mod discovery_cache;
+pub mod export;
 mod generated;
 mod handlers;
 pub mod health;

@@ -238,6 +238,8 @@ impl Server {
                     (Box::pin(aggregator::forward(self, backend, parts, body, &user)).await, Warnings::default())
                 } else if info.is_resource {
                     handlers::answer(self, parts, body, query, info, &user).await
+                } else if info.path == crate::export::PATH {
+                    (Box::pin(crate::export::respond(self, info, &user)).await, Warnings::default())
                 } else {
                     (self.page(parts, info, &body).await, Warnings::default())
                 }

@@ -81,7 +81,8 @@ fn subcommand<'c>(command: &'c Command, words: &[OsString]) -> Option<&'c Comman
 /// The flags of a file that nothing else sets.
 fn flags(command: &Command, matches: &ArgMatches, file: &Path) -> Result<Vec<OsString>, ConfigError> {
     let fail = |line: Option<usize>, what: String| ConfigError { file: file.to_owned(), line, what };
-    let text = std::fs::read_to_string(file).map_err(|e| fail(None, e.to_string()))?;
+    let bytes = std::fs::read(file).map_err(|e| fail(None, e.to_string()))?;
+    let text = yaml::decode(&bytes).map_err(|e| fail(None, e))?.replace("\r\n", "\n").replace('\r', "\n");
     let settings = match yaml::parse(text.as_bytes()).map_err(|e| fail(None, e))? {
         Value::Object(settings) => settings,
         Value::Null => return Ok(Vec::new()),

@@ -13,6 +13,7 @@ mod envtest;
 mod manager;
 mod ownership;
 mod permit;
+mod process;
 mod server;
 mod storage;
 mod terminal;
@@ -61,10 +62,12 @@ enum Command {
     Ownership(ownership::Args),
     /// Evaluate CUE, the language of KubeVela definitions
     Cue(cue::Args),
-    /// Write everything that a store holds to a file
+    /// Back up all objects from a running server, a data directory or etcd
     Export(Box<transfer::ExportArgs>),
-    /// Put everything of an export into an empty store
+    /// Load an export into an empty data directory or etcd prefix
     Import(Box<transfer::ImportArgs>),
+    /// Verify, salvage or restore stored data
+    Store(Box<transfer::StoreArgs>),
     /// Stand in for kube-apiserver and etcd in test environments such as controller-runtime's envtest
     Envtest(envtest::Args),
     /// Print a shell completion script
@@ -111,6 +114,7 @@ fn main() -> ExitCode {
         Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),
         Command::Import(args) => transfer::import(&args).map(|()| ExitCode::SUCCESS),
+        Command::Store(args) => transfer::store(&args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
         Command::Man { directory } => std::fs::create_dir_all(&directory)
             .and_then(|()| clap_mangen::generate_to(Cli::command(), &directory))

@@ -1,15 +1,18 @@
-//! Where the data is kept: a folder, memory, or etcd.
+//! Selecting and opening the storage backend: a directory, memory or etcd.
 
+mod keys;
+
+use self::keys::Keys;
 use crate::cluster::Kubeconfig;
 use clap::Args as ClapArgs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use store::{Embedded, ListOptions, Range, Store};
-use store_etcd::Etcd;
+use store::{Embedded, ListOptions, OpenError, Range, Store, Transformer};
+use store_etcd::{Etcd, Hooks, TlsSource};
 
 /// What every key begins with.
-const ROOT: &str = "/registry/";
+pub const ROOT: &str = "/registry/";
 /// The port of etcd's clients.
 const PORT: u16 = 2379;
 /// What values of upstream's server begin with.
@@ -17,104 +20,179 @@ const UPSTREAM: &[u8] = b"k8s\0";
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
-/// The flags that say where the data is kept, beside the folder.
+/// The flags that select and configure the backend.
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 pub struct Args {
-    /// Keep the data in etcd in place of the folder: etcd://HOST:PORT,HOST:PORT,... or, with TLS, etcds://...
+    /// Store the data in etcd instead of the data directory: etcd://HOST:PORT,HOST:PORT,... or, with TLS, etcds://...
     #[arg(long, value_name = "URL", env = "STANCHION_STORAGE")]
     storage: Option<String>,
 
-    /// Authority that signs etcd's certificate, in PEM form
+    /// PEM file with the CA of etcd's serving certificate
     #[arg(long, value_name = "FILE", env = "STANCHION_ETCD_CAFILE")]
     etcd_cafile: Option<PathBuf>,
 
-    /// Certificate to show to etcd, in PEM form
+    /// PEM file with the client certificate for etcd; reloaded for each new connection
     #[arg(long, value_name = "FILE", requires = "etcd_keyfile", env = "STANCHION_ETCD_CERTFILE")]
     etcd_certfile: Option<PathBuf>,
 
-    /// Key of --etcd-certfile
+    /// PEM file with the private key for --etcd-certfile
     #[arg(long, value_name = "FILE", requires = "etcd_certfile", env = "STANCHION_ETCD_KEYFILE")]
     etcd_keyfile: Option<PathBuf>,
 
-    /// What the names of all keys in etcd begin with
+    /// Prefix of all keys in etcd
     #[arg(long, value_name = "PREFIX", default_value = "/registry", env = "STANCHION_ETCD_PREFIX")]
     etcd_prefix: String,
 
-    /// How often etcd is told to forget old versions, such as 5m; 0 leaves that to others
+    /// Interval between etcd compactions; 0 disables compaction
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = object::duration::go, env = "STANCHION_ETCD_COMPACTION_INTERVAL")]
     etcd_compaction_interval: Duration,
+
+    /// EncryptionConfiguration file for encryption at rest; a server reloads it on SIGHUP
+    #[arg(long, value_name = "FILE", env = "STANCHION_ENCRYPTION_PROVIDER_CONFIG")]
+    encryption_provider_config: Option<PathBuf>,
 }
 
-/// Where the data is kept.
-#[derive(Debug)]
-pub enum Storage {
-    /// In memory.
-    Memory,
-    /// In this folder.
-    Folder(PathBuf),
-    /// In etcd.
-    Etcd(Box<store_etcd::Options>),
+/// The storage flags of `stanchion server`.
+#[derive(Debug, ClapArgs)]
+#[group(skip)]
+pub struct ServerArgs {
+    #[command(flatten)]
+    common: Args,
+
+    /// Also reload --encryption-provider-config every minute
+    #[arg(
+        long,
+        value_name = "BOOL",
+        default_value_t = false,
+        default_missing_value = "true",
+        num_args = 0..=1,
+        action = clap::ArgAction::Set,
+        env = "STANCHION_ENCRYPTION_PROVIDER_CONFIG_AUTOMATIC_RELOAD"
+    )]
+    encryption_provider_config_automatic_reload: bool,
+}
+
+/// A persistent backend.
+pub enum Backend {
+    /// The embedded store in this directory.
+    Directory(PathBuf, Arc<dyn Transformer>),
+    /// etcd.
+    Etcd(Box<store_etcd::Options>, Hooks),
 }
 
 impl Args {
-    /// Where the data is kept: in etcd if that is asked for.
-    pub fn storage(&self, folder: &Path) -> Result<Storage, Error> {
-        match &self.storage {
-            None => Ok(Storage::Folder(folder.join("store"))),
-            Some(url) => self.etcd(url).map(Box::new).map(Storage::Etcd),
-        }
+    /// Returns the backend that the flags select.
+    pub fn backend(&self, data_dir: &Path) -> Result<Backend, Error> {
+        self.backend_with(data_dir, self.keys()?.transformer())
     }
 
-    fn etcd(&self, url: &str) -> Result<store_etcd::Options, Error> {
+    fn keys(&self) -> Result<Keys, Error> {
+        Keys::load(self.encryption_provider_config.as_deref())
+    }
+
+    fn backend_with(&self, data_dir: &Path, transformer: Arc<dyn Transformer>) -> Result<Backend, Error> {
+        let Some(url) = &self.storage else { return Ok(Backend::Directory(data_dir.join("store"), transformer)) };
         let Address { endpoints, tls } = Address::parse(url).map_err(|why| format!("--storage {url}: {why}"))?;
-        let read = |file: &Option<PathBuf>| match file {
-            None => Ok(Vec::new()),
-            Some(file) => std::fs::read(file).map_err(|e| format!("{}: {e}", file.display())),
-        };
-        let tls = if tls || self.etcd_cafile.is_some() {
-            let Some(authority) = &self.etcd_cafile else {
-                return Err("etcds:// needs --etcd-cafile, the authority that signs etcd's certificate".into());
-            };
-            let files = Kubeconfig {
-                authority: read(&self.etcd_cafile)?,
-                certificate: read(&self.etcd_certfile)?,
-                key: read(&self.etcd_keyfile)?,
-                ..Kubeconfig::default()
-            };
-            let mut config = files.tls().map_err(|e| format!("{}: {e}", authority.display()))?;
-            config.alpn_protocols = vec![b"h2".to_vec()];
-            Some(Arc::new(config))
-        } else {
-            None
-        };
-        Ok(store_etcd::Options {
-            tls,
+        let tls = (tls || self.etcd_cafile.is_some()).then(|| self.tls()).transpose()?;
+        let options = store_etcd::Options {
             root: ROOT.to_owned(),
             prefix: format!("/{}/", self.etcd_prefix.trim_matches('/')),
             compaction: self.etcd_compaction_interval,
             ..store_etcd::Options::at(endpoints)
-        })
+        };
+        Ok(Backend::Etcd(Box::new(options), Hooks { transformer, tls }))
+    }
+
+    /// Returns a source that reads the certificate files again for every connection.
+    fn tls(&self) -> Result<TlsSource, Error> {
+        if self.etcd_cafile.is_none() {
+            return Err("etcds:// requires --etcd-cafile, the CA of etcd's serving certificate".into());
+        }
+        let files = [&self.etcd_cafile, &self.etcd_certfile, &self.etcd_keyfile].map(Clone::clone);
+        let load = move || -> Result<_, String> {
+            let read = |file: &PathBuf| std::fs::read(file).map_err(|error| format!("{}: {error}", file.display()));
+            let [authority, certificate, key] = files.each_ref().map(|file| file.as_ref().map_or(Ok(Vec::new()), read));
+            let pems =
+                Kubeconfig { authority: authority?, certificate: certificate?, key: key?, ..Kubeconfig::default() };
+            let mut config = pems
+                .tls()
+                .map_err(|error| format!("invalid --etcd-cafile, --etcd-certfile or --etcd-keyfile: {error}"))?;
+            config.alpn_protocols = vec![b"h2".to_vec()];
+            Ok(Arc::new(config))
+        };
+        load()?;
+        Ok(Arc::new(load))
     }
 }
 
-impl Storage {
-    /// Opens the store.
-    pub async fn open(&self) -> Result<Arc<dyn Store>, Error> {
-        Ok(match self {
-            Storage::Memory => Arc::new(Embedded::in_memory(store::Options::default())),
-            Storage::Folder(folder) => Arc::new(Embedded::open(folder, store::Options::default())?),
-            Storage::Etcd(options) => {
-                let store = Etcd::open((**options).clone()).await?;
-                refuse_upstream(&store, &options.prefix).await?;
+impl ServerArgs {
+    /// Opens a server's store, and keeps its encryption in line with the configuration file. A `scratch` directory
+    /// takes precedence and is never synced to disk.
+    pub async fn open(
+        &self,
+        data_dir: &Path,
+        in_memory: bool,
+        scratch: Option<&Path>,
+    ) -> Result<Arc<dyn Store>, Error> {
+        let (keys, options) = (self.common.keys()?, store::Options::default());
+        let store: Arc<dyn Store> = match self.common.backend_with(data_dir, keys.transformer())? {
+            _ if let Some(dir) = scratch => Arc::new(Embedded::open_unsynced(dir, options, keys.transformer())?),
+            _ if in_memory => Arc::new(Embedded::in_memory(options)),
+            Backend::Directory(dir, transformer) => {
+                Arc::new(Embedded::open_with(dir, options, transformer).map_err(with_remedy)?)
+            }
+            Backend::Etcd(options, hooks) => {
+                let store = open_etcd(*options, hooks).await?;
+                if self.common.encryption_provider_config.is_some()
+                    && let Err(error) = store.reencode().await
+                {
+                    tracing::error!(%error, "failed to re-encrypt the stored data; keep the old keys");
+                }
                 Arc::new(store)
             }
-        })
+        };
+        keys.watch(&store, self.encryption_provider_config_automatic_reload)?;
+        Ok(store)
     }
 
-    /// Whether other servers may use the same store.
+    /// Returns whether other servers may use the same store.
     pub fn is_shared(&self) -> bool {
-        matches!(self, Storage::Etcd(_))
+        self.common.storage.is_some()
+    }
+}
+
+/// Locks a server's data directory, so that no second server replaces its certificates or kubeconfig.
+pub fn lock(data_dir: &Path) -> Result<std::fs::File, Error> {
+    let lock = store::durable::lock_dir(data_dir).map_err(|error| format!("{}: {error}", data_dir.display()))?;
+    lock.ok_or_else(|| {
+        let dir = data_dir.join("store");
+        // The recorded process ID is current only while the store itself is open.
+        if !matches!(store::durable::lock_dir(&dir), Ok(None)) {
+            return OpenError::Locked { dir: data_dir.to_owned(), owner: None }.into();
+        }
+        let owner = std::fs::read_to_string(dir.join("lock")).ok().and_then(|text| text.trim().parse().ok());
+        OpenError::Locked { dir, owner }.into()
+    })
+}
+
+/// Opens a store in etcd, unless the prefix belongs to a kube-apiserver.
+pub async fn open_etcd(options: store_etcd::Options, hooks: Hooks) -> Result<Etcd, Error> {
+    let prefix = options.prefix.clone();
+    let store = Etcd::open_with(options, hooks).await?;
+    refuse_upstream(&store, &prefix).await?;
+    Ok(store)
+}
+
+/// What to do about a damaged data directory.
+pub const REMEDY: &str = "Restore a backup, or run `stanchion store salvage` to save all readable objects.";
+
+fn with_remedy(error: OpenError) -> Error {
+    match error {
+        OpenError::Damaged { .. } | OpenError::Missing { .. } | OpenError::Cut { .. } => {
+            format!("{error}\n{REMEDY}").into()
+        }
+        error => error.into(),
     }
 }
 
@@ -124,7 +202,7 @@ async fn refuse_upstream(store: &Etcd, prefix: &str) -> Result<(), Error> {
     let page = store.list(&Range::prefix(ROOT), some).await?;
     match page.entries.iter().find(|entry| entry.value.starts_with(UPSTREAM)) {
         Some(entry) => Err(format!(
-            "etcd holds data of a kube-apiserver below {prefix} ({}): give another --etcd-prefix",
+            "etcd holds data of a kube-apiserver below {prefix} ({}): use a different --etcd-prefix",
             entry.key
         )
         .into()),
@@ -138,7 +216,7 @@ pub fn default_folder() -> Result<PathBuf, Error> {
     set("XDG_DATA_HOME")
         .or_else(|| set("HOME").map(|home| home.join(".local/share")))
         .map(|base| base.join("stanchion"))
-        .ok_or_else(|| "neither XDG_DATA_HOME nor HOME is set: say where the data goes with --data-dir".into())
+        .ok_or_else(|| "neither XDG_DATA_HOME nor HOME is set: specify --data-dir".into())
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -152,17 +230,17 @@ impl Address {
         let (tls, rest) = match url.split_once("://") {
             Some(("etcd", rest)) => (false, rest),
             Some(("etcds", rest)) => (true, rest),
-            _ => return Err("it has to begin with etcd:// or etcds://".to_owned()),
+            _ => return Err("must start with etcd:// or etcds://".to_owned()),
         };
         // Each may have the scheme again, as upstream's --etcd-servers has it.
         let bare = |part: &str| part.trim().rsplit("://").next().unwrap_or_default().trim_end_matches('/').to_owned();
         let endpoints = rest.split(',').map(bare).map(|host| {
             let port = host.rsplit_once(':').map(|(_, port)| port).filter(|port| !port.ends_with(']'));
             match port {
-                _ if host.is_empty() || host.contains(['/', '@']) => Err(format!("{host:?} is no HOST:PORT")),
+                _ if host.is_empty() || host.contains(['/', '@']) => Err(format!("{host:?} is not a valid HOST:PORT")),
                 None => Ok(format!("{host}:{PORT}")),
                 Some(port) if port.parse::<u16>().is_ok() => Ok(host),
-                Some(port) => Err(format!("{port:?} is no port")),
+                Some(port) => Err(format!("{port:?} is not a valid port")),
             }
         });
         Ok(Address { endpoints: endpoints.collect::<Result<_, _>>()?, tls })

@@ -5,7 +5,7 @@ mod key_set;
 use self::key_set::{Fetch, KeySet};
 use super::UserInfo;
 use super::jose::{ALGORITHMS, Token};
-use crate::server::Clock;
+use crate::generated::Clock;
 use crate::webhooks::WebhookClient;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use object::{Value, go};

@@ -29,6 +29,7 @@ impl StaticTokens {
     /// Reads the text of a token file; `file` names it in errors.
     pub fn parse(text: &str, file: &str) -> Result<Self, TokenFileError> {
         let mut users = HashMap::new();
+        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
         for (i, line) in text.lines().enumerate() {
             if line.trim().is_empty() {
                 continue;
@@ -114,5 +115,11 @@ mod tests {
         let tokens = StaticTokens::parse("t,u,,\"a, b\"\n\n", "f").unwrap();
         assert_eq!(tokens.find("t").unwrap().groups, ["a", "b"]);
         assert_eq!(tokens.find("x"), None);
+    }
+
+    #[test]
+    fn byte_order_marks_and_all_line_endings_are_read() {
+        let tokens = StaticTokens::parse("\u{feff}a,a,1\rb,b,2\r\nc,c,3\n", "f").unwrap();
+        assert_eq!(["a", "b", "c"].map(|token| tokens.find(token).unwrap().uid), ["1", "2", "3"]);
     }
 }

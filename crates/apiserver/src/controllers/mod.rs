@@ -65,6 +65,10 @@ impl Server {
         for result in self.store.write_all(writes).await {
             match result {
                 Ok(_) | Err(WriteError::Conflict { .. }) => {}
+                // The server has to start on full storage, so that objects can be read and deleted.
+                Err(error) if self.store.out_of_space().is_some() && self.store.replica().stats().keys > 0 => {
+                    tracing::error!(%error, "failed to write a built-in object; restart the server once there is space");
+                }
                 Err(error) => return Err(registry::write_failure(&error)),
             }
         }

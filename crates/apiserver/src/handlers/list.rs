@@ -1,5 +1,8 @@
 //! Lists.
 
+mod indent;
+
+use self::indent::Indenter;
 use super::Request;
 use super::components;
 use super::present::{self, ListMeta, Shown};
@@ -213,20 +216,34 @@ pub(crate) async fn show(request: &Request<'_>, collected: Collected) -> Outcome
     }
     let (head, tail) = frame(resource, form, &meta, shown.is_empty());
     let size: usize = shown.iter().map(|shown| shown.stored.len_hint()).sum();
-    let plain = form.encoding == Encoding::Json && !form.pretty;
-    if plain && size > STREAMED && shown.iter().all(|shown| registry::is_current(resource, &shown.stored)) {
-        let items = shown.into_iter().peekable();
-        let body =
-            Listing { head: head.into(), tail: tail.into(), items, first: true, form, resource: resource.clone() };
-        return Ok(answer::with_body(200, "application/json", Body::stream(body)));
-    }
+    let converts = resource.definition.as_ref().is_some_and(|definition| definition.converts);
+    let can_stream = form.encoding == Encoding::Json
+        && (!converts || shown.iter().all(|shown| registry::is_current(resource, &shown.stored)));
     let mut out = head;
-    out.reserve(size + shown.len() * 64);
-    for (i, shown) in shown.iter().enumerate() {
-        if i > 0 {
+    out.reserve(if can_stream && size > STREAMED { 0 } else { size + shown.len() * 64 });
+    let (mut items, mut first) = (shown.into_iter().peekable(), true);
+    loop {
+        // Defaults that a schema gained later can make the items much larger than they are stored.
+        if can_stream && size.max(out.len()) > STREAMED {
+            let indenter = form.pretty.then(Indenter::default);
+            let body = Listing {
+                head: out.into(),
+                tail: tail.into(),
+                items,
+                first,
+                form,
+                resource: resource.clone(),
+                indenter,
+            };
+            return Ok(answer::with_body(200, "application/json", Body::stream(body)));
+        }
+        budget::charge_bytes(out.len().saturating_sub(2 * size))
+            .map_err(|exceeded| Status::too_large(format!("{exceeded}; request JSON or set the limit parameter")))?;
+        let Some(shown) = items.next() else { break };
+        if !std::mem::take(&mut first) {
             out.push(b',');
         }
-        present::write_listed(request, shown, &mut out).await?;
+        present::write_listed(request, &shown, &mut out).await?;
     }
     out.extend_from_slice(&tail);
     Ok(present::finish(form, 200, out))
@@ -258,6 +275,18 @@ struct Listing {
     first: bool,
     form: Form,
     resource: Arc<Resource>,
+    indenter: Option<Indenter>,
+}
+
+/// Returns an object as the resource's current schema presents it. It must not need a conversion webhook.
+fn refreshed(resource: &Resource, shown: Shown) -> Shown {
+    if registry::is_current(resource, &shown.stored) {
+        return shown;
+    }
+    let mut object = shown.stored.value(0);
+    resource.strategy.load(&mut object);
+    resource.strategy.present(&mut object);
+    Shown { stored: registry::Stored::new(&object, 0), ..shown }
 }
 
 impl hyper::body::Body for Listing {
@@ -274,10 +303,13 @@ impl hyper::body::Body for Listing {
             if !std::mem::take(&mut this.first) {
                 out.push(b',');
             }
-            present::write_listed_item(&this.resource, this.form, &shown, &mut out);
+            present::write_listed_item(&this.resource, this.form, &refreshed(&this.resource, shown), &mut out);
         }
         if this.items.peek().is_none() {
             out.extend_from_slice(&std::mem::take(&mut this.tail));
+        }
+        if let Some(indenter) = &mut this.indenter {
+            out = indenter.indent(&out);
         }
         Poll::Ready((!out.is_empty()).then(|| Ok(Frame::data(out.into()))))
     }

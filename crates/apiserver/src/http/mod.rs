@@ -37,6 +37,8 @@ use websocket::Wish;
 
 /// The largest request body, in bytes (upstream's limit).
 pub const MAX_BODY: usize = 3 * 1024 * 1024;
+/// The largest body that is read from an unauthenticated client to keep its connection open, in bytes.
+const MAX_DISCARDED: usize = 256 * 1024;
 /// Writes with longer bodies, in bytes, may take the processor for so long that they get a thread of their own: others
 /// must not wait for them.
 const LONG: usize = 128 * 1024;
@@ -254,7 +256,14 @@ async fn answer<H: Handler>(
     let certified = certified.as_deref().map(|certified| &certified.user);
     let Some(user) = authenticator.authenticate(certified, &parts.headers).await else {
         handler.refused(&parts).await;
-        return Ok(refuse(Status::unauthorized()));
+        let mut response = refuse(Status::unauthorized());
+        // An HTTP/1.1 connection is reusable only once the body has been read.
+        if parts.version < http::Version::HTTP_2
+            && !matches!(tokio::time::timeout(LINGER, whole(body, MAX_DISCARDED)).await, Ok(Ok(_)))
+        {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
+        return Ok(response);
     };
     let body = match whole(body, handler.max_body()).await {
         Ok(body) => body,

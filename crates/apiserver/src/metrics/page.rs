@@ -158,6 +158,8 @@ fn store(page: &mut Page, server: &Server) {
     gauge("stanchion_store_history_events", "Changes kept for watches and exact reads.", stats.history_events);
     gauge("stanchion_store_history_bytes", "Bytes kept only for the history.", stats.history_bytes);
     gauge("stanchion_store_watches", "Watches of the store.", stats.watches);
+    let is_full = server.store().out_of_space().is_some();
+    gauge("stanchion_store_out_of_space", "1 while the disk or etcd has no space for new data.", is_full.into());
     gauge("stanchion_store_revision", "The latest revision.", server.store().revision());
     page.sample("stanchion_store_writes_total", "counter", "Writes committed.", stats.writes);
     let name = "stanchion_store_sync_duration_seconds";

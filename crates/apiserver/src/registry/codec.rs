@@ -123,6 +123,13 @@ impl Stored {
         }
     }
 
+    /// Returns the object and fingerprint of a stored value, if [`Stored::new`] reproduces the value from them exactly.
+    pub fn decode_exact(raw: &Bytes) -> Option<(Value, u64)> {
+        let stored = Stored::read(raw.clone())?;
+        let object = stored.value(0);
+        (Stored::new(&object, stored.fingerprint).raw == *raw).then_some((object, stored.fingerprint))
+    }
+
     /// What the store keeps.
     pub fn raw(&self) -> &Bytes {
         &self.raw

@@ -19,7 +19,7 @@ use crate::catalogue::Resource;
 use crate::ownership::Conversions as Ownerships;
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use object::{Status, Value};
+use object::{Status, Value, json};
 use std::sync::Arc;
 use store::{Entry, ReadError, Revision, WriteError};
 
@@ -167,6 +167,14 @@ impl Server {
             object = self.convert(resource, object, &wanted).await?;
         }
         let fingerprint = resource.strategy.save(&mut object);
+        // Defaults, patches and managedFields can nest an object more deeply than its request, and than can be read back.
+        if nests_deeper(&object, json::MAX_DEPTH) {
+            return Err(Status::too_large(format!(
+                "the object exceeds the nesting limit of {} levels",
+                json::MAX_DEPTH
+            ))
+            .into());
+        }
         Ok(Stored::new(&object, fingerprint))
     }
 
@@ -190,6 +198,14 @@ impl Server {
     }
 }
 
+fn nests_deeper(value: &Value, levels: usize) -> bool {
+    match value {
+        Value::Array(items) => levels == 0 || items.iter().any(|item| nests_deeper(item, levels - 1)),
+        Value::Object(fields) => levels == 0 || fields.values().any(|field| nests_deeper(field, levels - 1)),
+        _ => false,
+    }
+}
+
 /// A failed read.
 pub fn read_failure(error: ReadError) -> Failure {
     match error {
@@ -209,6 +225,7 @@ pub fn too_large_version(requested: Revision, current: Revision) -> Failure {
 /// A write that failed for another reason than a conflict.
 pub fn write_failure(error: &WriteError) -> Failure {
     match error {
+        WriteError::TooLarge { limit: 0, .. } => Status::too_large(error.to_string()).into(),
         WriteError::TooLarge { size, limit, .. } => {
             Status::too_large(format!("the object takes {size} bytes, limit is {limit}")).into()
         }

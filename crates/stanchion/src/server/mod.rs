@@ -23,7 +23,7 @@ mod work;
 
 use self::ending::Ending;
 use self::reload::Reload;
-use crate::storage::{self, Storage};
+use crate::storage;
 use crate::terminal::say;
 use ::controllers::{Authority, Settings, Simulated};
 use apiserver::MoreMetrics;
@@ -36,7 +36,6 @@ use apiserver::webhooks::WebhookClient;
 use apiserver::webhooks::conversion::WebhookConverter;
 use clap::Args as ClapArgs;
 use std::net::SocketAddr;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -72,7 +71,7 @@ pub struct Args {
     in_memory: bool,
 
     #[command(flatten)]
-    storage: storage::Args,
+    storage: storage::ServerArgs,
 
     /// File of static tokens: lines of token,user,uid,"group1,group2"
     #[arg(long, value_name = "FILE", env = "STANCHION_TOKEN_AUTH_FILE")]
@@ -228,15 +227,12 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let address = socket.local_addr()?;
     let (plugins, mut cluster) = cluster_settings(&args)?;
     args.network.apply(&mut cluster, address.port());
+    crate::process::prepare()?;
     let folder = Folder::of(&args)?;
+    let _lock = storage::lock(&folder.path)?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
-    let storage = match &args.scratch_store {
-        Some(directory) => Storage::Folder(directory.clone()),
-        None if args.in_memory => Storage::Memory,
-        None => args.storage.storage(&folder.path)?,
-    };
-    let store = storage.open().await?;
+    let store = args.storage.open(&folder.path, args.in_memory, args.scratch_store.as_deref()).await?;
     let files = tls_files(&args, &pki);
     let tls = Arc::new(Tls::new(server_config(&files)?));
     let webhooks = Arc::new(WebhookClient::new(store.clone()));
@@ -263,7 +259,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         converter: Arc::new(WebhookConverter::new(webhooks)),
         limits: Limits { reading: args.max_requests_inflight, mutating: args.max_mutating_requests_inflight },
         advertised: args.network.advertised(address).to_string(),
-        shared: storage.is_shared(),
+        shared: args.storage.is_shared(),
         client_ca: client_authorities(&files)?,
         more_metrics: more_metrics(measured.clone(), features.gates.metric() + &flag_metric(&args.ignored_flags)),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
@@ -280,7 +276,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     });
     let (stop, stopped) = watch::channel(false);
     let work = work::Work { server: server.clone(), settings, controllers, managed };
-    let mut working = work.start(storage.is_shared(), stopped.clone());
+    let mut working = work.start(args.storage.is_shared(), stopped.clone());
     let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
 
     let url = url(address);
@@ -380,7 +376,7 @@ impl Folder {
             None => (storage::default_folder()?, false),
         };
         // What is in it is for whoever runs the server alone: Secrets are kept in clear text.
-        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
+        let made = store::durable::create_dir(&path);
         made.map_err(|e| match e.kind() {
             std::io::ErrorKind::AlreadyExists => format!("{} is not a folder", path.display()),
             _ => format!("{}: {e}", path.display()),

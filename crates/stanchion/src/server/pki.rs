@@ -5,8 +5,8 @@ use manager::certificates::{authority_params, names_of, params, server_params};
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair, KeyUsagePurpose};
 use std::fs;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+use store::durable::{self, AtomicFile};
 use time::{Duration, OffsetDateTime};
 
 /// How long the authority is good for.
@@ -15,6 +15,8 @@ const AUTHORITY_LIFE: Duration = Duration::days(3650);
 const LIFE: Duration = Duration::days(365);
 /// Certificates with less than this left are made anew at start.
 const RENEW_BEFORE: Duration = Duration::days(30);
+/// The certificates that the CA issues.
+const LEAVES: [&str; 2] = ["server.crt", "admin.crt"];
 
 /// Where the certificates are.
 #[derive(Clone, Debug)]
@@ -43,13 +45,28 @@ pub enum PkiError {
         source: rcgen::Error,
     },
     /// The authority's certificate is of another key than the one beside it.
-    #[error("{} is not the key of {}: put back the one that belongs to it, or delete both to have a new authority made", key.display(), certificate.display())]
+    #[error("{} is not the key of {}: restore the matching key, or delete both to create a new CA", key.display(), certificate.display())]
     Strange {
         /// The certificate.
         certificate: PathBuf,
         /// The key.
         key: PathBuf,
     },
+    /// Only one of the CA's certificate and key exists.
+    #[error("{} is missing: restore it, or also delete {} to create a new CA, which invalidates all kubeconfigs", missing.display(), present.display())]
+    Incomplete {
+        /// The file that does not exist.
+        missing: PathBuf,
+        /// The other file.
+        present: PathBuf,
+    },
+}
+
+impl PkiError {
+    /// Returns whether a file could not be written for lack of space.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, PkiError::File { source, .. } if durable::is_full(source))
+    }
 }
 
 impl Pki {
@@ -58,23 +75,53 @@ impl Pki {
         self.folder.join(name)
     }
 
-    /// Makes what is missing or about to end. `names` are the host names and addresses that the server is reached by;
-    /// its certificate is made anew when one of them is not in it yet.
+    /// Creates the CA and the signing key if they do not exist, then calls [`Pki::renew`]. An existing CA is never
+    /// replaced.
     pub fn ensure(&self, names: &[String]) -> Result<(), PkiError> {
-        fs::create_dir_all(&self.folder).map_err(|source| PkiError::File { path: self.folder.clone(), source })?;
-        let now = OffsetDateTime::now_utc();
-        let (authority_file, authority_key_file) = (self.file("ca.crt"), self.file("ca.key"));
-        if !authority_file.exists() || !authority_key_file.exists() {
-            let key = key(&authority_key_file)?;
-            let certificate =
-                authority_params("stanchion-ca", now, AUTHORITY_LIFE).self_signed(&key).map_err(at(&authority_file))?;
-            write(&authority_key_file, &key.serialize_pem(), 0o600)?;
-            write(&authority_file, &certificate.pem(), 0o644)?;
-            // What the old authority signed is worth nothing under the new one.
-            for name in ["server.crt", "admin.crt"] {
-                let _ = fs::remove_file(self.file(name));
+        durable::create_dir(&self.folder).map_err(io_at(&self.folder))?;
+        let has_issued = LEAVES.iter().any(|name| self.file(name).exists());
+        let was_used = has_issued || self.folder.with_file_name("store").exists();
+        let (certificate, key_file) = (self.file("ca.crt"), self.file("ca.key"));
+        match (certificate.exists(), key_file.exists()) {
+            (true, true) => {}
+            (true, false) => return Err(PkiError::Incomplete { missing: key_file, present: certificate }),
+            (false, true) if has_issued => {
+                return Err(PkiError::Incomplete { missing: certificate, present: key_file });
+            }
+            // A key that has issued nothing is left from an interrupted first start.
+            (false, _) => {
+                if was_used {
+                    tracing::warn!(file = %certificate.display(), "creating a new CA for existing data; earlier kubeconfigs and client certificates stop working");
+                }
+                for leaf in LEAVES.map(|name| self.file(name)).iter().filter(|leaf| leaf.exists()) {
+                    fs::remove_file(leaf).map_err(io_at(leaf))?;
+                }
+                let params = authority_params("stanchion-ca", OffsetDateTime::now_utc(), AUTHORITY_LIFE);
+                let signed = params.self_signed(&read_or_create_key(&key_file)?).map_err(at(&certificate))?;
+                write(&certificate, &signed.pem(), 0o644)?;
             }
         }
+        let signing_key = self.file("sa.key");
+        if !signing_key.exists() {
+            if was_used {
+                tracing::warn!(file = %signing_key.display(), "creating a new signing key for existing data; earlier service account tokens stop working");
+            }
+            read_or_create_key(&signing_key)?;
+        }
+        match self.renew(names) {
+            Err(error) if has_issued && error.is_disk_full() => {
+                tracing::error!(%error, "failed to renew certificates; using the existing ones");
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Issues the serving and admin certificates if they are missing or expire soon, or if one of the host names and
+    /// addresses in `names` is not covered.
+    pub fn renew(&self, names: &[String]) -> Result<(), PkiError> {
+        let now = OffsetDateTime::now_utc();
+        let (authority_file, authority_key_file) = (self.file("ca.crt"), self.file("ca.key"));
         let authority_key = KeyPair::from_pem(&read(&authority_key_file)?).map_err(at(&authority_key_file))?;
         let text = read(&authority_file)?;
         if !is_of(&text, &authority_key) {
@@ -97,20 +144,21 @@ impl Pki {
     /// The key that signs the tokens of service accounts, in PKCS #8 form. It is made once and never renewed: tokens that
     /// are out are good for their time.
     pub fn service_account_key(&self) -> Result<Vec<u8>, PkiError> {
-        let file = self.file("sa.key");
-        if !file.exists() {
-            write(&file, &key(&file)?.serialize_pem(), 0o600)?;
-        }
-        let key = KeyPair::from_pem(&read(&file)?).map_err(at(&file))?;
-        Ok(key.serialize_der())
+        Ok(read_or_create_key(&self.file("sa.key"))?.serialize_der())
     }
 
     fn issue(&self, name: &str, params: CertificateParams, authority: &Issuer<'_, KeyPair>) -> Result<(), PkiError> {
         let (file, key_file) = (self.file(&format!("{name}.crt")), self.file(&format!("{name}.key")));
         let key = key(&key_file)?;
         let certificate = params.signed_by(&key, authority).map_err(at(&file))?;
+        // A full disk must not leave a new key beside the old certificate.
+        let (staged, renews) = (stage(&file, &certificate.pem(), 0o644)?, file.exists());
         write(&key_file, &key.serialize_pem(), 0o600)?;
-        write(&file, &certificate.pem(), 0o644)
+        staged.commit().map_err(io_at(&file))?;
+        if renews {
+            tracing::warn!(file = %file.display(), "replaced a certificate that was expiring or no longer matched");
+        }
+        Ok(())
     }
 
     fn is_fresh(&self, name: &str, now: OffsetDateTime, names: &[String]) -> bool {
@@ -120,7 +168,10 @@ impl Pki {
         let Ok(certificate) = pem.parse_x509() else { return false };
         let ends = certificate.validity().not_after.to_datetime();
         let held = names_of(&certificate);
-        key_file.exists() && ends - now > RENEW_BEFORE && names.iter().all(|n| held.contains(n))
+        // A crash during renewal can leave the new key with the old certificate.
+        let matches =
+            |key: String| KeyPair::from_pem(&key).map_or(true, |key| is_of(&String::from_utf8_lossy(&text), &key));
+        read(&key_file).is_ok_and(matches) && ends - now > RENEW_BEFORE && names.iter().all(|n| held.contains(n))
     }
 }
 
@@ -152,16 +203,27 @@ pub fn read(path: &Path) -> Result<String, PkiError> {
     fs::read_to_string(path).map_err(|source| PkiError::File { path: path.to_owned(), source })
 }
 
-/// Writes a file beside its place and moves it there, so that nobody ever reads half of it.
+/// Writes a file atomically and durably.
 pub fn write(path: &Path, text: &str, mode: u32) -> Result<(), PkiError> {
-    let error = |source| PkiError::File { path: path.to_owned(), source };
-    let mut temporary = path.as_os_str().to_owned();
-    temporary.push(".new");
-    let temporary = PathBuf::from(temporary);
-    let mut options = fs::OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(mode).open(&temporary).map_err(error)?;
-    file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(error)?;
-    fs::rename(&temporary, path).map_err(error)
+    stage(path, text, mode)?.commit().map_err(io_at(path))
+}
+
+fn stage(path: &Path, text: &str, mode: u32) -> Result<AtomicFile, PkiError> {
+    let mut file = AtomicFile::create(path, mode).map_err(io_at(path))?;
+    file.write_all(text.as_bytes()).map_err(io_at(path))?;
+    Ok(file)
+}
+
+fn read_or_create_key(file: &Path) -> Result<KeyPair, PkiError> {
+    // A dangling link, for example to a volume that is not mounted, is an error and not a missing key.
+    if !file.exists() && !file.is_symlink() {
+        write(file, &key(file)?.serialize_pem(), 0o600)?;
+    }
+    KeyPair::from_pem(&read(file)?).map_err(at(file))
+}
+
+fn io_at(path: &Path) -> impl FnOnce(std::io::Error) -> PkiError {
+    move |source| PkiError::File { path: path.to_owned(), source }
 }
 
 #[cfg(test)]
@@ -217,5 +279,20 @@ mod tests {
             error.starts_with(&format!("{} is not the key of {}: ", key.display(), certificate.display())),
             "{error}"
         );
+    }
+
+    #[test]
+    fn half_a_ca_is_rejected_and_left_alone() {
+        for (missing, present) in [("ca.key", "ca.crt"), ("ca.crt", "ca.key")] {
+            let dir = tempfile::tempdir().unwrap();
+            let pki = Pki { folder: dir.path().join("pki") };
+            pki.ensure(&[]).unwrap();
+            let before = read(&pki.file(present)).unwrap();
+            fs::remove_file(pki.file(missing)).unwrap();
+            assert!(matches!(pki.ensure(&[]), Err(PkiError::Incomplete { .. })));
+            assert_eq!(read(&pki.file(present)).unwrap(), before);
+            fs::remove_file(pki.file(present)).unwrap();
+            assert!(pki.renew(&[]).is_err(), "a running server never creates a CA");
+        }
     }
 }

@@ -48,7 +48,7 @@ impl Reload {
         let mut seen = self.look();
         loop {
             tokio::select! {
-                _ = hangup.recv() => tracing::info!("asked to read the files again"),
+                _ = hangup.recv() => tracing::info!("reloading certificates and tokens"),
                 () = tokio::time::sleep(INTERVAL) => {}
             }
             self.renew(&mut seen);
@@ -66,7 +66,7 @@ impl Reload {
 
     /// Takes what changed. What is of no use leaves everything as it was, and is tried again the next time.
     fn renew(&self, seen: &mut Seen) {
-        if let Err(error) = self.pki.ensure(&self.names) {
+        if let Err(error) = self.pki.renew(&self.names) {
             kept("the server's own certificates", &error);
         }
         let now = self.look();
@@ -75,7 +75,7 @@ impl Reload {
                 Ok(config) => {
                     self.tls.replace(config);
                     seen.tls = now.tls;
-                    tracing::info!("new connections get the certificates as they are now");
+                    tracing::info!("reloaded the TLS certificates");
                 }
                 Err(error) => kept("the certificates", &error),
             }
@@ -85,7 +85,7 @@ impl Reload {
                 Ok(tokens) => {
                     self.tokens.fixed.replace(tokens);
                     seen.tokens = now.tokens;
-                    tracing::info!("tokens are accepted as they are in the file now");
+                    tracing::info!("reloaded the token file");
                 }
                 Err(error) => kept("the tokens", &error),
             }
@@ -101,13 +101,14 @@ impl Reload {
 }
 
 fn kept(what: &str, error: &dyn Display) {
-    tracing::error!(%error, "{what} stay as they were");
+    tracing::error!(%error, "failed to reload {what}; the previous version stays in use");
 }
 
 /// The static tokens of a file.
 pub fn static_tokens(file: &Path) -> Result<StaticTokens, String> {
     let name = file.display().to_string();
-    let text = std::fs::read_to_string(file).map_err(|e| format!("{name}: {e}"))?;
+    let bytes = std::fs::read(file).map_err(|e| format!("{name}: {e}"))?;
+    let text = object::yaml::decode(&bytes).map_err(|_| format!("{name}: the file must be UTF-8 or UTF-16 text"))?;
     StaticTokens::parse(&text, &name).map_err(|e| e.to_string())
 }
 

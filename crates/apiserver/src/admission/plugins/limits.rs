@@ -5,14 +5,20 @@ use crate::answer::Outcome;
 use kinds::admission::limits;
 use object::Value;
 
-async fn ranges(asked: Asked<'_>) -> Outcome<Vec<Value>> {
-    asked.list(&format!("/registry/limitranges/{}/", asked.namespace))
+/// Returns the namespace's LimitRanges, unless applying each of them to each container would exceed the budget.
+async fn ranges(asked: Asked<'_>, object: &Value) -> Outcome<Vec<Value>> {
+    let ranges = asked.list(&format!("/registry/limitranges/{}/", asked.namespace))?;
+    let count = |list| object.at(&["spec", list]).and_then(Value::as_array).map_or(0, <[Value]>::len);
+    let per_container: usize = ranges.iter().filter_map(|range| range.get("spec")).map(budget::size).sum();
+    budget::charge_bytes(per_container.saturating_mul(count("containers") + count("initContainers")))
+        .map_err(|exceeded| asked.forbid(object, &format!("failed to apply LimitRanges: {exceeded}")))?;
+    Ok(ranges)
 }
 
 /// Gives a new pod the defaults of its namespace.
 pub(super) async fn set_defaults(asked: Asked<'_>, pod: &mut Value) -> Outcome<()> {
     if asked.creates() && asked.has(Plugin::LimitRanger) {
-        ranges(asked).await?.iter().for_each(|range| limits::set_defaults(range, pod));
+        ranges(asked, pod).await?.iter().for_each(|range| limits::set_defaults(range, pod));
     }
     Ok(())
 }
@@ -29,7 +35,7 @@ pub(super) async fn check(asked: Asked<'_>, object: &Value) -> Outcome<()> {
     if !matters || going || !asked.has(Plugin::LimitRanger) {
         return Ok(());
     }
-    for range in ranges(asked).await? {
+    for range in ranges(asked, object).await? {
         let mut violations = limits::violations(&range, plural, object);
         let mut seen = std::collections::HashSet::new();
         violations.retain(|v| seen.insert(v.clone()));

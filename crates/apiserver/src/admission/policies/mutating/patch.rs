@@ -36,6 +36,7 @@ pub(super) fn apply(schema: &TypeSchema, made: &Cel<'_>, object: &Value) -> Resu
         return Err(format!("type mismatch: {}", mismatches.join("\n")));
     }
     let mut config = to_json(made, Numbers::Kept)?;
+    budget::charge_bytes(budget::size(object) + budget::size(&config))?;
     for key in ["apiVersion", "kind"] {
         if let Some(value) = object.get(key) {
             config.set_at(&[key], value.clone());
@@ -90,13 +91,23 @@ fn find_atomics(schema: &TypeSchema, ty: TypeId, value: &Value, path: &mut Vec<P
 
 /// Patches an object with a list of `JSONPatch` operations; nothing if one of them tests for something else.
 pub(super) fn json_patch(made: &Cel<'_>, object: &Value) -> Result<Option<Value>, Failed> {
+    budget::scope(|| apply_operations(made, object))
+}
+
+fn apply_operations(made: &Cel<'_>, object: &Value) -> Result<Option<Value>, Failed> {
+    // Successive mutations add up in the object.
+    budget::charge_value(object).map_err(String::from)?;
     let Cel::List(list) = made else {
         return Err("type mismatch: JSONPatchType.expression should evaluate to array".to_owned().into());
     };
-    let mut operations = Vec::with_capacity(list.len());
+    let mut operations = Vec::new();
     for item in list.iter() {
         match item.map_err(|why| why.to_string())? {
-            Cel::Map(map) => operations.push(Value::Object(operation(&map)?)),
+            Cel::Map(map) => {
+                let operation = Value::Object(operation(&map)?);
+                budget::charge_value(&operation).map_err(String::from)?;
+                operations.push(operation);
+            }
             _ => {
                 let why = "type mismatch: JSONPatchType.expression should evaluate to array of JSONPatch";
                 return Err(why.to_owned().into());

@@ -35,7 +35,9 @@ impl Effort {
     fn part(&mut self) -> Result<(), String> {
         self.parts += 1;
         if self.parts > MAX_PARTS || self.depth > MAX_DEPTH || self.bytes > MAX_BYTES {
-            return Err("the value is too large".to_owned());
+            return Err(format!(
+                "the value is too large (limit: {MAX_BYTES} bytes, {MAX_PARTS} values, {MAX_DEPTH} levels)"
+            ));
         }
         Ok(())
     }

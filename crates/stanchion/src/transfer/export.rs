@@ -1,0 +1,95 @@
+//! `stanchion export`.
+
+use super::output::{self, Output};
+use super::{Error, Location, block_on};
+use crate::cluster::{Connection, Kubeconfig};
+use crate::storage::{self, Backend, REMEDY, ROOT};
+use crate::terminal::note;
+use apiserver::export::{OBJECTS_HEADER, PATH};
+use bytes::Bytes;
+use clap::Args;
+use client::Transport;
+use futures_util::TryStreamExt;
+use std::path::{Path, PathBuf};
+use store::{ListOptions, OpenError, Range, Store};
+
+/// The flags of `stanchion export`.
+#[derive(Debug, Args)]
+#[group(skip)]
+pub struct ExportArgs {
+    #[command(flatten)]
+    location: Location,
+
+    /// Export from the running server in this kubeconfig instead of --data-dir or --storage; requires cluster-admin
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+
+    /// Context in --kubeconfig [default: the current context]
+    #[arg(long, value_name = "NAME", requires = "kubeconfig")]
+    context: Option<String>,
+
+    /// File to write; it contains Secrets unencrypted [default: standard output]
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+/// Writes all objects at one revision.
+pub fn export(args: &ExportArgs) -> Result<(), Error> {
+    let file = args.output.as_deref();
+    block_on(async {
+        if let Some(kubeconfig) = &args.kubeconfig {
+            return download(kubeconfig, args.context.as_deref(), file).await;
+        }
+        let (source, revision, entries) = match args.location.backend()? {
+            Backend::Directory(dir, transformer) => {
+                let found = match store::inspect(&dir, &*transformer, &|_, _| false) {
+                    Err(locked @ OpenError::Locked { .. }) => {
+                        // The context is named, because users may have added other clusters to the file.
+                        let result = download(&dir.with_file_name("admin.kubeconfig"), Some("stanchion"), file).await;
+                        return result.map_err(|error| {
+                            format!("{locked}, and the export through its API failed: {error}").into()
+                        });
+                    }
+                    found => found?,
+                };
+                if let Some(damage) = found.damage() {
+                    return Err(format!("failed to read {damage}\n{REMEDY}").into());
+                }
+                found.findings.iter().for_each(|finding| note!("warning: {finding}"));
+                (dir.display().to_string(), found.revision, found.entries)
+            }
+            Backend::Etcd(options, hooks) => {
+                let source = format!("--etcd-prefix {}", options.prefix);
+                let page = storage::open_etcd(*options, hooks)
+                    .await?
+                    .list(&Range::prefix(ROOT), ListOptions::default())
+                    .await?;
+                (source, page.revision, page.entries)
+            }
+        };
+        if entries.is_empty() {
+            return Err(format!("found no objects in {source}").into());
+        }
+        output::write(file, revision, entries)
+    })
+}
+
+async fn download(kubeconfig: &Path, context: Option<&str>, file: Option<&Path>) -> Result<(), Error> {
+    let connection = Connection::new(&Kubeconfig::read(kubeconfig, context)?)?;
+    let (head, mut body) = connection.send(http::Request::get(PATH).body(Bytes::new())?).await?.into_parts();
+    if head.status == http::StatusCode::NOT_FOUND {
+        return Err("the server does not support online exports".into());
+    }
+    if !head.status.is_success() {
+        let status = object::json::parse(&body.try_next().await?.unwrap_or_default()).unwrap_or_default();
+        return Err(
+            format!("{}: {}", head.status, status.str_at(&["message"]).unwrap_or("the export was rejected")).into()
+        );
+    }
+    let total = head.headers.get(OBJECTS_HEADER).and_then(|total| total.to_str().ok()?.parse().ok());
+    let mut output = Output::create(file, total.unwrap_or(0))?;
+    while let Some(chunk) = body.try_next().await? {
+        output.append(&chunk)?;
+    }
+    output.finish()
+}
