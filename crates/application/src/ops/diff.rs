@@ -15,6 +15,7 @@ use crate::dispatch::write::{MANAGER, Writer};
 use crate::dispatch::{named, normalize};
 use crate::multicluster::Fleet;
 use crate::policy::{Policies, Stage};
+use crate::render::upgrade;
 use crate::tracker::{Entry, ResourceKey, TrackerKind, Trackers};
 use crate::version::preview::Omission;
 use crate::version::{Version, pinned_revision, publish_version};
@@ -122,7 +123,12 @@ pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[
         (client::cache::key(application), Policies::read(&version.application).map_err(Error::Rejected)?);
     let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
     let mut desired: BTreeMap<ResourceKey, Entry> = BTreeMap::new();
-    for object in preview.objects {
+    for mut object in preview.objects {
+        let mut components = version.components.iter().filter(|it| object.label(names::COMPONENT) == Some(&it.name));
+        if object.label(names::TRAIT_TYPE).is_none() && components.any(|it| upgrade::concerns(it, &version.definitions))
+        {
+            upgrade::preserve(std::slice::from_mut(&mut object), &trackers);
+        }
         // The kind may be one whose CRD an earlier step installs.
         let entry = writer.entry(object.clone()).await.ok().or_else(|| Entry::of(&object));
         desired.extend(entry.map(|entry| (entry.key(), entry)));

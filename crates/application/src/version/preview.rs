@@ -57,6 +57,10 @@ impl Preview {
 impl Version {
     /// Renders every step, regardless of its `if`.
     pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
+        budget::scope(|| self.preview_steps(context, directory))
+    }
+
+    fn preview_steps(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
         let mut preview = Preview { objects: self.policy_outputs(context)?, omissions: Vec::new() };
         for step in self.plan.all() {
             let Step { name, properties, .. } = step;

@@ -9,6 +9,7 @@ mod fixture;
 mod keeping;
 mod library;
 mod life;
+mod migration;
 mod model;
 mod referring;
 mod reported;

@@ -138,6 +138,8 @@ fn workflow_rows() -> Vec<Row> {
                 As("dependent"),
                 Up(steps("{name: d, type: depends-on-app, properties: {name: app}}")),
                 Says("has failed: step s: the step timed out"),
+// KubeVela's CRD requires it.
+Says("\"id\":"),
             ],
         ),
         (

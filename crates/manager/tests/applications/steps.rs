@@ -146,8 +146,8 @@ fn rows() -> Vec<Row> {
                 Has("map/m", k("1")),
                 Ready,
                 Up(flow(&format!("{}, {{name: cloud, type: tf}}", objects("one", &map("m", "2"))), "{name: d, type: deploy, properties: {ignoreTerraformComponent: false}}")),
-                Has("map/m", k("2")),
                 Says("Terraform is not supported"),
+                Has("map/m", k("1")),
             ],
         ),
     ]
