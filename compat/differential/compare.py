@@ -36,6 +36,8 @@ def normalize(response: Response, request: str) -> Json:
     body = response.body
     for column in body.get("columnDefinitions") or []:
         column.pop("description", None)
+    for rules in ("status.resourceRules", "status.nonResourceRules"):
+        (at(body, rules) or []).sort(key=lambda rule: sorted(rule.items()))
     if entries := at(body, "metadata.managedFields"):
         entries.sort(key=lambda e: [e.get(k, "") for k in ("manager", "operation", "apiVersion", "subresource")])
         for entry in entries:

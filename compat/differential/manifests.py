@@ -9,7 +9,16 @@ import yaml
 
 from .servers import Json
 
-SERVER_SET = {"managedFields", "uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "selfLink", "generateName", "namespace"}
+SERVER_SET = {
+    "managedFields",
+    "uid",
+    "resourceVersion",
+    "creationTimestamp",
+    "deletionTimestamp",
+    "selfLink",
+    "generateName",
+    "namespace",
+}
 
 
 class Loader(yaml.SafeLoader):

@@ -13,8 +13,32 @@ from .servers import Json, Server
 
 FieldPath = tuple[str | int, ...]
 ABSENT = object()
-STRINGS = ["", "other", "Not Valid!", "UPPER", "a.b", "example.com/x", "a" * 64, "a" * 254, "/abs", "../up", "*", "0", " x", "grün"]
-ADDRESSES = ["192.0.2.0/24", "192.0.2.7/24", "192.000.002.007", "2001:db8::7", "2001:DB8:0::7", "2001:db8::/64", "x", ""]
+STRINGS = [
+    "",
+    "other",
+    "Not Valid!",
+    "UPPER",
+    "a.b",
+    "example.com/x",
+    "a" * 64,
+    "a" * 254,
+    "/abs",
+    "../up",
+    "*",
+    "0",
+    " x",
+    "grün",
+]
+ADDRESSES = [
+    "192.0.2.0/24",
+    "192.0.2.7/24",
+    "192.000.002.007",
+    "2001:db8::7",
+    "2001:DB8:0::7",
+    "2001:db8::/64",
+    "x",
+    "",
+]
 WRONG_TYPES = [None, None, 7, "7", True, [], {"unknown": 1}]
 
 
@@ -121,7 +145,9 @@ class Api:
             children = [(i, "[]", schema.get("items", {}), item) for i, item in enumerate(value)]
         elif isinstance(value, dict) and "properties" in schema:
             skip = SERVER_SET if parent.path == ("metadata",) else set() if parent.path else {"apiVersion", "kind"}
-            children = [(k, k, s, value.get(k, ABSENT)) for k, s in sorted(schema["properties"].items()) if k not in skip]
+            children = [
+                (k, k, s, value.get(k, ABSENT)) for k, s in sorted(schema["properties"].items()) if k not in skip
+            ]
         elif isinstance(value, dict) and isinstance(schema.get("additionalProperties"), dict):
             children = [(k, "*", schema["additionalProperties"], v) for k, v in sorted(value.items())]
         for key, label, child_schema, child in children:

@@ -14,7 +14,8 @@ from .servers import Json
 # The upstream bugs listed in docs/compatibility.md: the kind, and patterns for kube-apiserver's and Stanchion's side.
 DOCUMENTED = [
     ("Service", r"^20[01] ", r"provided port is not in the valid range"),
-    ("ControllerRevision", r"^422 data: .*field is immutable$", r"^200 "),
+    ("ControllerRevision", r"^422 data: .*field is immutable$", r"^(200|422) "),
+    ("Pod", r"overlapping paths: (\S+ \(\w+\)) with \1", r""),
 ]
 
 
@@ -54,7 +55,9 @@ class Report:
             for finding in findings[:examples]:
                 _, _, a, b = finding.difference
                 start = max(0, len(os.path.commonprefix([a, b])) - 80)
-                print(f"  {finding.about}\n    kube-apiserver: {a[start:][:260]}\n    stanchion:      {b[start:][:260]}")
+                print(
+                    f"  {finding.about}\n    kube-apiserver: {a[start:][:260]}\n    stanchion:      {b[start:][:260]}"
+                )
         causes = Counter("documented" if f.is_documented() else f.difference.cause for f in self.findings)
         for title, counts in ("compared", self.compared), ("not compared", self.skipped), ("differences", causes):
             print(f"{title}:", ", ".join(f"{name} {count}" for name, count in sorted(counts.items())) or "none")

@@ -15,7 +15,17 @@ from .servers import NO_RESPONSE, PROTOBUF, Json, Server
 
 CRD = "CustomResourceDefinition"
 # These kinds are never stored: they would make a server call out, or change its other responses.
-DRY_RUN_ONLY = {CRD, "APIService", "FlowSchema", "MutatingAdmissionPolicyBinding", "MutatingWebhookConfiguration", "Namespace", "ServiceCIDR", "ValidatingAdmissionPolicyBinding", "ValidatingWebhookConfiguration"}
+DRY_RUN_ONLY = {
+    CRD,
+    "APIService",
+    "FlowSchema",
+    "MutatingAdmissionPolicyBinding",
+    "MutatingWebhookConfiguration",
+    "Namespace",
+    "ServiceCIDR",
+    "ValidatingAdmissionPolicyBinding",
+    "ValidatingWebhookConfiguration",
+}
 # Namespaces in which these kinds restrict no other test object.
 NAMESPACES = {"LimitRange": "kube-public", "ResourceQuota": "kube-node-lease"}
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
@@ -25,7 +35,11 @@ Pair = tuple[Server, Server]
 def install_crds(servers: Pair, manifests: list[Json]) -> None:
     """Install the CRDs that other manifests need, unless they have a conversion webhook."""
     kinds = {manifest["kind"] for manifest in manifests}
-    crds = [m for m in manifests if m["kind"] == CRD and at(m, "spec.names.kind") in kinds and not at(m, "spec.conversion.webhook")]
+    crds = [
+        m
+        for m in manifests
+        if m["kind"] == CRD and at(m, "spec.names.kind") in kinds and not at(m, "spec.conversion.webhook")
+    ]
     for crd in crds:
         for server in servers:
             server.send({"send": "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions", "body": crd})
@@ -86,7 +100,9 @@ class Subject:
             self.compare("apply", {"send": send, "type": "apply", "body": mutation.applied_to(self.manifest)}, mutation)
         if f"{self.resource['name']}/status" in self.api.names:
             body = {"status": self.manifest.get("status") or {}}
-            if not (stored := self.write("status", {"send": f"PATCH {self.url}/status", "type": "merge", "body": body})):
+            if not (
+                stored := self.write("status", {"send": f"PATCH {self.url}/status", "type": "merge", "body": body})
+            ):
                 return
             self.patches("status", f"{self.url}/status", stored)
         self.compare("table", {"send": f"GET {self.url}?includeObject=None", "accept": TABLE})
@@ -112,10 +128,16 @@ class Subject:
         response = self.run.servers[0].send({**step, "accept": PROTOBUF})
         if response.code >= 300 or not response.data.startswith(protobuf.MAGIC):
             return
-        identities = [(o["metadata"]["uid"].encode(), o["metadata"]["resourceVersion"]) for o in stored] or [(b"", "")] * 2
-        bodies = (protobuf.as_request(response.data.replace(identities[0][0], uid), version) for uid, version in identities)
+        identities = [(o["metadata"]["uid"].encode(), o["metadata"]["resourceVersion"]) for o in stored] or [
+            (b"", "")
+        ] * 2
+        bodies = (
+            protobuf.as_request(response.data.replace(identities[0][0], uid), version) for uid, version in identities
+        )
         send = step["send"].replace("PATCH", "PUT", 1)
-        self.compare_each(f"protobuf {phase}", [{"send": send, "type": "protobuf", "body": b} for b in bodies], mutation)
+        self.compare_each(
+            f"protobuf {phase}", [{"send": send, "type": "protobuf", "body": b} for b in bodies], mutation
+        )
 
     def write(self, phase: str, step: Json) -> list[Json]:
         stored = self.compare(phase, step)
@@ -134,7 +156,9 @@ class Subject:
             raise OSError("kube-apiserver stopped responding")
         difference = classify(want, got)
         repeats = 4 if difference and "dryRun=All" in request else 0
-        if want["code"] == NO_RESPONSE or any(normalize(servers[0].send(steps[0]), request) != want for _ in range(repeats)):
+        if want["code"] == NO_RESPONSE or any(
+            normalize(servers[0].send(steps[0]), request) != want for _ in range(repeats)
+        ):
             report.skipped["requests on which kube-apiserver varies or panics"] += 1
         else:
             report.compared[phase] += 1

@@ -193,7 +193,7 @@ impl Server {
     /// Answers a request whose body is there in full.
     pub async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
-        let query = Query::parse(parts.uri.query());
+        let query = Query::of_request(&parts);
         let info = RequestInfo::new(&parts.method, parts.uri.path(), &query);
         let (began, _in_flight) = (Instant::now(), self.metrics.begin(&info));
         let entry = match &self.options.audit {
@@ -255,6 +255,10 @@ impl Server {
 
     /// Answers a request for something else than a resource.
     async fn page(&self, parts: &http::request::Parts, info: &RequestInfo, body: &Bytes) -> Result<Response, Failure> {
+        crate::request::deadline::timeout(info, &Query::of_request(parts))?;
+        if !parts.method.is_safe() && matches!(info.path.trim_end_matches('/'), "/version" | "/api/v1") {
+            return Err(Failure::no_such_method());
+        }
         let pages =
             [crate::discovery::respond, crate::openapi::respond, crate::health::respond, crate::openid::respond];
         let page = pages.iter().find_map(|page| page(self, info, parts));

@@ -98,17 +98,33 @@ impl Quantity {
         self.syntax(&self.to_string())
     }
 
-    fn syntax(self, text: &str) -> String {
+    /// Returns the fields of Go's struct, under the names that `gostruct/types.txt` gives them.
+    pub(crate) fn go_fields(self) -> object::Value {
+        let text = self.to_string();
+        let (value, scale, format) = self.go_parts(&text);
+        let amount = object::map! { "value" => i64::try_from(value).unwrap_or_default(), "scale" => scale };
+        let text = if value == 0 { "" } else { text.as_str() };
+        object::map! { "amount" => amount, "text" => text, "format" => format }.into()
+    }
+
+    fn go_parts(self, text: &str) -> (i128, i64, &'static str) {
         let (mut value, mut scale) = (self.nanos, -9);
-        while scale < 0 && value % 1000 == 0 {
-            value /= 1000;
-            scale += 3;
+        // Go remembers the text only if it was canonical, where the exponent is a multiple of 3.
+        let (factor, digits) = if text.is_empty() { (10, 1) } else { (1000, 3) };
+        while scale < 0 && value % factor == 0 {
+            value /= factor;
+            scale += digits;
         }
         let format = match self.format {
             Format::DecimalSi => "DecimalSI",
             Format::BinarySi => "BinarySI",
             Format::DecimalExponent => "DecimalExponent",
         };
+        (value, scale, format)
+    }
+
+    fn syntax(self, text: &str) -> String {
+        let (value, scale, format) = self.go_parts(text);
         format!(
             "resource.Quantity{{i:resource.int64Amount{{value:{value}, scale:{scale}}}, \
              d:resource.infDecAmount{{Dec:(*inf.Dec)(nil)}}, s:\"{text}\", Format:\"{format}\"}}"

@@ -307,15 +307,17 @@ impl Resource {
     /// Makes a decoded object ready for an update: restores what a client may not change, moves the generation.
     pub fn prepare_update(&self, object: &mut Value, old: &Value, context: &Context<'_>) {
         restore(object, old, self.strategy.reset);
+        // The generation of an EndpointSlice also counts changes to fields that are then dropped.
+        let sent = (self.kind == "EndpointSlice").then(|| object.clone());
         self.drop_disabled(object, old);
         let respelled = self.comparable(old, object);
         (self.strategy.prepare_update)(object, &respelled, context);
-        let old =
-            if LITERAL_GENERATION.contains(&self.kind) { Cow::Borrowed(old) } else { self.comparable(old, object) };
+        let new = sent.as_ref().unwrap_or(object);
+        let old = if LITERAL_GENERATION.contains(&self.kind) { Cow::Borrowed(old) } else { self.comparable(old, new) };
         let generation = old.at(&["metadata", "generation"]).and_then(Value::as_int);
         let changed = match self.strategy.generation {
             Generation::Counts(parts) | Generation::Later(parts) => {
-                parts.iter().any(|part| object.at(part) != old.at(part))
+                parts.iter().any(|part| new.at(part) != old.at(part))
             }
             Generation::None | Generation::One => false,
         };

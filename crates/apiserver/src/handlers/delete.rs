@@ -4,6 +4,7 @@ use super::Request;
 use super::list;
 use super::present::{self, Shown};
 use super::write;
+use crate::admission::plugins::Plugin;
 use crate::admission::{Attributes, PROTECTED};
 use crate::allocation::is_services;
 use crate::answer::{Failure, Outcome, Response};
@@ -81,7 +82,11 @@ fn warn(request: &mut Request<'_>, options: &DeleteOptions) {
 fn protect(request: &Request<'_>) -> Outcome<()> {
     let (resource, name) = (&request.resource, request.info.name.as_str());
     let why = match (resource.group.as_str(), resource.plural.as_str()) {
-        ("", "namespaces") if PROTECTED.contains(&name) => "this namespace may not be deleted",
+        ("", "namespaces")
+            if PROTECTED.contains(&name) && request.server.options.plugins.has(Plugin::NamespaceLifecycle) =>
+        {
+            "this namespace may not be deleted"
+        }
         ("scheduling.k8s.io", "priorityclasses") if kinds::system_priority(name).is_some() => {
             "this is a system priority class and cannot be deleted"
         }

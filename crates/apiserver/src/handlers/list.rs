@@ -15,7 +15,7 @@ use crate::request::{Encoding, Form, Shape};
 use crate::table;
 use bytes::Bytes;
 use hyper::body::Frame;
-use object::{Status, Value, json};
+use object::{Status, json};
 use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -206,12 +206,8 @@ pub(crate) async fn show(request: &Request<'_>, collected: Collected) -> Outcome
         let include = present::include(request)?;
         let rows = present::rows(request, &shown, include).await?;
         let columns = resource.strategy.columns();
-        let empty = rows.is_empty();
-        let mut table = table::table(Some(&columns), rows, meta.to_map(), form.version);
-        if empty && crate::controllers::definitions::is_definitions(resource) {
-            // Go's nil slice, here alone.
-            table.set_at(&["rows"], Value::Null);
-        }
+
+        let table = table::table(Some(&columns), rows, meta.to_map(), form.version);
         return Ok(present::finish(form, 200, json::to_vec(&table)));
     }
     let (head, tail) = frame(resource, form, &meta, shown.is_empty());

@@ -195,7 +195,8 @@ fn pretty(value: &Value) -> String {
 fn write_pretty(out: &mut String, value: &Value, depth: usize) {
     let line = |out: &mut String, depth: usize| {
         out.push('\n');
-        out.extend(std::iter::repeat_n(' ', depth * 2));
+        // Unlimited indentation would make a deeply nested object a thousand times larger.
+        out.extend(std::iter::repeat_n(' ', depth.min(64) * 2));
     };
     match value {
         Value::Array(items) if !items.is_empty() => {

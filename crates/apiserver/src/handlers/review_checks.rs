@@ -80,8 +80,20 @@ fn object_meta(object: &Value) -> String {
     let (name, prefix, namespace) = (text("name"), text("generateName"), text("namespace"));
     let (link, uid, version) = (text("selfLink"), text("uid"), text("resourceVersion"));
     let (labels, annotations) = (members("labels"), members("annotations"));
+    let generation = object.at(&["metadata", "generation"]).and_then(Value::as_int).unwrap_or(0);
+    let finalizers = match object.meta_list("finalizers") {
+        list if list.is_empty() => "[]string(nil)".to_owned(),
+        list => go::string_list(&list),
+    };
+    let entry = object.at(&["metadata", "managedFields"]).and_then(|entries| entries.as_array()?.first());
+    let managed = entry.map_or_else(|| "(nil)".to_owned(), |entry| {
+let [manager, version] = ["manager", "apiVersion"].map(|key| go::quote(entry.str_at(&[key]).unwrap_or_default()));
+let time: jiff::Timestamp = entry.str_at(&["time"]).and_then(|time| time.parse().ok()).unwrap_or_default();
+let (time, address) = (time.strftime("time.Date(%Y, time.%B, %-d, %-H, %-M, %-S, 0, time.UTC)"), go::ADDRESS);
+format!("{{v1.ManagedFieldsEntry{{Manager:{manager}, Operation:\"Update\", APIVersion:{version}, Time:{time}, FieldsType:\"FieldsV1\", FieldsV1:(*v1.FieldsV1)({address}), Subresource:\"\"}}}}")
+});
     format!(
-        "v1.ObjectMeta{{Name:{name}, GenerateName:{prefix}, Namespace:{namespace}, SelfLink:{link}, UID:{uid}, ResourceVersion:{version}, Generation:0, CreationTimestamp:time.Date(1, time.January, 1, 0, 0, 0, 0, time.UTC), DeletionTimestamp:<nil>, DeletionGracePeriodSeconds:(*int64)(nil), Labels:{labels}, Annotations:{annotations}, OwnerReferences:[]v1.OwnerReference(nil), Finalizers:[]string(nil), ManagedFields:[]v1.ManagedFieldsEntry(nil)}}"
+        "v1.ObjectMeta{{Name:{name}, GenerateName:{prefix}, Namespace:{namespace}, SelfLink:{link}, UID:{uid}, ResourceVersion:{version}, Generation:{generation}, CreationTimestamp:time.Date(1, time.January, 1, 0, 0, 0, 0, time.UTC), DeletionTimestamp:<nil>, DeletionGracePeriodSeconds:(*int64)(nil), Labels:{labels}, Annotations:{annotations}, OwnerReferences:[]v1.OwnerReference(nil), Finalizers:{finalizers}, ManagedFields:[]v1.ManagedFieldsEntry{managed}}}"
     )
 }
 

@@ -29,10 +29,14 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Create)?;
     let mut object = incoming::read_body(request, options.validation)?;
     write::match_namespace(request, &mut object)?;
-    let mut object = admitted(request, Part::Main, object, &options).await?;
-    if object.at(&["metadata", "creationTimestamp"]).is_none() {
-        object.metadata_mut().insert("creationTimestamp", Value::Null);
+    write::drop_repeated_owners(request, &mut object, "");
+    for key in ["uid", "selfLink", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] {
+        object.remove_at(&["metadata", key]);
     }
+    let object = admitted(request, Part::Main, object, &options).await?;
+    let manager = request.manager(&options.field_manager);
+    let mut object = request.resource.strategy.ownership().created(object, &manager, request.now.as_second());
+    object.metadata_mut().get_or_insert("creationTimestamp", || Value::Null);
     let answer = match request.resource.kind.as_str() {
         "SelfSubjectReview" => who_am_i(request),
         "TokenReview" => token(request, object).await?,
@@ -43,9 +47,6 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
                 let nameless = Qualified { group: AUTHORIZATION, name: "" };
                 return Err(Status::invalid(nameless, "", &errors).into());
             }
-            let manager = request.manager(&options.field_manager);
-            let ownership = request.resource.strategy.ownership();
-            let object = ownership.created(object, &manager, request.now.as_second());
             access(request, object).await
         }
     };

@@ -18,6 +18,7 @@ use object::field::{FieldError, Path, Shown as ShownValue};
 use object::{Map, Status, Value, go, json, names};
 use std::borrow::Cow;
 use std::collections::HashSet;
+use std::time::{Duration, SystemTime};
 use store::{Claim, Entry, Expect, Revision, WriteError};
 
 /// How a warning says that a fault was found after mutating admission.
@@ -533,7 +534,14 @@ pub(crate) fn put(request: &Request<'_>, key: store::Key, expect: Expect, stored
     let write = store::Write::put(key, expect, stored.raw().clone());
     match request.resource.strategy.expires() {
         0 => write,
-        seconds => write.expiring(std::time::SystemTime::now() + std::time::Duration::from_secs(seconds)),
+        seconds => {
+            // A time to live of 0 keeps Events forever.
+            let ttl = request.server.settings.event_ttl.unwrap_or(Duration::from_secs(seconds));
+            match SystemTime::now().checked_add(ttl).filter(|_| !ttl.is_zero()) {
+                Some(end) => write.expiring(end),
+                None => write,
+            }
+        }
     }
 }
 

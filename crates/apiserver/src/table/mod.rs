@@ -87,6 +87,9 @@ pub fn partial(object: &Value, version: &str) -> Value {
 /// A table of rows. `metadata` is the list's, or has the version of the one object; without columns (in the later
 /// events of a watch) they are null.
 pub fn table(columns: Option<&[Column]>, rows: Vec<Value>, metadata: Map, version: &str) -> Value {
+    // Kinds without columns of their own use kube-apiserver's default table, which has null instead of no rows.
+    let is_default = matches!(columns, Some([_, created]) if created.name == "Created At");
+    let rows = if is_default && rows.is_empty() { Value::Null } else { Value::Array(rows) };
     let columns = columns.map(|columns| {
         let of = |c: &Column| {
             Value::Object(map! {
@@ -101,7 +104,7 @@ pub fn table(columns: Option<&[Column]>, rows: Vec<Value>, metadata: Map, versio
         "apiVersion" => format!("meta.k8s.io/{version}"),
         "metadata" => metadata,
         "columnDefinitions" => columns,
-        "rows" => Value::Array(rows),
+        "rows" => rows,
     })
 }
 

@@ -260,6 +260,8 @@ impl Decoder {
         let quantities = is_quantity(inner);
         // The path is for issues, and scalars have none.
         let leads_on = !quantities && matches!(inner.ty, Type::Ref(_) | Type::List(_) | Type::Map(_));
+        // Rounding is part of defaulting, which RuntimeClasses do not have.
+        let rounds = quantities && self.structure != "Overhead";
         let go_name = value_of(go_name);
         let mut seen: HashSet<CompactString> = HashSet::new();
         let members = members.into_iter();
@@ -280,7 +282,7 @@ impl Decoder {
             if leads_on {
                 self.path.pop();
             }
-            out.push((key, if quantities { rounded(value) } else { value }));
+            out.push((key, if rounds { rounded(value) } else { value }));
         }
         Ok(out.into())
     }

@@ -2,10 +2,10 @@
 //!
 //! Two lines of context around what differs, four entries of what is the same, zero values left out, keys lined up.
 
-use super::types::{SPEC, Shape, Struct};
+use super::types::{INT_OR_STRING, QUANTITY, SPEC, Shape, fields};
 use crate::check::quantity;
-use crate::read::Read;
-use object::{Value, go};
+
+use object::{Value, go, map};
 
 /// How many equal entries are shown on each side of what differs.
 const CONTEXT: usize = 2;
@@ -17,7 +17,7 @@ const CHANGED: usize = 16;
 const MAX_LINE: usize = 80;
 
 /// The difference of two objects of a structure; empty where there is none.
-pub(crate) fn diff(kind: &'static Struct, old: &Value, new: &Value) -> String {
+pub(crate) fn diff(kind: &'static str, old: &Value, new: &Value) -> String {
     let root = Node::of(Shape::Struct(kind), Some(old), Some(new));
     if root.differing == 0 {
         return String::new();
@@ -31,7 +31,7 @@ pub(crate) fn diff(kind: &'static Struct, old: &Value, new: &Value) -> String {
 
 /// The difference of two specs of pods. Go keeps what pods share with their host in the security context.
 pub(crate) fn pod_spec_diff(old: &Value, new: &Value) -> String {
-    diff(&SPEC, &internal(old), &internal(new))
+    diff(SPEC, &internal(old), &internal(new))
 }
 
 fn internal(spec: &Value) -> Value {
@@ -80,12 +80,12 @@ static NULL: Value = Value::Null;
 /// Whether Go has nothing but the zero value there.
 fn is_zero(shape: Shape, value: &Value) -> bool {
     match shape {
-        Shape::Text => value.as_str().unwrap_or_default().is_empty(),
+        Shape::Text | Shape::ResourceName => value.as_str().unwrap_or_default().is_empty(),
         Shape::Int => value.as_int().unwrap_or(0) == 0,
         Shape::Bool => !value.as_bool().unwrap_or(false),
-        Shape::Struct(kind) => kind.fields.iter().all(|(_, key, shape)| is_zero(*shape, value.sub(key))),
-        Shape::Pointer(_) | Shape::To(_) => value.is_null(),
-        Shape::Names(_) | Shape::List(..) => value.as_array().unwrap_or_default().is_empty(),
+        Shape::Struct(kind) => fields(kind, value).all(|(_, shape, value)| is_zero(shape, value)),
+        Shape::Pointer(_) | Shape::Quantity | Shape::IntOrString => value.is_null(),
+        Shape::List(..) => value.as_array().unwrap_or_default().is_empty(),
         Shape::Labels | Shape::Resources => value.as_object().is_none_or(object::Map::is_empty),
         Shape::Fixed(_) => true,
     }
@@ -102,16 +102,15 @@ impl<'v> Node<'v> {
         match shape {
             Shape::Struct(kind) => {
                 node.kind = Kind::Struct;
-                for (name, key, shape) in kind.fields {
-                    let (old, new) = (old.sub(key), new.sub(key));
-                    node.parts.push(((*name).to_owned(), Node::of(*shape, Some(old), Some(new))));
+                for ((name, shape, old), (_, _, new)) in fields(kind, old).zip(fields(kind, new)) {
+                    node.parts.push((name.to_owned(), Node::of(shape, Some(old), Some(new))));
                 }
             }
-            Shape::Pointer(_) | Shape::To(_) if !old.is_null() && !new.is_null() => {
+            Shape::Pointer(_) if !old.is_null() && !new.is_null() => {
                 node.kind = Kind::Pointer;
-                node.parts.push((String::new(), Node::of(shape.target(old), Some(old), Some(new))));
+                node.parts.push((String::new(), Node::of(shape.item(), Some(old), Some(new))));
             }
-            Shape::Names(_) | Shape::List(..) if !is_zero(shape, old) && !is_zero(shape, new) => {
+            Shape::List(..) if !is_zero(shape, old) && !is_zero(shape, new) => {
                 node.kind = Kind::Items;
                 let (old, new) = (old.as_array().unwrap_or_default(), new.as_array().unwrap_or_default());
                 let item = shape.item();
@@ -123,8 +122,9 @@ impl<'v> Node<'v> {
                 let mut all: Vec<&str> = keys(old).chain(keys(new)).collect();
                 all.sort_unstable();
                 all.dedup();
-                let item = Shape::Text;
-                node.parts = all.into_iter().map(|k| (go::quote(k), Node::of(item, old.get(k), new.get(k)))).collect();
+                let item = shape.item();
+                node.parts =
+                    all.into_iter().map(|k| (map_key(shape, k), Node::of(item, old.get(k), new.get(k)))).collect();
             }
             _ => node.differing = usize::from(!same(shape, old, new)),
         }
@@ -212,14 +212,14 @@ fn report(node: &Node<'_>, mode: Mode, named: bool) -> Text {
     match node.kind {
         Kind::Leaf if node.differing > 0 && mode == Mode::Unknown => {
             let side = |mode, value: Option<&Value>| {
-                Some(Record::new(mode, "", value_text(node.shape, value?, CHANGED, false)))
+                Some(Record::new(mode, "", value_text(node.shape, value?, CHANGED, false, true)))
             };
             let sides = [side(Mode::Removed, node.old), side(Mode::Inserted, node.new)];
             Text::List(sides.into_iter().flatten().collect())
         }
         Kind::Leaf => {
             let limit = if mode == Mode::Identical { SAME } else { CHANGED };
-            value_text(node.shape, node.shown(mode), limit, named && mode != Mode::Identical)
+            value_text(node.shape, node.shown(mode), limit, named, mode != Mode::Identical)
         }
         Kind::Pointer => match node.parts.first() {
             Some((_, target)) => Text::Wrap("&".to_owned(), Box::new(report(target, mode, named)), ""),
@@ -285,7 +285,8 @@ fn differences(node: &Node<'_>) -> Vec<Record> {
         } else {
             for (key, part) in group {
                 // Of lists of strings the items are compared, be there only one.
-                let strings = part.kind == Kind::Items && matches!(part.shape, Shape::Names(_));
+                let strings =
+                    part.kind == Kind::Items && part.parts.len() > 1 && matches!(part.shape.item(), Shape::Text);
                 if part.children != part.depth || strings {
                     out.push(Record::new(Mode::Unknown, key, report(part, Mode::Unknown, fields)));
                     continue;
@@ -302,54 +303,49 @@ fn differences(node: &Node<'_>) -> Vec<Record> {
     out
 }
 
-/// A value by itself.
-fn value_text(shape: Shape, value: &Value, room: usize, named: bool) -> Text {
-    let name = |text: Text| match shape.composite() {
-        Some(name) if named => typed(name, text),
-        _ => text,
+/// Prints a value with at most `room` parts. Only a `changed` value has type names, and its own only if it is `named`.
+fn value_text(shape: Shape, value: &Value, room: usize, named: bool, changed: bool) -> Text {
+    let composite = |parts: &mut dyn Iterator<Item = (String, Shape, &Value)>| {
+        let (smaller, is_struct) = (if room > SAME { room / 2 } else { 0 }, matches!(shape, Shape::Struct(_)));
+        let mut records = Vec::new();
+        for (key, shape, value) in parts {
+            if records.len() == room {
+                records.push(Record::ellipsis(String::new()));
+                break;
+            }
+            records.push(Record::new(Mode::Unknown, &key, value_text(shape, value, smaller, is_struct, changed)));
+        }
+        typed(shape.composite().filter(|_| named && changed).unwrap_or_default(), braces(records))
     };
-    let limited = |mut records: Vec<Record>| {
-        if records.len() > room {
-            records.truncate(room);
-            records.push(Record::ellipsis(String::new()));
+    let same_as = |shape, value: &Value| value_text(shape, value, room, named, changed);
+    match (shape, value) {
+        (Shape::Text, _) => line(go_string(value.as_str().unwrap_or_default())),
+        (Shape::Int, _) => line(value.as_int().unwrap_or(0).to_string()),
+        (Shape::Bool, _) => line(value.as_bool().unwrap_or(false).to_string()),
+        (Shape::Fixed(text), _) => line(text),
+        (Shape::ResourceName | Shape::Pointer(QUANTITY), Value::String(text)) => line(format!("s{}", go_string(text))),
+        (Shape::Struct(kind), _) => {
+            let set = fields(kind, value).filter(|(_, shape, value)| !is_zero(*shape, value));
+            composite(&mut set.map(|(name, shape, value)| (name.to_owned(), shape, value)))
         }
-        braces(records)
-    };
-    let smaller = room / 2;
-    match shape {
-        Shape::Text => line(go_string(value.as_str().unwrap_or_default())),
-        Shape::Int => line(value.as_int().unwrap_or(0).to_string()),
-        Shape::Bool => line(value.as_bool().unwrap_or(false).to_string()),
-        Shape::Fixed(text) => line(text),
-        _ if !matches!(shape, Shape::Struct(_)) && is_zero(shape, value) => line("nil"),
-        Shape::Pointer(_) | Shape::To(_) => {
-            Text::Wrap("&".to_owned(), Box::new(value_text(shape.target(value), value, room, named)), "")
+        (_, Value::Null) => line("nil"),
+        (Shape::Quantity, _) => {
+            same_as(Shape::Struct(QUANTITY), &quantity(value).map(|q| q.go_fields()).unwrap_or_default())
         }
-        Shape::Struct(kind) => {
-            let fields = kind.fields.iter().map(|(name, key, shape)| (*name, *shape, value.sub(key)));
-            let set = fields.filter(|(_, shape, value)| !is_zero(*shape, value));
-            let records = set
-                .map(|(name, shape, value)| Record::new(Mode::Unknown, name, value_text(shape, value, smaller, named)));
-            name(limited(records.collect()))
+        (Shape::IntOrString, _) => {
+            let parts = map! { "type" => i64::from(value.as_str().is_some()), "number" => value.clone(), "text" => value.clone() };
+            same_as(Shape::Struct(INT_OR_STRING), &parts.into())
         }
-        Shape::Names(_) | Shape::List(..) => {
-            let items = value.as_array().unwrap_or_default().iter();
-            let item = shape.item();
-            let records = items.map(|v| Record::new(Mode::Unknown, "", value_text(item, v, smaller, false)));
-            name(limited(records.collect()))
+        (Shape::Pointer(_), _) => Text::Wrap("&".to_owned(), Box::new(same_as(shape.item(), value)), ""),
+        (_, Value::Object(entries)) => {
+            composite(&mut entries.iter().map(|(k, v)| (map_key(shape, k), shape.item(), v)))
         }
-        Shape::Labels | Shape::Resources => {
-            let entries = value.as_object().into_iter().flat_map(object::Map::iter);
-            let records = entries.map(|(key, v)| {
-                let text = match quantity(v).filter(|_| matches!(shape, Shape::Resources)) {
-                    Some(quantity) => line(quantity.go_syntax_with_text().trim_start_matches("resource.Quantity")),
-                    None => line(go_string(v.as_str().unwrap_or_default())),
-                };
-                Record::new(Mode::Unknown, &go::quote(key), text)
-            });
-            name(limited(records.collect()))
-        }
+        _ => composite(&mut value.as_array().unwrap_or_default().iter().map(|v| (String::new(), shape.item(), v))),
     }
+}
+
+fn map_key(map: Shape, key: &str) -> String {
+    format!("{}{}", if matches!(map, Shape::Resources) { "s" } else { "" }, go::quote(key))
 }
 
 /// A string in quotes, in back quotes where that needs no escapes.
@@ -490,7 +486,7 @@ mod tests {
     use super::*;
     use object::json;
 
-    fn shown(kind: &'static Struct, old: &str, new: &str) -> String {
+    fn shown(kind: &'static str, old: &str, new: &str) -> String {
         let value = |text: &str| json::parse(text.as_bytes()).unwrap();
         diff(kind, &value(old), &value(new)).replace('\u{a0}', "_")
     }
@@ -498,7 +494,7 @@ mod tests {
     #[test]
     fn a_source_of_a_volume() {
         let text =
-            shown(&VOLUME_SOURCE, r#"{"hostPath":{"path":"/x","type":""}}"#, r#"{"hostPath":{"path":"/y","type":""}}"#);
+            shown(VOLUME_SOURCE, r#"{"hostPath":{"path":"/x","type":""}}"#, r#"{"hostPath":{"path":"/y","type":""}}"#);
         let wanted = "__core.PersistentVolumeSource{\n__\tGCEPersistentDisk:    nil,\n__\tAWSElasticBlockStore: nil,\n__\tHostPath: &core.HostPathVolumeSource{\n-_\t\tPath: \"/x\",\n+_\t\tPath: \"/y\",\n__\t\tType: &\"\",\n__\t},\n__\tGlusterfs: nil,\n__\tNFS:       nil,\n__\t... // 17 identical fields\n__}\n";
         assert_eq!(text, wanted);
     }
@@ -507,17 +503,17 @@ mod tests {
     fn a_command_of_a_pod() {
         let pod =
             |more: &str| format!(r#"{{"containers":[{{"name":"c","image":"img:2"{more}}}],"restartPolicy":"Always"}}"#);
-        let text = shown(&SPEC, &pod(""), &pod(r#","command":["x"]"#));
+        let text = shown(SPEC, &pod(""), &pod(r#","command":["x"]"#));
         let wanted = "__core.PodSpec{\n__\tVolumes:        nil,\n__\tInitContainers: nil,\n__\tContainers: []core.Container{\n__\t\t{\n__\t\t\tName:       \"c\",\n__\t\t\tImage:      \"img:2\",\n-_\t\t\tCommand:    nil,\n+_\t\t\tCommand:    []string{\"x\"},\n__\t\t\tArgs:       nil,\n__\t\t\tWorkingDir: \"\",\n__\t\t\t... // 19 identical fields\n__\t\t},\n__\t},\n__\tEphemeralContainers: nil,\n__\tRestartPolicy:       \"Always\",\n__\t... // 29 identical fields\n__}\n";
         assert_eq!(text, wanted);
-        assert_eq!(shown(&SPEC, &pod(""), &pod("")), "");
+        assert_eq!(shown(SPEC, &pod(""), &pod("")), "");
     }
 
     #[test]
     fn items_of_lists_and_what_pods_share_with_their_host() {
         let value = |text: &str| json::parse(text.as_bytes()).unwrap();
         let text = shown(
-            &SPEC,
+            SPEC,
             r#"{"containers":[{"name":"c","args":["a"]}]}"#,
             r#"{"containers":[{"name":"c","args":["b"]}]}"#,
         );
@@ -534,7 +530,7 @@ mod tests {
 
     #[test]
     fn pointers_and_what_is_added() {
-        let text = shown(&CLAIM, r#"{"storageClassName":"a"}"#, r#"{"storageClassName":"b","volumeName":"v"}"#);
+        let text = shown(CLAIM, r#"{"storageClassName":"a"}"#, r#"{"storageClassName":"b","volumeName":"v"}"#);
         assert!(text.contains("-_\tVolumeName:       \"\",\n+_\tVolumeName:       \"v\",\n"), "{text}");
         assert!(text.contains("-_\tStorageClassName: &\"a\",\n+_\tStorageClassName: &\"b\",\n"), "{text}");
     }

@@ -1,83 +1,32 @@
-//! A template of pods in Go's syntax, as the complaint about its change shows it.
+//! Prints a Pod template in the style of Go's `%#v`.
 
-use super::types::{Shape, Struct, TEMPLATE};
+use super::types::{Shape, TEMPLATE, fields};
 use crate::check::quantity;
-use crate::read::Read;
 use object::{Value, go};
-use std::fmt::Write;
 
-/// A template of pods: `core.PodTemplateSpec{ObjectMeta:…, Spec:…}`.
+/// Returns the text of a `core.PodTemplateSpec`.
 pub(crate) fn pod_template(template: &Value) -> String {
-    let mut out = String::new();
-    structure(&TEMPLATE, template, &mut out);
-    out
+    literal(Shape::Struct(TEMPLATE), template)
 }
 
-fn structure(kind: &Struct, value: &Value, out: &mut String) {
-    out.push_str(kind.name);
-    out.push('{');
-    for (i, (name, key, shape)) in kind.fields.iter().enumerate() {
-        if i > 0 {
-            out.push_str(", ");
+fn literal(shape: Shape, value: &Value) -> String {
+    let name = shape.composite().unwrap_or_default();
+    let braces = |parts: Vec<String>| format!("{name}{{{}}}", parts.join(", "));
+    match (shape, value) {
+        (Shape::Text | Shape::ResourceName, _) => go::quote(value.as_str().unwrap_or_default()),
+        (Shape::Int, _) => value.as_int().unwrap_or_default().to_string(),
+        (Shape::Bool, _) => value.as_bool().unwrap_or_default().to_string(),
+        (Shape::Quantity, _) => quantity(value).map(|amount| amount.go_syntax_with_text()).unwrap_or_default(),
+        (Shape::IntOrString, _) => super::int_or_string(value),
+        (Shape::Fixed(text), _) => text.to_owned(),
+        (Shape::Pointer(target), _) => format!("(*{target})({})", if value.is_null() { "nil" } else { go::ADDRESS }),
+        (Shape::Struct(kind), _) => braces(
+            fields(kind, value).map(|(name, shape, value)| format!("{name}:{}", literal(shape, value))).collect(),
+        ),
+        (_, Value::Array(items)) => braces(items.iter().map(|item| literal(shape.item(), item)).collect()),
+        (_, Value::Object(entries)) => {
+            braces(entries.iter().map(|(k, v)| format!("{}:{}", go::quote(k), literal(shape.item(), v))).collect())
         }
-        out.push_str(name);
-        out.push(':');
-        field(*shape, value, key, out);
-    }
-    out.push('}');
-}
-
-fn field(shape: Shape, parent: &Value, key: &str, out: &mut String) {
-    match shape {
-        Shape::Text => out.push_str(&go::quote(parent.text(key))),
-        Shape::Int => {
-            let _ = write!(out, "{}", parent.int(key));
-        }
-        Shape::Bool => {
-            let _ = write!(out, "{}", parent.flag(key));
-        }
-        Shape::Pointer(name) => {
-            let address = if parent.has(key) { go::ADDRESS } else { "nil" };
-            let _ = write!(out, "(*{name})({address})");
-        }
-        Shape::Names(_) => match parent.strings(key) {
-            list if list.is_empty() => out.push_str("[]string(nil)"),
-            list => out.push_str(&go::string_list(&list)),
-        },
-        Shape::To(kind) => field(Shape::Pointer(kind.name), parent, key, out),
-        Shape::Labels => match parent.members(key) {
-            map if map.is_empty() => out.push_str("map[string]string(nil)"),
-            map => out.push_str(&crate::check::go_string_map(map)),
-        },
-        Shape::Resources => match parent.members(key) {
-            map if map.is_empty() => out.push_str("core.ResourceList(nil)"),
-            map => {
-                let amounts = map.iter().filter_map(|(name, value)| Some((name, quantity(value)?)));
-                let pairs: Vec<String> =
-                    amounts.map(|(name, amount)| format!("{}:{}", go::quote(name), amount.go_syntax())).collect();
-                let _ = write!(out, "core.ResourceList{{{}}}", pairs.join(", "));
-            }
-        },
-        Shape::Struct(kind) => structure(kind, parent.sub(key), out),
-        Shape::List(name, kind) => match (parent.list(key), kind) {
-            ([], _) => {
-                let _ = write!(out, "[]{name}(nil)");
-            }
-            (items, Some(kind)) => {
-                let _ = write!(out, "[]{name}{{");
-                for (i, item) in items.iter().enumerate() {
-                    if i > 0 {
-                        out.push_str(", ");
-                    }
-                    structure(kind, item, out);
-                }
-                out.push('}');
-            }
-            (items, None) => {
-                // What these hold is not spelled out; how many there are is.
-                let _ = write!(out, "[]{name}{{{}}}", vec![format!("{name}{{}}"); items.len()].join(", "));
-            }
-        },
-        Shape::Fixed(text) => out.push_str(text),
+        _ => format!("{name}(nil)"),
     }
 }

@@ -5,7 +5,7 @@ use super::security::container_security;
 use super::{downward, mounts};
 use crate::check::{self, Errors};
 use crate::read::Read;
-use object::field::{FieldError, Path};
+use object::field::{FieldError, Path, Shown};
 use object::{Value, names};
 use std::collections::{HashMap, HashSet};
 
@@ -165,13 +165,15 @@ fn resize_policy(container: &Value, spec: &Value, path: &Path<'_>, out: &mut Err
     for (i, entry) in container.list("resizePolicy").iter().enumerate() {
         let (resource, policy) = (entry.text("resourceName"), entry.text("restartPolicy"));
         if !seen.insert(resource) {
-            out.push(FieldError::duplicate(&path.index(i), resource));
+            out.push(FieldError::duplicate(&path.index(i), Shown::raw(resource)));
         }
         for (value, supported) in [(resource, ["cpu", "memory"]), (policy, ["NotRequired", "RestartContainer"])] {
             if value.is_empty() {
                 out.push(FieldError::required(path, ""));
             } else if !supported.contains(&value) {
-                out.push(FieldError::not_supported(path, value, &supported));
+                // Resource names are printed without quotes.
+                let shown = if supported[0] == "cpu" { Shown::raw(value) } else { value.into() };
+                out.push(FieldError::not_supported(path, shown, &supported));
             }
         }
         if spec.text("restartPolicy") == "Never" && policy != "NotRequired" {

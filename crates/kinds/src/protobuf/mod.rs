@@ -77,9 +77,16 @@ pub(crate) fn declared_at(message: &str, field: &str) -> Option<usize> {
 }
 
 /// Returns the field names of a definition in the order in which the Go struct declares them.
-pub fn declared_fields(definition: &str) -> impl Iterator<Item = &'static str> {
+pub fn declared_fields(definition: &str) -> std::vec::IntoIter<&'static str> {
     let line = TEXT.lines().find_map(|line| line.strip_prefix(definition)?.strip_prefix(' '));
-    line.unwrap_or_default().split(' ').filter_map(|tag| Some(tag.split_once('=')?.1))
+    let mut names = Vec::new();
+    for tag in line.unwrap_or_default().split(' ') {
+        match tag.split_once('+') {
+            Some((_, embedded)) => names.extend(declared_fields(embedded)),
+            None => names.extend(tag.split_once('=').map(|(_, name)| name)),
+        }
+    }
+    names.into_iter()
 }
 
 /// Reads a body: the envelope and the object in it, with its `apiVersion` and `kind`.

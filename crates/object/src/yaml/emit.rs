@@ -125,19 +125,9 @@ fn write_text(out: &mut String, text: &str, column: Option<usize>, margins: Marg
         }
         return write_literal(out, text, margins);
     }
-    if !plain(text) {
-        let mut folder = Folder::new(out, column, margins);
-        folder.push('\'');
-        for c in text.chars() {
-            if c == '\'' {
-                folder.push(c);
-            }
-            folder.push(c);
-        }
-        folder.push('\'');
-        return;
-    }
+    let quote = (!plain(text)).then_some('\'');
     let mut folder = Folder::new(out, column, margins);
+    quote.into_iter().for_each(|c| folder.push(c));
     let mut chars = text.chars().peekable();
     let mut before = ' ';
     while let Some(c) = chars.next() {
@@ -146,8 +136,12 @@ fn write_text(out: &mut String, text: &str, column: Option<usize>, margins: Marg
         } else {
             folder.push(c);
         }
+        if Some(c) == quote {
+            folder.push(c);
+        }
         before = c;
     }
+    quote.into_iter().for_each(|c| folder.push(c));
 }
 
 struct Folder<'o> {

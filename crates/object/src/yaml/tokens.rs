@@ -88,7 +88,13 @@ impl<'t> Tokens<'t> {
             }
             Some('%') if start.column == 0 => {
                 self.end_document()?;
-                Token::Directive(self.cursor.take_while(|c| !is_break(c)))
+                let directive = self.cursor.take_while(|c| !is_break(c));
+                // A directive ends the document, so a stray `%` must not pass for one.
+                match directive.split(is_blank).next() {
+                    Some("%YAML" | "%TAG") => Token::Directive(directive),
+                    Some("%") => return Err(start.error("could not find expected directive name")),
+                    _ => return Err(start.error("found unknown directive name")),
+                }
             }
             _ if start.at_document_marker() => {
                 self.end_document()?;

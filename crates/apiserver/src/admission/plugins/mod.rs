@@ -310,6 +310,7 @@ pub(crate) async fn validate(asked: Asked<'_>, object: &Value, warnings: &mut Ve
             image_pulls::check(asked, object)?;
             asked.during(Plugin::PodSecurity, Validate, pod_security::check_pod(asked, object, warnings)).await?;
             node_selector::check(asked, object).await?;
+            runtime_class::check(asked, object)?;
             tolerations::check(asked, object).await
         }
         ("", "services") => restrictions::check_external_ips(asked, object),

@@ -14,18 +14,23 @@ pub(super) async fn complete(asked: Asked<'_>, pod: &mut Value) -> Outcome<()> {
         return Ok(());
     }
     let name = pod.str_at(&["spec", "runtimeClassName"]).unwrap_or_default().to_owned();
-    let overhead = pod.at(&["spec", "overhead"]).filter(|o| !o.is_null());
     if name.is_empty() {
-        if overhead.is_none() {
-            return Ok(());
-        }
-        let why = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
-        return Err(asked.forbid(pod, why));
+        return Ok(());
     }
     let Some(class) = asked.get(&format!("{CLASSES}{name}")).await? else {
         return Err(asked.forbid(pod, &format!("pod rejected: RuntimeClass {} not found", go::quote(&name))));
     };
     apply(pod, &class).map_err(|why| asked.forbid(pod, &why))
+}
+
+/// Rejects a new Pod that sets an overhead without naming a RuntimeClass.
+pub(super) fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
+    let is_set = |key| pod.at(&["spec", key]).is_some_and(|value| !value.is_null());
+    if asked.creates() && asked.has(Plugin::RuntimeClass) && is_set("overhead") && !is_set("runtimeClassName") {
+        let why = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
+        return Err(asked.forbid(pod, why));
+    }
+    Ok(())
 }
 
 fn apply(pod: &mut Value, class: &Value) -> Result<(), String> {

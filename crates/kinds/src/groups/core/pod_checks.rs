@@ -142,7 +142,7 @@ fn gated(rest: &mut Value, before: &Value, path: &Path<'_>, out: &mut Errors) {
         for (i, (new, old)) in new_terms.iter().zip(old_terms).enumerate() {
             if !only_adds(new, old) {
                 let why = "only additions are allowed (no mutations or deletions)";
-                out.push(FieldError::invalid(&at.index(i), new, why));
+                out.push(FieldError::invalid(&at.index(i), gostruct::dump("core.v1.NodeSelectorTerm", new), why));
             }
         }
     }
@@ -254,8 +254,8 @@ fn families(status: &Value, key: &str, ty: &str, path: &Path<'_>, out: &mut Erro
         return;
     }
     let shown = |ip: &Value| format!("{ty}{{IP:{}}}", go::quote(ip.text("ip")));
-    if let Some(bad) = list.iter().find(|ip| net::parse_ip(ip.text("ip")).is_none()) {
-        let why = format!("failed to check for dual stack with error:invalid IP: {}", bad.text("ip"));
+    if let Some((i, bad)) = list.iter().enumerate().find(|(_, ip)| net::parse_ip(ip.text("ip")).is_none()) {
+        let why = format!("failed to check for dual stack with error:invalid IP[{i}]: {}", bad.text("ip"));
         out.push(FieldError::internal(path, why));
     }
     let v4 = list.iter().filter_map(|ip| net::parse_ip(ip.text("ip"))).filter(std::net::IpAddr::is_ipv4).count();

@@ -106,7 +106,7 @@ fn volume_warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     if !spec.has("flocker") && !spec.has("quobyte") {
         pod::old_sources(spec, &path, &mut out);
     }
-    pod::fraction(spec.sub("capacity").sub("storage"), &path.child("capacity").key("storage"), &mut out);
+
     out
 }
 
@@ -381,7 +381,12 @@ fn source(key: &str, spec: &Value, name: &str, path: &Path<'_>, out: &mut Errors
         }
         _ => {}
     }
+    let before = out.len();
     pod::one_source(key, source, path, out);
+    // Only the volumes of Pods explain the format of an iSCSI name.
+    for error in out.iter_mut().skip(before).filter(|error| error.detail.starts_with("must be valid format ")) {
+        error.detail = "must be valid format".to_owned();
+    }
 }
 
 /// A list of resources as Go prints it.
@@ -413,7 +418,7 @@ fn validate_volume_update(new: &Value, old: &Value) -> Errors {
         same.remove_at(&secret);
     }
     if !sources(&same).eq(sources(before)) {
-        let difference = gostruct::diff(&gostruct::VOLUME_SOURCE, before, &same);
+        let difference = gostruct::diff(gostruct::VOLUME_SOURCE, before, &same);
         let why = format!("spec.persistentvolumesource is immutable after creation\n{difference}");
         out.push(FieldError::forbidden(&path.child("persistentvolumesource"), why));
     }

@@ -189,7 +189,7 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
         copy(before, &mut now, &["volumeAttributesClassName"]);
     }
     if now != was {
-        let difference = gostruct::diff(&gostruct::CLAIM, &was, &now);
+        let difference = gostruct::diff(gostruct::CLAIM, &was, &now);
         let why = format!(
             "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims\n{difference}"
         );
