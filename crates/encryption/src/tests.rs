@@ -101,3 +101,14 @@ async fn rotation_leaves_neither_plaintext_nor_the_old_key_on_disk() {
         assert_eq!(open(&[&new]).unwrap().get(key, None).await.unwrap().unwrap().value, PLAIN);
     }
 }
+
+/// Each line has a provider, a key length, an etcd key, and the value that kube-apiserver 1.33.4 stored there.
+#[test]
+fn values_that_kube_apiserver_encrypted_are_decrypted() {
+    for line in include_str!("recorded.txt").lines() {
+        let [name, length, key, stored] = line.split(' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
+        let encryption = for_all(&[&provider(name, 1, length.parse().unwrap())]);
+        let decoded = encryption.decode(key, STANDARD.decode(stored).unwrap().into()).unwrap();
+        assert_eq!(object::json::parse(&decoded.value).unwrap().name(), "w");
+    }
+}

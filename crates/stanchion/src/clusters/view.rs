@@ -87,7 +87,7 @@ impl Row {
 pub fn health(health: &Health) -> String {
     match health {
         Health::Ready { .. } => "Ready".to_owned(),
-        Health::Unreachable(why) => format!("Unreachable: {why}"),
+        Health::Unreachable(why) => format!("Unreachable: {}", crate::terminal::escape(why)),
         Health::Detaching => "Detaching".to_owned(),
         Health::Unknown => "Unknown".to_owned(),
     }

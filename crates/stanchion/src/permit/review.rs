@@ -2,7 +2,7 @@
 
 use super::diff;
 use crate::cluster::Failure;
-use crate::terminal::{Colour, Style};
+use crate::terminal::{Colour, Style, escape};
 use client::Client;
 use object::Value;
 use tenancy::ops::review::{Preview, for_display, preview};
@@ -15,7 +15,7 @@ pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style
     for (i, block) in blocks.iter().enumerate() {
         out += &format!("\n{}\n", style.paint(Colour::Bold, &format!("Block {i}: {}", policy(block))));
         if let Some(condition) = block.str_at(&["policy", "condition"]) {
-            out += &format!("  only if {condition}\n");
+            out += &format!("  only if {}\n", escape(condition));
         }
         for target in list(block, &["targets"]) {
             let (kind, told) = describe(target, preview(client, permit, block, target).await?, show_secrets, style);
@@ -46,18 +46,18 @@ fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) 
     let (api_version, kind) = (text(target, "apiVersion"), text(target, "kind"));
     let title = |what: &str, colour| {
         let place = if target.namespace().is_empty() { String::new() } else { format!("{}/", target.namespace()) };
-        format!("{} {kind} {place}{}\n", style.paint(colour, what), target.name())
+        format!("{} {}\n", style.paint(colour, what), escape(&format!("{kind} {place}{}", target.name())))
     };
     let manifest = |object, other| template::yaml::to_string(&for_display(object, other, show_secrets));
     let added = || diff::lines("", &manifest(target, None), style);
     match &preview {
         Preview::Create => (Effect::Create, title("create", Colour::Green) + &added()),
         Preview::KindNotServed => {
-            let note = format!("  the server has no kind {kind} in {api_version}\n");
+            let note = format!("  the server has no kind {} in {}\n", escape(kind), escape(api_version));
             (Effect::Create, title("create", Colour::Green) + &note + &added())
         }
         Preview::Forbidden(error) => {
-            let note = format!("  failed to read the live object: {error}\n");
+            let note = format!("  failed to read the live object: {}\n", escape(&error.to_string()));
             (Effect::Change, title("apply", Colour::Yellow) + &note + &added())
         }
         Preview::Update { live, applied, rejection, must_not_exist } => {

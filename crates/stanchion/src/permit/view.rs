@@ -1,6 +1,6 @@
 //! What is shown of permits: texts made of objects.
 
-use crate::terminal::{Colour, Style, table};
+use crate::terminal::{Colour, Style, printable, table};
 use jiff::Timestamp;
 use kinds::table::{age, human};
 use manager::permit::Phase;
@@ -67,6 +67,7 @@ fn left(permit: &Value, now: Timestamp) -> String {
 
 /// Who asks for what, and what became of it.
 pub fn facts(permit: &Value, style: Style) -> String {
+    let permit = &printable(permit);
     let at = |path: &[&str]| text(permit, path).to_owned();
     let kind = at(&["spec", "template", "kind"]);
     let groups: Vec<&str> = list(permit, &["spec", "requester", "groups"]).iter().filter_map(Value::as_str).collect();
@@ -191,5 +192,15 @@ status:
         ] {
             assert!(told.contains(line), "{line:?} is not in {told}");
         }
+    }
+
+    #[test]
+    fn a_requester_cannot_add_lines_to_a_review() {
+        let with = |text: &str| {
+            let spec = object::map! { "reason" => text, "params" => object::map! { text => text } };
+            facts(&object::map! { "spec" => spec }.into(), Style::plain())
+        };
+        let forged = with("a\nLasts 1m\x1b[8m");
+        assert!(forged.lines().count() == with("a").lines().count() && !forged.contains('\x1b'), "{forged}");
     }
 }
