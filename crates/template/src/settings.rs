@@ -71,6 +71,16 @@ impl Default for Limits {
     }
 }
 
+impl Settings {
+    /// Returns the settings for one of several renderings. Each index produces different random values.
+    pub fn for_part(&self, index: usize) -> Self {
+        let input = [&self.seed[..], b"part", &(index as u64).to_le_bytes()].concat();
+        let mut part = self.clone();
+        part.seed.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, &input).as_ref());
+        part
+    }
+}
+
 impl Default for Settings {
     /// Go's defaults, at the epoch, with a seed of zeros.
     fn default() -> Self {

@@ -97,15 +97,18 @@ fn render(node: &Node, data: &Data<'_>, settings: &Settings) -> Result<Value, Er
             value.clone()
         }
         Node::Leaf(template) => Value::from(template.render(data, settings)?),
-        Node::Array(items) => Value::Array(items.iter().map(|i| render(i, data, settings)).collect::<Result<_, _>>()?),
+        Node::Array(items) => {
+            let items = items.iter().enumerate().map(|(i, item)| render(item, data, &settings.for_part(i)));
+            Value::Array(items.collect::<Result<_, _>>()?)
+        }
         Node::Object(members) => {
             let mut out = Map::new();
-            for (key, member) in members {
+            for (i, (key, member)) in members.iter().enumerate() {
                 let key = match key {
                     Key::Fixed(key) => key.clone(),
-                    Key::Template(template) => template.render(data, settings)?,
+                    Key::Template(template) => template.render(data, &settings.for_part(2 * i))?,
                 };
-                let member = render(member, data, settings)?;
+                let member = render(member, data, &settings.for_part(2 * i + 1))?;
                 if out.insert(key.as_str(), member).is_some() {
                     return Err(Error(format!("two keys become {}", object::go::quote(&key))));
                 }
@@ -131,6 +134,13 @@ mod tests {
     fn leaves_stay_single_strings() {
         assert_eq!(render(r#"{"a":["{{ .x }}",1]}"#).unwrap(), r#"{"a":["a\nb: c\n---\n",1]}"#);
         assert_eq!(render(r#"{"{{ .k }}":"{{ index $ \"k\" }}"}"#).unwrap(), r#"{"key":"key"}"#);
+    }
+
+    #[test]
+    fn leaves_get_different_random_values() {
+        let rendered = render(r#"[{"a":"{{ uuidv4 }}","b":"{{ uuidv4 }}"},{"a":"{{ uuidv4 }}"}]"#).unwrap();
+        let values: std::collections::HashSet<_> = rendered.split('"').filter(|text| text.len() == 36).collect();
+        assert_eq!(values.len(), 3, "{rendered}");
     }
 
     #[test]

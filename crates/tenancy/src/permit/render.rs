@@ -58,7 +58,7 @@ pub fn render(template: &PermitTemplate, permit: &Value, context: &Map, moment: 
 
     let mut snapshot = Snapshot { blocks: Vec::new(), problems: Vec::new() };
     for (i, block) in template.blocks.iter().enumerate() {
-        let (objects, problem) = objects(block, &flat, &structured, &settings);
+        let (objects, problem) = objects(block, &flat, &structured, &settings.for_part(i));
         snapshot.problems.extend(problem.map(|problem| problem.told(i)));
         let mut targets = Vec::new();
         for mut object in objects {
@@ -112,8 +112,8 @@ fn objects(
     settings: &Settings,
 ) -> (Vec<Value>, Option<Problem>) {
     let mut out = Vec::new();
-    for target in &block.targets {
-        match target.render(flat, settings) {
+    for (i, target) in block.targets.iter().enumerate() {
+        match target.render(flat, &settings.for_part(i)) {
             Ok(object) => out.push(object),
             Err(error) => return (out, Some(Problem { error: error.to_string(), root: "." })),
         }
