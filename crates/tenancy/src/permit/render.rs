@@ -44,6 +44,10 @@ pub struct Snapshot {
 
 /// Renders all blocks. `context` are the loaded objects by index; every missing key is an error.
 pub fn render(template: &PermitTemplate, permit: &Value, context: &Map, moment: &Moment) -> Snapshot {
+    budget::scope(|| render_blocks(template, permit, context, moment))
+}
+
+fn render_blocks(template: &PermitTemplate, permit: &Value, context: &Map, moment: &Moment) -> Snapshot {
     let nothing = Value::Object(Map::new());
     let params = permit.at(&["spec", "params"]).filter(|p| p.as_object().is_some()).unwrap_or(&nothing);
     let facts = request_facts(permit);
