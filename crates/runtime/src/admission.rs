@@ -6,6 +6,16 @@ use object::{Value, map};
 /// The message that rejects a request before the caches have synced.
 pub const STARTING: &str = "the manager is starting; try again";
 
+/// Holds a request for up to 30 seconds until the caches meet a condition. Returns whether they do.
+pub async fn wait_until(condition: impl Fn() -> bool) -> bool {
+    use tokio::time::{Duration, Instant, sleep};
+    let started = Instant::now();
+    while !condition() && started.elapsed() < Duration::from_secs(30) {
+        sleep((started.elapsed() / 8).max(Duration::from_millis(1))).await;
+    }
+    condition()
+}
+
 /// A write, before it happens.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {

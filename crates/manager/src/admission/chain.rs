@@ -6,7 +6,7 @@ use client::Client;
 use client::cache::Monitor;
 use object::Value;
 use parking_lot::Mutex;
-use runtime::admission::{Request, STARTING};
+use runtime::admission::{Request, STARTING, wait_until};
 use std::sync::{Arc, OnceLock};
 use tenancy::admission::Context;
 
@@ -91,6 +91,9 @@ impl Admission {
     ///
     /// The reason for rejecting the write.
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+        if is_application(request) {
+            Box::pin(wait_until(|| self.is_ready())).await;
+        }
         let changed = self.families.tenancy && self.tenancy.mutate_request(request, object).await?;
         Ok(self.mutate_application(request, object)? || changed)
     }

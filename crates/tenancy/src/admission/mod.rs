@@ -26,12 +26,8 @@ use client::resources::NAMESPACES;
 use client::{Cache, Resource};
 use object::Value;
 use protection::is_part_of_the_cluster;
-use runtime::admission::{Request, STARTING};
+use runtime::admission::{Request, STARTING, wait_until};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
-
-/// How long a request waits for the caches.
-const CACHE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The attributes of a request beyond [`Request`], and the warnings for its response.
 #[derive(Debug)]
@@ -193,14 +189,6 @@ async fn catch_up(shared: &Shared, cache: &Cache, resource: &Resource, name: &st
         true => Ok(()),
         false => Err(format!("the manager has not observed {} {name} yet; try again", resource.kind)),
     }
-}
-
-async fn wait_until(condition: impl Fn() -> bool) -> bool {
-    let deadline = tokio::time::Instant::now() + CACHE_TIMEOUT;
-    while !condition() && tokio::time::Instant::now() < deadline {
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-    condition()
 }
 
 /// Makes a request identify its object in one way. A collection delete has no name, and kube-apiserver reports a Namespace

@@ -59,6 +59,10 @@ pub fn is_reserved(key: &str) -> bool {
                 | "release"
         ),
         Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
-        _ => key == NAME || key == PROMOTE_OWNER || key.starts_with(COUNT_QUOTA) || key.starts_with(COUNT_USED),
+        _ => {
+            key == NAME
+                || key == PROMOTE_OWNER
+                || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))
+        }
     }
 }

@@ -174,6 +174,11 @@ impl Collector<'_> {
         }
         if turn.namespace.is_some() {
             for reference in &block.namespaced_items {
+                let (version, kind) = (reference.api_version.as_str(), reference.kind.as_str());
+                let typed: Value = object::map! { "apiVersion" => version, "kind" => kind }.into();
+                if !is_global && self.loader.is_namespaced(&typed).await? == Some(false) {
+                    return Err(format!("cluster-scoped kind {version}/{kind} is not allowed"));
+                }
                 // Without a namespace, a TenantResource copies from its own and a GlobalTenantResource from all.
                 for source in self.loader.load(reference, &names, &parent.namespace, &may_read).await?.iter() {
                     let key = (reference.kind.clone(), source.name().to_owned());

@@ -8,6 +8,7 @@ use object::selector::{Condition, Labels};
 use object::{Map, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use template::fast::{self, Lookup};
 
 /// How many objects come in one piece of a list.
@@ -50,6 +51,14 @@ impl Loader {
         namespace: &str,
         may_read: &impl Fn(&str) -> bool,
     ) -> Result<Arc<Vec<Value>>, String> {
+        // A long parameter that is substituted many times must not exhaust memory.
+        let substituted = AtomicUsize::new(0);
+        let names = &|name: &str| {
+            budget::charge_bytes(substituted.load(Relaxed)).ok()?;
+            names.lookup(name).inspect(|text| {
+                substituted.fetch_add(text.len(), Relaxed);
+            })
+        };
         let render = |text: &Option<String>| text.as_deref().map(|t| fast::render(t, names)).filter(|t| !t.is_empty());
         let failed = |e: Error| format!("loading {} {}: {e}", reference.api_version, reference.kind);
         let resource = self.client.resource_of(&reference.api_version, &reference.kind).await.map_err(failed)?;
@@ -62,8 +71,7 @@ impl Loader {
             if !may_read("") {
                 let kind = &reference.kind;
                 return Err(format!(
-                    "reading cluster-scoped kind {}/{kind} is not allowed without a service account",
-                    reference.api_version
+                    "reading {kind}, which is in no namespace, is not allowed without a service account"
                 ));
             }
         } else if !may_read(&place) {
@@ -85,6 +93,7 @@ impl Loader {
             name: render(&reference.name).unwrap_or_default(),
             selector,
         };
+        budget::charge_bytes(substituted.load(Relaxed))?;
         if let Some(known) = self.loaded.get(&query) {
             return Ok(known.clone());
         }
@@ -134,9 +143,11 @@ impl Loader {
         namespace: &str,
         may_read: &impl Fn(&str) -> bool,
     ) -> Result<Map, String> {
-        let mut context = Map::new();
+        let (mut context, mut size) = (Map::new(), 0);
         for (index, reference) in references {
             let objects = self.load(reference, names, namespace, may_read).await?;
+            size += objects.iter().map(budget::size).sum::<usize>();
+            budget::charge_bytes(size)?;
             if !objects.is_empty() {
                 context.insert(index.as_str(), Value::Array(objects.to_vec()));
             }
