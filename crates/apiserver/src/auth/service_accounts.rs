@@ -23,6 +23,10 @@ use store::Store;
 const LEGACY_ISSUER: &str = "kubernetes/serviceaccount";
 /// How much clocks may differ, in seconds (upstream's).
 const LEEWAY: i64 = 60;
+/// The lifetime, in seconds, that marks the token which the ServiceAccount plugin projects into pods.
+const PROJECTED_SECONDS: i64 = 3607;
+/// The lifetime of such a token when it is extended, in seconds.
+const EXTENDED_SECONDS: i64 = 365 * 24 * 3600;
 /// How many tokens are remembered whose signature was found good.
 const REMEMBERED: usize = 4096;
 
@@ -47,6 +51,10 @@ pub struct TokenOptions {
     pub verifying_keys: Vec<VerifyingKey>,
     /// The maximum lifetime of a requested token, in seconds.
     pub max_seconds: Option<i64>,
+    /// Projected pod tokens for only these audiences stay valid for a year. Empty disables the extension.
+    pub extended_audiences: Vec<String>,
+    /// Accept legacy tokens without checking that their Secret and ServiceAccount still exist.
+    pub skip_legacy_lookup: bool,
     /// The key set's URL in the discovery document. The default is this server's.
     pub jwks_uri: Option<String>,
 }
@@ -123,10 +131,16 @@ impl ServiceAccounts {
                 own.insert(key, bound(object));
             }
         }
+        let mut seconds = claims.seconds;
+        let is_projected = claims.pod.is_some() && seconds == PROJECTED_SECONDS && !claims.audiences.is_empty();
+        if is_projected && claims.audiences.iter().all(|audience| self.options.extended_audiences.contains(audience)) {
+            own.insert("warnafter", now + seconds);
+            seconds = EXTENDED_SECONDS;
+        }
         let audiences = claims.audiences.iter().map(|a| Value::from(a.as_str())).collect();
         let body = Value::Object(map! {
             "aud" => Value::Array(audiences),
-            "exp" => now.saturating_add(claims.seconds),
+            "exp" => now.saturating_add(seconds),
             "iat" => now,
             "iss" => self.issuer.as_str(),
             "jti" => claims.id.as_str(),
@@ -287,6 +301,15 @@ impl ServiceAccounts {
         };
         let (namespace, secret) = (claim("namespace")?, claim("secret.name")?);
         let (name, uid) = (claim("service-account.name")?, claim("service-account.uid")?);
+        let user = UserInfo {
+            name: format!("system:serviceaccount:{namespace}:{name}"),
+            uid: uid.to_owned(),
+            groups: service_account_groups(namespace),
+            ..UserInfo::default()
+        };
+        if self.options.skip_legacy_lookup {
+            return Ok((user, shared));
+        }
         let key = format!("/registry/secrets/{namespace}/{secret}");
         let entry = self.store.get(&key, None).await.ok().flatten();
         let held = entry.and_then(|e| Stored::read(e.value)).map(|stored| stored.value(0));
@@ -301,12 +324,6 @@ impl ServiceAccounts {
             Some(own) if own != uid => return Err(format!("service account UID ({own}) does not match claim ({uid})")),
             Some(_) => {}
         }
-        let user = UserInfo {
-            name: format!("system:serviceaccount:{namespace}:{name}"),
-            uid: uid.to_owned(),
-            groups: service_account_groups(namespace),
-            ..UserInfo::default()
-        };
         Ok((user, shared))
     }
 
@@ -449,6 +466,25 @@ mod tests {
         for none in ["", "x", "a.b", "a.b.c", "..", &format!("{}.{}.x", parts[0], BASE64.encode("{\"iss\":\"me\"}"))] {
             assert_eq!(ask(&f, none).await, None, "{none}");
         }
+    }
+
+    #[tokio::test]
+    async fn only_projected_tokens_for_this_server_are_extended() {
+        for (seconds, audiences, valid) in [(3607, "a,b", true), (3600, "a,b", false), (3607, "b", false)] {
+            let mut f = fixture().await;
+            f.accounts.options.extended_audiences = audiences.split(',').map(str::to_owned).collect();
+            let token = f.accounts.sign(&Claims { seconds, ..claims() }).unwrap();
+            f.time.store(EXTENDED_SECONDS, Ordering::Relaxed);
+            assert_eq!(ask(&f, &token).await.unwrap().is_ok(), valid, "{seconds} {audiences}");
+        }
+    }
+
+    #[tokio::test]
+    async fn legacy_tokens_need_no_secret_without_lookup() {
+        let mut f = fixture().await;
+        f.accounts.options.skip_legacy_lookup = true;
+        let token = f.accounts.sign_legacy("n", &claims().account, "missing").unwrap();
+        assert!(ask(&f, &token).await.unwrap().is_ok());
     }
 
     #[tokio::test]

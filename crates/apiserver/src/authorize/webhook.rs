@@ -30,6 +30,8 @@ pub struct WebhookOptions {
     pub authorized_ttl: Duration,
     /// How long any other decision is cached. Zero disables caching.
     pub unauthorized_ttl: Duration,
+    /// Whether a failed call denies the request instead of leaving it to later authorizers.
+    pub deny_on_failure: bool,
 }
 
 /// Delegates decisions to a webhook. A failed call allows nothing and is not cached.
@@ -56,7 +58,11 @@ impl WebhookAuthorizer {
             Ok(response) => interpret(response.sub("status")),
             Err(error) => {
                 tracing::error!("failed to call the authorization webhook: {error}");
-                return Evaluation { error: Some(error), ..Decision::Deny(String::new()).into() };
+                return Evaluation {
+                    decision: Decision::Deny(String::new()),
+                    denied: self.options.deny_on_failure,
+                    error: Some(error),
+                };
             }
         };
         let mut cache = self.cache.lock();

@@ -129,12 +129,7 @@ impl WebhookClient {
         read(&answer, kind)
     }
 
-    /// Reads a page over TLS: the body of an answer with code 200. `bundle` as in a `clientConfig`.
-    pub(crate) async fn get(&self, url: &str, bundle: &str, timeout: Duration) -> Result<Bytes, String> {
-        self.get_as(url, bundle, None, timeout).await
-    }
-
-    /// Like [`WebhookClient::get`], with a bearer token that is sent only to the URL's own host.
+    /// Returns the body of an https URL that responds with 200. The bearer token is sent only to the URL's own host.
     pub(crate) async fn get_as(
         &self,
         url: &str,

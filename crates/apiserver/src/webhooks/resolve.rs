@@ -99,6 +99,24 @@ mod tests {
     use super::*;
     use object::json;
 
+    #[tokio::test]
+    async fn every_current_endpoint_is_used() {
+        let store: Arc<dyn Store> = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let put = |prefix: &str, text: &str| {
+            let value = Stored::new(&json::parse(text.as_bytes()).unwrap(), 1).raw().clone();
+            store.write(store::Write::put(format!("{prefix}n/s"), store::Expect::Any, value))
+        };
+        put(SERVICES, r#"{"spec":{"ports":[{"port":443}]}}"#).await.unwrap();
+        let resolver = Resolver::new(store.clone());
+        for [a, b] in [["10.0.0.1", "10.0.0.2"], ["10.0.0.2", "10.0.0.3"]] {
+            let endpoints =
+                format!(r#"{{"subsets":[{{"ports":[{{"port":1}}],"addresses":[{{"ip":"{a}"}},{{"ip":"{b}"}}]}}]}}"#);
+            put(ENDPOINTS, &endpoints).await.unwrap();
+            let first = (0..100).map(|_| resolver.resolve("n", "s", 443).unwrap().remove(0).0);
+            assert_eq!(Vec::from_iter(first.collect::<std::collections::BTreeSet<_>>()), [a, b]);
+        }
+    }
+
     #[test]
     fn the_port_of_a_name_is_taken() {
         let endpoints = br#"{"subsets":[{"ports":[{"name":"a","port":1}],"addresses":[{"ip":"10.0.0.1"}]},

@@ -72,6 +72,9 @@ impl Translation {
         if flags.take("logging-format").as_deref() == Some("json") && !flags.has("log-format") {
             out.set("log-format", "json");
         }
+        if !flags.has("service-account-extend-token-expiration") {
+            out.set("service-account-extend-token-expiration", true);
+        }
         // envtest runs no controller manager.
         if std::env::var_os("STANCHION_CONTROLLERS").is_none() && !flags.has("controllers") {
             out.set("controllers", "-*");
@@ -124,7 +127,7 @@ impl Translation {
     }
 
     fn pass(&mut self, flag: &Arg, name: &str, values: &[String]) {
-        if let Err(why) = values.iter().try_for_each(|value| check_credential(name, Path::new(value))) {
+        if let Err(why) = values.iter().try_for_each(|value| check_file(name, Path::new(value))) {
             return self.ignore(name, why.to_string());
         }
         for value in values {
@@ -147,10 +150,11 @@ impl Translation {
     }
 }
 
-/// Checks a key or certificate without which the server can still run safely. Test harnesses often pass placeholders
-/// for these, so an unusable one is a warning rather than an error.
-fn check_credential(flag: &str, path: &Path) -> Result<(), Error> {
+/// Checks a file without which a test environment can still run. Test harnesses often pass placeholders for these, so an
+/// unusable one is a warning rather than an error.
+fn check_file(flag: &str, path: &Path) -> Result<(), Error> {
     match flag {
+        "authorization-config" => drop(server::authorization_config::parse(&std::fs::read(path)?)?),
         "service-account-signing-key-file" => drop(SigningKey::from_pem(&std::fs::read(path)?)?),
         "service-account-key-file" => drop(VerifyingKey::all_from_pem(&std::fs::read(path)?)?),
         "proxy-client-cert-file" | "proxy-client-key-file" | "requestheader-client-ca-file" => {

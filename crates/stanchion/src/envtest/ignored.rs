@@ -25,8 +25,6 @@ const FIXED: &[(&str, &[&str])] = &[
     ("min-request-timeout", &["1800"]),
     ("profiling", &["false"]),
     ("request-timeout", &["1m", "1m0s", "60s"]),
-    ("service-account-extend-token-expiration", &["false"]),
-    ("service-account-lookup", &["true"]),
     ("tls-min-version", &["VersionTLS12"]),
 ];
 

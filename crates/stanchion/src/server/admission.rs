@@ -1,10 +1,9 @@
 //! Admission flags and the admission configuration file.
 
 use super::Error;
-use super::flag_values::{FlagError, load};
+use super::flag_values::{FlagError, load, parse_yaml};
 use apiserver::admission::plugins::{Configuration, ConfigurationError, Plugin, Plugins, decode_kind};
 use kinds::read::Read;
-use object::Value;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::HashSet;
@@ -77,7 +76,7 @@ struct Entry {
 }
 
 fn configure(text: &[u8], path: &Path, plugins: Plugins) -> Result<Configuration, Error> {
-    let (document, mut configuration) = (parse(text)?, Configuration::default());
+    let (document, mut configuration) = (parse_yaml(text)?, Configuration::default());
     // The format that predates AdmissionConfiguration.
     if document.has("podNodeSelectorPluginConfig") && !document.has("kind") {
         configuration.set("PodNodeSelector", &document)?;
@@ -98,7 +97,7 @@ fn configure(text: &[u8], path: &Path, plugins: Plugins) -> Result<Configuration
         let settings = match entry.configuration {
             Some(_) => raw.sub("configuration").clone(),
             None if entry.path.is_empty() => continue,
-            None => load(FLAG, &path.parent().unwrap_or(path).join(&entry.path), parse)?,
+            None => load(FLAG, &path.parent().unwrap_or(path).join(&entry.path), parse_yaml)?,
         };
         match configuration.set(plugin, &settings) {
             Err(ConfigurationError::Unsupported) => {
@@ -108,9 +107,4 @@ fn configure(text: &[u8], path: &Path, plugins: Plugins) -> Result<Configuration
         }
     }
     Ok(configuration)
-}
-
-fn parse(text: &[u8]) -> Result<Value, String> {
-    let (document, duplicates) = object::yaml::parse_strict(text)?;
-    if duplicates.is_empty() { Ok(document) } else { Err(duplicates.join(", ")) }
 }

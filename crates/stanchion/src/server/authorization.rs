@@ -1,7 +1,8 @@
 //! Authorization flags: the chain of modes and the webhook.
 
 use super::Error;
-use super::flag_values::FlagError;
+use super::authorization_config::{self, Link, MAX_TIMEOUT, Mode, Webhook};
+use super::flag_values::{FlagError, load};
 use crate::cluster::{Credentials, Kubeconfig};
 use apiserver::authorize::{
     AlwaysAllow, AlwaysDeny, Answer, Authorizer, ReviewClient, Union, WebhookAuthorizer, WebhookOptions,
@@ -15,8 +16,6 @@ use std::time::Duration;
 use store::Store;
 
 const CONFIG_FLAG: &str = "authorization-webhook-config-file";
-/// How long the webhook may take for one review (upstream's limit).
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The authorization flags.
 #[derive(Debug, clap::Args)]
@@ -32,6 +31,10 @@ pub struct Args {
         env = "STANCHION_AUTHORIZATION_MODE"
     )]
     authorization_mode: Vec<Mode>,
+
+    /// AuthorizationConfiguration file, read at start; replaces the other --authorization flags
+    #[arg(long, value_name = "FILE", env = "STANCHION_AUTHORIZATION_CONFIG")]
+    authorization_config: Option<PathBuf>,
 
     /// Kubeconfig with the URL of the authorization webhook and the credentials for it
     #[arg(long, value_name = "FILE", env = "STANCHION_AUTHORIZATION_WEBHOOK_CONFIG_FILE")]
@@ -50,80 +53,75 @@ pub struct Args {
     authorization_webhook_cache_unauthorized_ttl: Duration,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Mode {
-    /// Roles and role bindings
-    #[value(name = "RBAC", alias = "rbac")]
-    Rbac,
-    /// Accepted for compatibility; grants no permissions
-    #[value(name = "Node", alias = "node")]
-    Node,
-    /// A remote service that decides on SubjectAccessReviews
-    #[value(name = "Webhook", alias = "webhook")]
-    Webhook,
-    /// Allow every authenticated request; disables anonymous access
-    #[value(name = "AlwaysAllow", alias = "alwaysallow")]
-    AlwaysAllow,
-    /// Allow only the group system:masters
-    #[value(name = "AlwaysDeny", alias = "alwaysdeny")]
-    AlwaysDeny,
-}
-
 impl Args {
-    /// Returns whether anonymous requests are accepted. Under AlwaysAllow they would have full access, so they never are.
-    pub fn allows_anonymous(&self, requested: bool) -> bool {
-        let conflicts = requested && self.authorization_mode.contains(&Mode::AlwaysAllow);
-        if conflicts {
-            tracing::warn!("anonymous access is disabled because --authorization-mode includes AlwaysAllow");
+    /// Returns the configured authorizers, in order.
+    pub fn read(&self) -> Result<Vec<Link>, FlagError> {
+        if let Some(path) = &self.authorization_config {
+            if self.authorization_mode != [Mode::Rbac] || self.authorization_webhook_config_file.is_some() {
+                tracing::warn!("--authorization-config takes precedence over the other --authorization flags");
+            }
+            return load("authorization-config", path, authorization_config::parse);
         }
-        requested && !conflicts
-    }
-
-    /// Builds the chain of authorizers.
-    pub async fn open(
-        &self,
-        store: &Arc<dyn Store>,
-        client: &Arc<WebhookClient>,
-    ) -> Result<Arc<dyn Authorizer>, Error> {
         if self.authorization_webhook_config_file.is_some() && !self.authorization_mode.contains(&Mode::Webhook) {
             tracing::warn!("ignoring --{CONFIG_FLAG}: --authorization-mode does not include Webhook");
         }
-        let mut chain: Vec<Arc<dyn Authorizer>> = Vec::new();
-        for mode in &self.authorization_mode {
-            match mode {
-                Mode::Rbac => chain.push(Rbac::open(store.clone()).await?),
-                Mode::Node => tracing::warn!("the Node authorization mode grants no permissions; use RBAC for nodes"),
-                Mode::Webhook => chain.push(Arc::new(self.webhook(client)?)),
-                Mode::AlwaysAllow => chain.push(Arc::new(AlwaysAllow)),
-                Mode::AlwaysDeny => chain.push(Arc::new(AlwaysDeny)),
-            }
-        }
-        Ok(Arc::new(Union::new(chain)))
+        let links: Option<_> = self.authorization_mode.iter().map(|mode| Link::new(*mode, self.webhook())).collect();
+        links.ok_or_else(|| FlagError::Value("authorization-mode", format!("Webhook requires --{CONFIG_FLAG}")))
     }
 
-    fn webhook(&self, client: &Arc<WebhookClient>) -> Result<WebhookAuthorizer, FlagError> {
-        let Some(path) = self.authorization_webhook_config_file.clone() else {
-            return Err(FlagError::Value("authorization-mode", format!("Webhook requires --{CONFIG_FLAG}")));
-        };
-        let remote =
-            Remote::open(&path, client).map_err(|source| FlagError::File { flag: CONFIG_FLAG, path, source })?;
+    fn webhook(&self) -> Option<Webhook> {
         let options = WebhookOptions {
             version: self.authorization_webhook_version.clone(),
             authorized_ttl: self.authorization_webhook_cache_authorized_ttl,
             unauthorized_ttl: self.authorization_webhook_cache_unauthorized_ttl,
+            deny_on_failure: false,
         };
-        Ok(WebhookAuthorizer::new(remote, options))
+        Some(Webhook { kubeconfig: self.authorization_webhook_config_file.clone()?, timeout: MAX_TIMEOUT, options })
     }
+}
+
+/// Returns whether anonymous requests can be accepted. Under AlwaysAllow they would have full access.
+pub fn allows_anonymous(links: &[Link]) -> bool {
+    let allows_all = links.iter().any(|link| matches!(link, Link::AlwaysAllow));
+    if allows_all {
+        tracing::warn!("anonymous access is disabled because the authorizers include AlwaysAllow");
+    }
+    !allows_all
+}
+
+/// Builds the chain of authorizers.
+pub async fn open(
+    links: Vec<Link>,
+    store: &Arc<dyn Store>,
+    client: &Arc<WebhookClient>,
+) -> Result<Arc<dyn Authorizer>, Error> {
+    let mut chain: Vec<Arc<dyn Authorizer>> = Vec::new();
+    for link in links {
+        match link {
+            Link::Rbac => chain.push(Rbac::open(store.clone()).await?),
+            Link::Node => tracing::warn!("the Node authorization mode grants no permissions; use RBAC for nodes"),
+            Link::AlwaysAllow => chain.push(Arc::new(AlwaysAllow)),
+            Link::AlwaysDeny => chain.push(Arc::new(AlwaysDeny)),
+            Link::Webhook(Webhook { kubeconfig, timeout, options }) => {
+                let remote = Remote::open(&kubeconfig, timeout, client).map_err(|error| {
+                    format!("failed to load authorization webhook {}: {error}", kubeconfig.display())
+                })?;
+                chain.push(Arc::new(WebhookAuthorizer::new(remote, options)));
+            }
+        }
+    }
+    Ok(Arc::new(Union::new(chain)))
 }
 
 /// The service that a kubeconfig describes.
 struct Remote {
     endpoint: Endpoint,
     credentials: Credentials,
+    timeout: Duration,
 }
 
 impl Remote {
-    fn open(path: &Path, client: &Arc<WebhookClient>) -> Result<Self, Error> {
+    fn open(path: &Path, timeout: Duration, client: &Arc<WebhookClient>) -> Result<Self, Error> {
         let config = Kubeconfig::read(path, None)?;
         if config.exec.is_some() || !config.tls_server_name.is_empty() || !config.proxy_url.is_empty() {
             return Err("exec, tls-server-name and proxy-url are not supported for webhooks".into());
@@ -131,10 +129,14 @@ impl Remote {
         if config.server.starts_with("http://") {
             // As in client-go, credentials are sent over TLS only.
             let credentials = Credentials::new(&Kubeconfig::default())?;
-            return Ok(Remote { endpoint: Endpoint::plain(client.clone(), config.server.parse()?), credentials });
+            return Ok(Remote {
+                endpoint: Endpoint::plain(client.clone(), config.server.parse()?),
+                credentials,
+                timeout,
+            });
         }
         let endpoint = Endpoint::new(client.clone(), &config.server, Arc::new(config.tls()?))?;
-        Ok(Remote { endpoint, credentials: Credentials::new(&config)? })
+        Ok(Remote { endpoint, credentials: Credentials::new(&config)?, timeout })
     }
 }
 
@@ -142,7 +144,7 @@ impl ReviewClient for Remote {
     fn post(&self, review: Bytes) -> Answer<'_, Result<(u16, Bytes), String>> {
         Box::pin(async move {
             let credential = self.credentials.current().await.map_err(|error| error.to_string())?;
-            let response = self.endpoint.exchange(credential.authorization.as_ref(), review, TIMEOUT).await?;
+            let response = self.endpoint.exchange(credential.authorization.as_ref(), review, self.timeout).await?;
             if response.0 == 401 {
                 self.credentials.invalidate(&credential).await;
             }

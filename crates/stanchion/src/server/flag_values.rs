@@ -32,3 +32,9 @@ pub fn parse_bool(text: &str) -> Option<bool> {
         _ => None,
     }
 }
+
+/// Parses a YAML or JSON configuration file. Duplicate keys are an error.
+pub fn parse_yaml(text: &[u8]) -> Result<object::Value, Error> {
+    let (document, duplicates) = object::yaml::parse_strict(text)?;
+    if duplicates.is_empty() { Ok(document) } else { Err(duplicates.join(", ").into()) }
+}

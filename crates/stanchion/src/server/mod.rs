@@ -3,6 +3,7 @@
 mod admission;
 mod audit;
 mod authorization;
+pub mod authorization_config;
 mod chain;
 mod controllers;
 mod ending;
@@ -238,10 +239,11 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let webhooks = Arc::new(WebhookClient::new(store.clone()));
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
     let tokens = Arc::new(tokens);
-    let anonymous = args.authorization.allows_anonymous(args.anonymous_auth);
+    let authorizers = args.authorization.read()?;
+    let anonymous = args.anonymous_auth && authorization::allows_anonymous(&authorizers);
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
-    let authorizer = args.authorization.open(&store, &webhooks).await?;
+    let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?;
     let managed = ::manager::Admission::default().authenticating(args.applications.authenticate_applications);
     let measured = ::manager::Metrics::default();

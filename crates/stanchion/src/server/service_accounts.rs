@@ -40,6 +40,14 @@ pub struct Args {
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = object::duration::go, env = "STANCHION_SERVICE_ACCOUNT_MAX_TOKEN_EXPIRATION")]
     service_account_max_token_expiration: Duration,
 
+    /// Keep the tokens that are projected into pods valid for a year, for clients that do not reload them
+    #[arg(long, value_name = "BOOL", default_value_t = false, action = clap::ArgAction::Set, env = "STANCHION_SERVICE_ACCOUNT_EXTEND_TOKEN_EXPIRATION")]
+    service_account_extend_token_expiration: bool,
+
+    /// Reject a legacy token whose Secret or ServiceAccount has been deleted
+    #[arg(long, value_name = "BOOL", default_value_t = true, action = clap::ArgAction::Set, env = "STANCHION_SERVICE_ACCOUNT_LOOKUP")]
+    service_account_lookup: bool,
+
     /// URL of the key set in /.well-known/openid-configuration [default: this server's]
     #[arg(long, value_name = "URL", env = "STANCHION_SERVICE_ACCOUNT_JWKS_URI")]
     service_account_jwks_uri: Option<String>,
@@ -61,6 +69,10 @@ impl Args {
         let mut options = TokenOptions::default();
         options.other_issuers = others.to_vec();
         options.jwks_uri = self.service_account_jwks_uri.clone();
+        options.skip_legacy_lookup = !self.service_account_lookup;
+        if self.service_account_extend_token_expiration {
+            options.extended_audiences = self.audiences();
+        }
         options.max_seconds = self.max_seconds()?;
         for path in &self.service_account_key_file {
             options.verifying_keys.extend(load("service-account-key-file", path, VerifyingKey::all_from_pem)?);

@@ -58,7 +58,11 @@ impl Environment {
 
     /// Returns the kube-apiserver command. `flags` replace the default flags of the same name.
     pub fn command(&self, flags: &str) -> Command {
-        let is_replaced = |default: &str| flags.contains(default.split_inclusive('=').next().unwrap());
+        let is_replaced = |default: &str| {
+            flags
+                .replace("--authorization-config", "--authorization-mode")
+                .contains(default.split_inclusive('=').next().unwrap())
+        };
         let mut command = Command::new(self.assets.join("kube-apiserver"));
         command.current_dir(&self.directory).env("TMPDIR", self.directory.path());
         command.args(DEFAULT_FLAGS.split(' ').filter(|default| !is_replaced(default))).args(flags.split_whitespace());

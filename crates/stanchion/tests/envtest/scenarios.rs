@@ -23,7 +23,7 @@ macro_rules! scenarios {
 scenarios!(admission, aggregation, authorization, flags, services, tokens);
 
 /// Actions, in the order of the fields. `$PORT`, `$BUNDLE` and `$TOKEN` stand for the backend's port, its serving
-/// certificate and the last token that was issued.
+/// certificate and the last token that was issued. `$DIR` is the server's working directory.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Step {
@@ -59,6 +59,7 @@ async fn run(name: &str) {
     let (port, certificate) = backend::start(&environment.ca).await;
     let text = std::fs::read_to_string(format!("tests/envtest/scenarios/{name}.yaml")).unwrap();
     let text = text.replace("$PORT", &port.to_string()).replace("$BUNDLE", &BASE64_STANDARD.encode(certificate));
+    let text = text.replace("$DIR", environment.directory.path().to_str().unwrap());
     let (mut token, mut failures) = (String::new(), Vec::new());
     for source in object::yaml::parse(text.as_bytes()).unwrap().as_array().unwrap() {
         let source = object::json::to_string(source);

@@ -49,5 +49,24 @@
 - {send: GET secrets/counted, token: alicetoken, code: 403, text: call 1}
 - {send: GET secrets/counted, token: alicetoken, code: 403, text: call 2}
 
+# With the failure policy Deny, RBAC no longer decides when the webhook fails.
+- files:
+    chain.json:
+      apiVersion: apiserver.config.k8s.io/v1
+      kind: AuthorizationConfiguration
+      authorizers:
+      - type: Webhook
+        name: policy
+        webhook:
+          timeout: 30s
+          subjectAccessReviewVersion: v1
+          failurePolicy: Deny
+          connectionInfo: {type: KubeConfigFile, kubeConfigFile: $DIR/webhook.json}
+      - {type: RBAC, name: rbac}
+  start: --authorization-config=chain.json
+- {send: GET secrets/other, token: alicetoken, code: 404}
+- {send: GET secrets/denied, token: alicetoken, code: 403}
+- {send: GET secrets/broken, token: alicetoken, code: 500}
+
 - start: --authorization-mode=RBAC,AlwaysAllow --anonymous-auth=true
 - {send: GET secrets, token: "", code: 401}

@@ -1,6 +1,6 @@
 - start: >-
     --runtime-config=autoscaling/v2=false,batch/v1/cronjobs=false,policy/v1=false --allow-privileged=false
-    --disable-admission-plugins=ServiceAccount,NamespaceLifecycle --goaway-chance=0.001
+    --disable-admission-plugins=ServiceAccount,NamespaceLifecycle --goaway-chance=0.001 --event-ttl=1s
 - {send: GET /apis/autoscaling, has: {versions: [{version: v1}]}}
 - {send: GET /apis/autoscaling/v2/horizontalpodautoscalers, code: 404}
 - send: POST /apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers
@@ -13,6 +13,9 @@
   code: 422
 - {send: POST /api/v1/namespaces/missing/configmaps, body: &named {metadata: {name: a}}}
 - {send: PATCH /api/v1/namespaces/missing/configmaps/a, body: {data: {a: b}}}
+- {send: DELETE /api/v1/namespaces/kube-public, eventually: true}
+- {send: POST events, body: {metadata: {name: a}, involvedObject: {namespace: default}}}
+- {send: GET events/a, code: 404, eventually: true}
 - {ours: true, send: GET /metrics, text: 'stanchion_flag_enabled{name="goaway-chance"} 0'}
 
 - start: --disable-admission-plugins=NamespaceLifecycle --enable-admission-plugins=NamespaceExists
