@@ -151,7 +151,7 @@ async fn what_fails_to_render_or_is_not_allowed_changes_nothing() {
         ("generators: [{template: '{{ end }}'}]", "spec.resources[0].generators[0].template: "),
         (
             "rawItems: [{apiVersion: v1, kind: Namespace, metadata: {name: evil}}]",
-            "cluster-scoped kind Namespace is not allowed",
+            "cluster-scoped kind v1/Namespace is not allowed",
         ),
         ("rawItems: [{apiVersion: v1, metadata: {name: evil}}]", "0/raw-0"),
         (

@@ -55,7 +55,7 @@ async fn nothing_is_read_or_written_outside_of_the_tenant() {
         (
             "of-the-cluster",
             "resources:\n- rawItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: mine}}]".to_owned(),
-            "cluster-scoped kind ClusterRole is not allowed",
+            "cluster-scoped kind rbac.authorization.k8s.io/v1/ClusterRole is not allowed",
         ),
         (
             "path",
@@ -274,27 +274,27 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "cluster-binding",
         "resources: [{rawItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: x}}]}]",
-        "cluster-scoped kind ClusterRoleBinding is not allowed",
+        "cluster-scoped kind rbac.authorization.k8s.io/v1/ClusterRoleBinding is not allowed",
     ),
     (
         "definition",
         "resources: [{rawItems: [{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: x.y}}]}]",
-        "cluster-scoped kind CustomResourceDefinition is not allowed",
+        "cluster-scoped kind apiextensions.k8s.io/v1/CustomResourceDefinition is not allowed",
     ),
     (
         "webhook",
         "resources: [{rawItems: [{apiVersion: admissionregistration.k8s.io/v1, kind: MutatingWebhookConfiguration, metadata: {name: x}}]}]",
-        "cluster-scoped kind MutatingWebhookConfiguration is not allowed",
+        "cluster-scoped kind admissionregistration.k8s.io/v1/MutatingWebhookConfiguration is not allowed",
     ),
     (
         "namespace",
         "resources: [{policy: {creation: Merge, force: true}, rawItems: [{apiVersion: v1, kind: Namespace, metadata: {name: wind-a, labels: {capsule.clastix.io/tenant: solar}}}]}]",
-        "cluster-scoped kind Namespace is not allowed",
+        "cluster-scoped kind v1/Namespace is not allowed",
     ),
     (
         "declared-for-all",
         "resources: [{rawItems: [{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: x}, spec: {resources: []}}]}]",
-        "cluster-scoped kind GlobalTenantResource is not allowed",
+        "cluster-scoped kind capsule.clastix.io/v1beta2/GlobalTenantResource is not allowed",
     ),
     (
         "selector-of-another-tenant",

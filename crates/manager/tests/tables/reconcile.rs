@@ -75,10 +75,10 @@ async fn places_are_as_in_2_7() {
             Is("ConfigMap wind-a/NAME", GONE),
         ]),
         ("2.7 a TenantResource: nothing cluster-scoped, raw", &[
-            Fails("resources: [{rawItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: NAME}}]}]", "cluster-scoped kind ClusterRole is not allowed"),
+            Fails("resources: [{rawItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: NAME}}]}]", "cluster-scoped kind rbac.authorization.k8s.io/v1/ClusterRole is not allowed"),
         ]),
         ("2.7 a TenantResource: nothing cluster-scoped, generated", &[
-            Fails("resources: [{generators: [{template: 'apiVersion: rbac.authorization.k8s.io/v1\n\nkind: ClusterRole\n\nmetadata: {name: NAME}'}]}]", "cluster-scoped kind ClusterRole is not allowed"),
+            Fails("resources: [{generators: [{template: 'apiVersion: rbac.authorization.k8s.io/v1\n\nkind: ClusterRole\n\nmetadata: {name: NAME}'}]}]", "cluster-scoped kind rbac.authorization.k8s.io/v1/ClusterRole is not allowed"),
         ]),
         ("2.7 a TenantResource: nothing cluster-scoped, copied", &[
             Fails("resources: [{namespacedItems: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, name: view, optional: false}]}]", "not allowed"),

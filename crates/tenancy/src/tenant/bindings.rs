@@ -1,9 +1,10 @@
 //! The RoleBindings in a tenant's namespaces. They have the same names as Capsule's, so a migration recreates none.
 
 use super::generated::Generated;
+use super::index::TENANT_LABEL;
 use super::owners::{Owners, Promotions};
 use crate::api::TENANTS;
-use crate::api::labels::METADATA;
+use crate::api::labels::{METADATA, ROLE_BINDING, TENANT_LABELS};
 use crate::api::matching::selects;
 use crate::api::subject::{RBAC, Subject};
 use kinds::read::Read;
@@ -50,7 +51,26 @@ pub fn desired(
             roles.iter().for_each(|role| add(role, &[account.to_rbac()], &Value::Null));
         }
     }
+    let prefix = format!("capsule-{}-", tenant.name());
+    for live in generated.cache.in_namespace(namespace.name()).iter().filter(|live| live.name().starts_with(&prefix)) {
+        let is_equivalent =
+            |binding: &&mut Value| ["roleRef", "subjects"].iter().all(|field| binding.get(field) == live.get(field));
+        if let Some(binding) = bindings.values_mut().find(is_equivalent) {
+            keep_identity(binding, live);
+        }
+    }
     bindings.into_values().collect()
+}
+
+/// Keeps the name and the tracking labels that release 0.1 gave a binding, so that an upgrade does not rewrite it.
+fn keep_identity(binding: &mut Value, live: &Value) {
+    binding.set_at(&["metadata", "name"], live.name().into());
+    for key in [TENANT_LABEL, ROLE_BINDING].into_iter().chain(TENANT_LABELS) {
+        match live.label(key) {
+            Some(value) => binding.set_at(&["metadata", "labels", key], value.into()),
+            None => _ = binding.remove_at(&["metadata", "labels", key]),
+        }
+    }
 }
 
 /// Computes FNV-1a over the role and the subjects' fields, each prefixed with its length.

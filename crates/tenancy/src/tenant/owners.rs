@@ -88,7 +88,7 @@ pub fn is_tenant_user(shared: &Shared, request: &Request<'_>) -> bool {
 
 /// Returns whether a tenant lets its owners promote ServiceAccounts to owners.
 pub fn allows_owner_promotion(tenant: &Value) -> bool {
-    tenant.at(&["spec", "permissions", "allowOwnerPromotion"]) != Some(&Value::Bool(false))
+    tenant.sub("spec").sub("permissions").flag("allowOwnerPromotion")
 }
 
 /// Returns the ServiceAccounts that are promoted to owners of a tenant.
