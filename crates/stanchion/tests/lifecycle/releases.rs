@@ -1,6 +1,6 @@
 //! The data, commands, flags and metrics of each release in `compat/releases` keep working.
 
-use crate::support::{Cluster, PROGRAM, eventually, total};
+use crate::support::{Cluster, PROGRAM, eventually, to_json, total};
 use object::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -94,7 +94,7 @@ fn every_command_flag_and_variable_exists() {
     for release in releases() {
         for (command, names) in entries(&read(&release.join("commands.json"))) {
             let help = |alias: Option<&str>| {
-                run(Command::new(PROGRAM).arg("help").args(command.split(' ').skip(1)).args(alias))
+                run(Command::new(PROGRAM).args(command.split(' ').skip(1)).args(alias).arg("--help"))
             };
             let text = help(None);
             let words: Vec<&str> = text.split(|c: char| !c.is_alphanumeric() && c != '-' && c != '_').collect();
@@ -110,12 +110,65 @@ fn every_command_flag_and_variable_exists() {
 
 #[test]
 fn every_metric_exists_with_its_type() {
-    let cluster = Cluster::start(&["--manager"]);
+    let directory = tempfile::tempdir().unwrap();
+    let (policy, log) = (directory.path().join("policy"), directory.path().join("log"));
+    std::fs::write(&policy, "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}").unwrap();
+    let cluster = Cluster::start(&[
+        "--manager",
+        "--audit-policy-file",
+        policy.to_str().unwrap(),
+        "--audit-log-path",
+        log.to_str().unwrap(),
+    ]);
     cluster.deploy("web");
+    // Most metrics appear with their first sample, so exercise a policy and two webhooks that never respond.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = silent.local_addr().unwrap();
+    let rules = "[{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [secrets]}]";
+    let [ignore, fail] = [("a", "Ignore"), ("b", "Fail")].map(|(name, policy)| {
+        format!(
+"{{name: {name}.example.com, failurePolicy: {policy}, rules: {rules}, clientConfig: {{url: 'https://{address}'}},
+             timeoutSeconds: 1, sideEffects: None, admissionReviewVersions: [v1]}}")
+    });
+    for (resource, fields) in [
+        (
+            "validatingadmissionpolicies",
+            format!("spec: {{matchConstraints: {{resourceRules: {rules}}}, validations: [{{expression: 'false'}}]}}"),
+        ),
+        ("validatingadmissionpolicybindings", "spec: {policyName: a, validationActions: [Warn]}".to_owned()),
+        ("validatingwebhookconfigurations", format!("webhooks: [{ignore}, {fail}]")),
+    ] {
+        cluster.ok(
+            "POST",
+            &format!("/apis/admissionregistration.k8s.io/v1/{resource}"),
+            &to_json(&format!("{{metadata: {{name: a}}, {fields}}}")),
+        );
+    }
+    let secret = to_json("{metadata: {generateName: a}}");
+    eventually("a failed webhook call", || {
+        cluster.send("POST", "/api/v1/namespaces/default/secrets", &secret).0 == 500
+    });
+    cluster.ok("GET", "/healthz", "");
+    cluster.ok("GET", "/api/v1/componentstatuses", "");
+    assert_metrics(&cluster, |name| !name.starts_with("etcd_"));
+}
+
+#[test]
+#[ignore = "needs etcd"]
+fn every_etcd_metric_exists_with_its_type() {
+    let etcd = compat::etcd::Etcd::require(&[]);
+    assert_metrics(&Cluster::start(&[&format!("--storage=etcd://{}", etcd.endpoint)]), |name| {
+        name.starts_with("etcd_")
+    });
+}
+
+fn assert_metrics(cluster: &Cluster, selected: impl Fn(&str) -> bool) {
     let metrics = cluster.ok("GET", "/metrics", "");
     for release in releases() {
         let expected = read(&release.join("metrics.json"));
-        let lines = entries(&expected).map(|(name, kind)| format!("# TYPE {name} {}\n", kind.as_str().unwrap()));
+        let lines = entries(&expected)
+            .filter(|(name, _)| selected(name))
+            .map(|(name, kind)| format!("# TYPE {name} {}\n", kind.as_str().unwrap()));
         assert_eq!(lines.filter(|line| !metrics.contains(line)).collect::<Vec<_>>(), Vec::<String>::new());
     }
 }
