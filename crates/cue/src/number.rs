@@ -28,12 +28,9 @@ impl Number {
         Number { value: round(value, PRECISION), is_int: false }
     }
 
-    /// Returns an integer if `value` is written without a fraction, and a float otherwise.
+    /// Returns an integer if `value` is a whole number within [`PRECISION`], and a float otherwise.
     pub fn inferred(value: BigDecimal) -> Self {
-        match value.fractional_digit_count() {
-            0 => Number { value, is_int: true },
-            _ => Number::float(value),
-        }
+        Some(Self::reduced(&value)).filter(|number| number.is_int).unwrap_or_else(|| Number::float(value))
     }
 
     /// Rounds to [`PRECISION`] and removes trailing zeros. A whole number that is exact becomes an integer.
@@ -46,8 +43,7 @@ impl Number {
 
     /// Returns the shortest float that reads back as `value`, or `None` if it is not finite.
     pub fn from_f64(value: f64) -> Option<Self> {
-        let text = if value.abs() < 1e21 { value.to_string() } else { format!("{value:e}") };
-        Some(Number { value: text.parse().ok()?, is_int: false })
+        Some(Number { value: format!("{value:e}").parse().ok()?, is_int: false })
     }
 
     /// Parses a CUE number literal with an optional sign.
@@ -132,7 +128,7 @@ impl Number {
         }
         let value = round(&self.value / &other.value, PRECISION).normalized();
         let scale = value.fractional_digit_count();
-        Some(Number::float(if scale <= 0 { value.with_scale(scale + 1) } else { value }))
+        Some(Number::float(if scale <= 0 && !value.is_zero() { value.with_scale(scale + 1) } else { value }))
     }
 
     fn result(&self, other: &Number, value: BigDecimal) -> Number {

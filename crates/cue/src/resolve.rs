@@ -202,6 +202,8 @@ impl Resolver<'_> {
         match self.imports.get(name) {
             Some(Package::Host(unit)) => Ok(ExprKind::Package(Arc::clone(unit))),
             Some(Package::Standard(_)) => Ok(ExprKind::Bottom(Some(format!("cannot use package {name} as a value")))),
+            // CUE predeclares this hint for its own evaluator. It has no effect on values.
+            None if name == "__no_sharing" => Ok(ExprKind::Conjunction(Vec::new())),
             None => match predeclared(name.strip_prefix("__").unwrap_or(name), at) {
                 Some(kind) => Ok(kind),
                 None => reject(at, format!("reference {name:?} not found")),

@@ -57,16 +57,18 @@ impl<'a> Evaluator<'a> {
                 format_args!("wrong number of arguments to {name}: expected {arity}, found {given}"),
             ));
         }
-        let operand = |argument: &'a Expr| match argument.names_definition() {
+        // A definition that serves as a schema is closed.
+        let operand = |argument: &'a Expr| match function.validates != Kinds::NONE && argument.names_definition() {
             true => Ok(Operand::Node(self.inline(frame, Term::Expr(argument, frame.env)))),
             false => self.operand(frame, argument),
         };
         let arguments = &arguments.iter().map(operand).collect::<Outcome<'a, Vec<_>>>()?;
-        let origin = Origin { group: None, ..frame.origin };
+
         if is_validator {
             let check = Check { test: Test::Validator(function), arguments: self.slice(arguments), site: place.site };
             return Ok(Term::Check(self.alloc(check)));
         }
+        let origin = Origin { group: None, ..frame.origin };
         (function.run)(&Call { evaluator: self, function, place, origin, arguments, is_validator })
     }
 

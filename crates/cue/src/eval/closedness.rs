@@ -25,6 +25,8 @@ pub enum Role {
     Close,
     /// A struct literal with embeddings.
     Host,
+    /// A host that embeds a definition. It closes all levels, except below a `...` of its embeddings.
+    ClosedHost,
     /// One embedding. Its parent is the host.
     Embedding,
     Reference,
@@ -87,7 +89,7 @@ impl<'a> Evaluator<'a> {
         if role == Role::Definition {
             // A struct that embeds a definition is closed like one.
             let hosts = lineage(origin.group).take_while(|group| std::ptr::eq(group.node, node));
-            hosts.filter(|group| group.role.get() == Role::Host).for_each(|host| host.role.set(Role::Definition));
+            hosts.filter(|group| group.role.get() == Role::Host).for_each(|host| host.role.set(Role::ClosedHost));
         }
         let group = Group { parent: origin.group, role: Cell::new(role), node, boundary: None };
         Origin { group: Some(self.alloc(group)), ..origin }
@@ -136,6 +138,11 @@ impl<'a> Evaluator<'a> {
         let mut closers: Vec<_> = groups
             .filter(|group| match group.role.get() {
                 Role::Definition => true,
+                Role::ClosedHost => {
+                    let mut ellipses = node.containers().flat_map(|outer| outer.each(|details| &details.ellipses));
+                    group.boundary.is_none()
+                        && !ellipses.any(|own| lineage(own).skip(1).any(|outer| std::ptr::eq(outer, *group)))
+                }
                 Role::Close => std::ptr::eq(group.node, node),
                 _ => false,
             })

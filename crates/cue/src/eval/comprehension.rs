@@ -1,7 +1,7 @@
 //! The clauses of comprehensions.
 
 use super::term::Frame;
-use super::{Atom, Env, Evaluator, Node, Operand, Outcome, Term};
+use super::{Atom, Evaluator, Node, Operand, Origin, Outcome, Term};
 use crate::Kinds;
 use crate::syntax::ast::{Clause, Expr};
 
@@ -11,21 +11,28 @@ impl<'a> Evaluator<'a> {
         &self,
         frame: &Frame<'a>,
         clauses: &'a [Clause],
-        emit: &mut dyn FnMut(&'a Env<'a>),
+        emit: &mut dyn FnMut(&Frame<'a>),
     ) -> Outcome<'a, ()> {
         let Some((clause, rest)) = clauses.split_first() else {
-            emit(frame.env);
+            emit(frame);
             return Ok(());
         };
-        let mut proceed = |env| self.nested(|| self.iterate(&Frame { env, ..*frame }, rest, emit));
+        let mut proceed = |env, origin| self.nested(|| self.iterate(&Frame { env, origin, ..*frame }, rest, emit));
         match clause {
             Clause::If(condition) => match self.typed_value(frame, condition, Kinds::BOOL, "a condition")? {
-                Operand::Atom(Atom::Bool(true)) => proceed(frame.env),
+                Operand::Atom(Atom::Bool(true)) => proceed(frame.env, frame.origin),
                 _ => Ok(()),
             },
-            Clause::Let(_, value) => proceed(self.bind(frame.env, self.inline(frame, Term::Expr(value, frame.env)))),
+            Clause::Let(_, value) => {
+                proceed(self.bind(frame.env, self.inline(frame, Term::Expr(value, frame.env))), frame.origin)
+            }
             Clause::For { source, .. } => {
-                self.elements(frame, source)?.into_iter().try_for_each(|element| proceed(self.bind(frame.env, element)))
+                self.elements(frame, source)?.into_iter().try_for_each(|element| {
+                    // Recursion over given data ends where the data ends.
+                    let is_recursive =
+                        frame.origin.is_recursive && element.conjuncts.iter().all(|own| own.origin.is_recursive);
+                    proceed(self.bind(frame.env, element), Origin { is_recursive, ..frame.origin })
+                })
             }
         }
     }
@@ -35,6 +42,10 @@ impl<'a> Evaluator<'a> {
         let Operand::Node(node) = source else { return Ok(Vec::new()) };
         self.charge((node.fields.len() + node.item_count()) / 4)?;
         self.check_required(node)?;
+        if node.label.is_some() && node.is_expanded() {
+            // A list with a failed item has failed, even if the clauses only test for the item's fields.
+            node.items().find_map(|item| self.resolved(item).fatal_fault()).map_or(Ok(()), Err)?;
+        }
         Ok(node.items().chain(node.regular_fields().map(|(_, field)| field)).collect())
     }
 }

@@ -60,6 +60,9 @@ impl<'a> Evaluator<'a> {
         if !allowed.intersects(limit.kinds()) {
             return Err(self.wrong_type(place, limit, &format!("the operand of {}", operator.symbol())));
         }
+        if let (Operator::Match | Operator::NotMatch, Operand::Atom(Atom::String(pattern))) = (operator, limit) {
+            self.regexp(place, pattern, 0)?;
+        }
         Ok(Term::Check(self.alloc(Check {
             test: Test::Bound(operator),
             arguments: self.slice(&[limit]),

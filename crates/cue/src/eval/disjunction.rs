@@ -81,6 +81,17 @@ impl<'a> Disjunction<'a> {
         }
     }
 
+    /// Returns whether both are the same expression in the same scope. They then take the same alternative.
+    fn is_copy_of(&self, other: &Disjunction<'a>) -> bool {
+        let (Alternatives::Written(_, a), Alternatives::Written(_, b)) = (self.alternatives, other.alternatives) else {
+            return false;
+        };
+        let scopes = |env| std::iter::successors(Some(env), |env: &&'a Env<'a>| env.outer);
+        self.source() == other.source()
+            && self.origin.disjunction == other.origin.disjunction
+            && scopes(a).zip(scopes(b)).all(|(a, b)| a.node.is(b.node))
+    }
+
     /// Identifies the expression that the disjunction comes from.
     fn source(&self) -> usize {
         match self.alternatives {
@@ -104,7 +115,8 @@ impl<'a> Evaluator<'a> {
         let occurrence = details.disjunctions.iter().filter(|known| identity(known) == identity(&new)).count();
         let mut hasher = DefaultHasher::new();
         (identity(&new), occurrence).hash(&mut hasher);
-        new.key = hasher.finish();
+        new.key =
+            details.disjunctions.iter().find(|known| known.is_copy_of(&new)).map_or(hasher.finish(), |known| known.key);
         let pinned = || details.pinned.iter().find(|choice| choice.disjunction.key == new.key);
         let choice = choices(node).find(|choice| choice.disjunction.key == new.key).or_else(pinned);
         if let Some(choice) = choice {
@@ -114,7 +126,12 @@ impl<'a> Evaluator<'a> {
                 );
             };
             new.is_decided = true;
-            self.defer(node, Origin { disjunction: new.key, ..origin }, Work::Term(term))?;
+            let origin = Origin { disjunction: new.key, ..origin };
+            if is_scalar(term) {
+                self.add(place, term, origin)?;
+            } else {
+                self.defer(node, origin, Work::Term(term))?;
+            }
         }
         details.disjunctions.push(self.bump, self.alloc(new));
         Ok(())
@@ -212,17 +229,21 @@ impl<'a> Evaluator<'a> {
         let node = self.alloc(Node::new(base.parent, base.label, Some(choice)));
         base.conjuncts.iter().for_each(|conjunct| node.conjuncts.push(self.bump, conjunct));
         base.branch.set(Some(node));
-        let result = self.check_branch(node);
+        let result = self.check_branch(node, term);
         base.branch.set(None);
         result.map(|()| node)
     }
 
-    fn check_branch(&self, node: &'a Node<'a>) -> Outcome<'a, ()> {
-        self.valid(node)?;
+    fn check_branch(&self, node: &'a Node<'a>, alternative: Term<'a>) -> Outcome<'a, ()> {
+        match self.valid(node) {
+            // The scalar is verified when the branch is used.
+            Err(fault) if fault.class == Class::Cycle && is_scalar(alternative) => return Ok(()),
+            result => result?,
+        };
         let present = || node.fields.iter().filter(|field| field.exists());
         present().try_for_each(|field| self.check_allowed(field))?;
         // Fields with a literal value usually tell the alternatives apart, and no later choice can repair them.
-        for field in present().filter(|field| field.conjuncts.len() > 1) {
+        for field in present().chain(node.items()).filter(|field| field.conjuncts.len() > 1) {
             let probe = self.alloc(Node::new(field.parent, field.label, None));
             for Conjunct { term, .. } in field.conjuncts.iter() {
                 let place = Place { node: probe, site: term.site() };
@@ -291,6 +312,11 @@ impl<'a> Evaluator<'a> {
         let first = candidates.next()?.node;
         candidates.all(|other| self.same(first, other.node, Strictness::Fields)).then_some(first)
     }
+}
+
+/// Returns whether a term is a scalar literal or a basic type.
+fn is_scalar(term: Term<'_>) -> bool {
+    summary(term).is_some_and(|value| !value.kinds().intersects(Kinds::LIST | Kinds::STRUCT))
 }
 
 /// Returns what is known about a term without evaluating it.

@@ -52,6 +52,7 @@ impl<'a> Evaluator<'a> {
         };
         same_scalar
             && a.item_count() == b.item_count()
+            && (strictness == Strictness::Data || !a.is_list() || a.shape == b.shape)
             && (strictness != Strictness::Schema || self.same_extensions(a, b))
             && self.same_fields(a, b, strictness)
             && a.items().zip(b.items()).all(|(a, b)| self.same(a, b, strictness))
@@ -81,9 +82,7 @@ impl<'a> Evaluator<'a> {
             node.each(|details| &details.patterns).map(|pattern| pattern.frame.conjunct(&pattern.field.value))
         };
         let rest = |node: &'a Node<'a>| node.each(|details| &details.rest);
-        (!a.is_list() || a.shape == b.shape)
-            && self.same_sources(rest(a), rest(b))
-            && self.same_sources(patterns(a), patterns(b))
+        self.same_sources(rest(a), rest(b)) && self.same_sources(patterns(a), patterns(b))
     }
 
     fn same_sources<I: Iterator<Item = Conjunct<'a>> + Clone>(&self, a: I, b: I) -> bool {

@@ -94,6 +94,10 @@ impl<'a> Evaluator<'a> {
         if let Some(fault) = node.fault.get().filter(|fault| !fault.is_transient() || fault.class == Class::Blocked) {
             return Err(fault);
         }
+        if base.label.is_none() && self.testing.get().zip(base.parent).is_some_and(|(tester, owner)| tester.is(owner)) {
+            // `(a & b).c != _|_` asks whether `a & b` is valid, too.
+            self.validate(node)?;
+        }
         let needed = if matches!(label, Selector::Index(_)) { Kinds::LIST } else { Kinds::STRUCT };
         if !node.kinds.get().intersects(needed) && self.child(node, label).is_none() {
             let kinds = node.kinds.get();
@@ -124,6 +128,7 @@ impl<'a> Evaluator<'a> {
         let class = match effect {
             Effect::None if is_impossible() => Class::Conflict,
             Effect::None => Class::Incomplete,
+            Effect::Circular => Class::Cycle,
             _ => Class::Unsettled,
         };
         let problem = match (presence, label) {
@@ -161,8 +166,11 @@ impl<'a> Evaluator<'a> {
     /// Returns a scalar, a struct or a list. The children of the last two may be incomplete.
     pub fn concrete(&self, operand: Operand<'a>) -> Outcome<'a, Operand<'a>> {
         let Operand::Node(node) = operand else { return Ok(operand) };
-        let node = self.preferred(node)?;
-        if node.atom.get().is_none() {
+        // The scalar of a branch that is only being tried must not end up in other nodes.
+        let is_tentative = node.state.get() == State::Expanding
+            && node.branch.get().is_some_and(|branch| !branch.kinds.get().intersects(Kinds::LIST | Kinds::STRUCT));
+        let node = if is_tentative { node } else { self.preferred(node)? };
+        if !is_tentative && node.atom.get().is_none() {
             self.settle(node, None)?;
         }
         match (node.atom.get(), node.fault.get()) {

@@ -48,10 +48,12 @@ impl<'a> Evaluator<'a> {
             return Ok(());
         }
         let mut is_recursive = node.containers().any(|container| container.is(target));
+        let mut is_fed = false;
         for step in steps(origin.trail).inspect(|_| self.count(1)).filter(|step| step.target.is(target)) {
             if step.node.is(node) {
                 return Ok(());
             }
+            is_fed |= !is_recursive && origin.disjunction == 0 && has_input_since(node, step.node);
             is_recursive = true;
         }
         if !is_recursive && origin.disjunction == 0 {
@@ -60,7 +62,7 @@ impl<'a> Evaluator<'a> {
         if closes {
             origin = self.enter(origin, Role::Definition, node);
         }
-        if is_recursive && !node.is_grounded.get() {
+        if is_recursive && !is_fed && !node.is_grounded.get() {
             return self.defer(node, origin, Work::Recursion(target));
         }
         self.copy_conjuncts(place, target, origin, is_recursive)
@@ -103,6 +105,12 @@ impl<'a> Evaluator<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns whether a recursive schema has met other declarations on its way from `start` down to `node`.
+fn has_input_since<'a>(node: &'a Node<'a>, start: &'a Node<'a>) -> bool {
+    let mut path = [node].into_iter().chain(node.containers()).take_while(|outer| !outer.is(start));
+    path.any(|node| node.conjuncts.len() > 1 && node.conjuncts.iter().any(|own| !own.origin.is_recursive))
 }
 
 /// Returns whether a node is probably a computed scalar, which is cheaper to evaluate once than to copy.

@@ -57,6 +57,8 @@ pub enum Effect {
     Possible,
     /// By name.
     Declared,
+    /// Depending on the value that is asking for the field.
+    Circular,
 }
 
 impl Task<'_> {
@@ -118,7 +120,7 @@ impl<'a> Evaluator<'a> {
         }
         node.fatal_fault().map_or(Ok(()), Err)?;
         if node.is_undecided() && node.choice.is_none() {
-            return self.resolve_disjunctions(node);
+            return self.resolve_disjunctions(node).inspect(|()| advance(&self.scheduler.epoch));
         }
         self.check_closedness(node)?;
         for task in node.tasks.iter().filter(|_| !node.is_undecided()) {
@@ -165,6 +167,9 @@ impl<'a> Evaluator<'a> {
         for include_late in [false, true] {
             for task in node.tasks.iter_from(start) {
                 self.count(1);
+                if include_late && matches!(task.status.get(), Status::Failed(Fault { class: Class::Blocked, .. }, _)) {
+                    task.status.set(Status::Waiting);
+                }
                 if (include_late || !task.is_late()) && task.is_ready(node) {
                     self.run(node, task)?;
                 }
@@ -225,10 +230,10 @@ impl<'a> Evaluator<'a> {
             Work::Comprehension(comprehension, env) => {
                 let Some(body) = comprehension.body.as_struct() else { return Ok(()) };
                 let mut iterations = Vec::new();
-                self.iterate(&frame(env), &comprehension.clauses, &mut |env| iterations.push(env))?;
-                for (index, &env) in iterations.iter().enumerate() {
+                self.iterate(&frame(env), &comprehension.clauses, &mut |iteration| iterations.push(*iteration))?;
+                for (index, iteration) in iterations.iter().enumerate() {
                     let start = node.tasks.len();
-                    self.add_declarations(&frame(env), body)?;
+                    self.add_declarations(iteration, body)?;
                     if index + 1 == iterations.len() {
                         self.mark_done(node, task);
                     }
@@ -282,6 +287,16 @@ impl<'a> Evaluator<'a> {
                 });
                 if blocks {
                     return Err(self.failure(Class::Blocked, place, format_args!("cycle between comprehensions")));
+                }
+                // Only the struct's own guards may take a field for absent while it is being decided.
+                let is_deciding = matches!(
+                    task.status.get(),
+                    Status::Running(_) | Status::Failed(Fault { class: Class::Cycle, .. }, _)
+                );
+                let is_unknown =
+                    effect == Effect::Declared || (effect == Effect::Possible && path.len() == 1 && !node.is_struct());
+                if is_deciding && is_unknown && !place.node.is(container) {
+                    strongest = Effect::Circular;
                 }
             }
             path.extend(container.label);

@@ -54,6 +54,10 @@ impl<'a> Evaluator<'a> {
             ExprKind::List(list) if list.items.iter().all(|item| matches!(item, Item::Value(_))) => {
                 self.add_list(frame, place, list)
             }
+            ExprKind::List(_) => {
+                self.narrow(place, Summary::Kinds(Kinds::LIST))?;
+                self.defer(node, frame.origin, Work::Expr(expr, frame.env))
+            }
             ExprKind::Conjunction(parts) => {
                 self.nested(|| parts.iter().try_for_each(|part| self.add_expr(frame, part)))
             }
@@ -267,17 +271,19 @@ impl<'a> Evaluator<'a> {
     }
 
     pub(super) fn add_list(&self, frame: &Frame<'a>, place: Place<'a>, list: &'a List) -> Outcome<'a, ()> {
-        let mut items = Vec::with_capacity(list.items.len());
+        let (mut items, mut origin) = (Vec::with_capacity(list.items.len()), frame.origin);
         for item in &list.items {
             match item {
                 Item::Value(value) => items.push(Term::Expr(value, frame.env)),
                 Item::Comprehension(comprehension) => {
-                    let mut emit = |env| items.push(Term::Expr(&comprehension.body, env));
-                    self.iterate(frame, &comprehension.clauses, &mut emit)?;
+                    self.iterate(frame, &comprehension.clauses, &mut |iteration| {
+                        origin.is_recursive &= iteration.origin.is_recursive;
+                        items.push(Term::Expr(&comprehension.body, iteration.env));
+                    })?;
                 }
             }
         }
-        self.add_items(place, &items, list.rest.as_deref().map(|rest| Term::Expr(rest, frame.env)), frame.origin)
+        self.add_items(place, &items, list.rest.as_deref().map(|rest| Term::Expr(rest, frame.env)), origin)
     }
 
     fn add_items(
@@ -295,15 +301,16 @@ impl<'a> Evaluator<'a> {
         }
         self.add_shape(place, if rest.is_some() { Shape::OpenList } else { Shape::ClosedList }, origin)?;
         let details = self.details(node);
-        for index in known..given {
-            self.charge(details.rest.len())?;
-            let item = self.alloc(Node::new(Some(node), Some(Selector::Index(index)), None));
-            details.rest.iter().for_each(|conjunct| item.conjuncts.push(self.bump, conjunct));
-            details.items.push(self.bump, item);
-        }
         for (item, &term) in details.items.iter().zip(terms.iter().chain(rest.iter().cycle())) {
             self.charge(1)?;
             self.add_conjunct(item, origin.conjunct(term))?;
+        }
+        for (index, &term) in terms.iter().enumerate().skip(known) {
+            self.charge(1 + details.rest.len())?;
+            let item = self.alloc(Node::new(Some(node), Some(Selector::Index(index)), None));
+            item.conjuncts.push(self.bump, origin.conjunct(term));
+            details.rest.iter().for_each(|conjunct| item.conjuncts.push(self.bump, conjunct));
+            details.items.push(self.bump, item);
         }
         if let Some(rest) = rest {
             details.rest.push(self.bump, origin.conjunct(rest));

@@ -39,10 +39,10 @@ pub(super) const PACKAGE: Package = Package {
             count_matches(c, c.items(0)?.into_iter().map(|item| conforms(c, c.evaluator.snapshot(item)?, c.node(2))))
         }),
         Function::new("list.Max", 1, |c| {
-            c.result(numbers(c)?.into_iter().rev().max_by(|a, b| a.value.cmp(&b.value)).ok_or(EMPTY))
+            c.result(numbers(c)?.into_iter().rev().max_by(|a, b| a.value.cmp(&b.value)).map(whole).ok_or(EMPTY))
         }),
         Function::new("list.Min", 1, |c| {
-            c.result(numbers(c)?.into_iter().min_by(|a, b| a.value.cmp(&b.value)).ok_or(EMPTY))
+            c.result(numbers(c)?.into_iter().min_by(|a, b| a.value.cmp(&b.value)).map(whole).ok_or(EMPTY))
         }),
         Function::validator("list.MaxItems", 2, Kinds::LIST, |c| c.ok(c.items(0)?.len() as i64 <= c.int(1)?)),
         Function::validator("list.MinItems", 2, Kinds::LIST, |c| {
@@ -55,7 +55,7 @@ pub(super) const PACKAGE: Package = Package {
                 _ => c.ok(count >= min),
             }
         }),
-        Function::new("list.Product", 1, |c| c.ok(fold(c, 1, Number::multiply)?)),
+        Function::new("list.Product", 1, |c| c.ok(whole(fold(c, 1, Number::multiply)?))),
         Function::new("list.Range", 3, range),
         Function::new("list.Repeat", 2, |c| c.evaluator.repeat_items(c.items(0)?.into_iter(), c.int(1)?)),
         Function::new("list.Reverse", 1, |c| c.list(c.items(0)?.into_iter().rev())),
@@ -72,7 +72,7 @@ pub(super) const PACKAGE: Package = Package {
             strings.sort_unstable();
             c.list(strings)
         }),
-        Function::new("list.Sum", 1, |c| c.ok(fold(c, 0, Number::add)?)),
+        Function::new("list.Sum", 1, |c| c.ok(whole(fold(c, 0, Number::add)?))),
         Function::new("list.Take", 2, |c| c.list(c.items(0)?.into_iter().take(c.int(1)?))),
         Function::validator("list.UniqueItems", 1, Kinds::LIST, unique_items),
     ],
@@ -84,6 +84,11 @@ pub(super) const PACKAGE: Package = Package {
 };
 
 const EMPTY: &str = "the list is empty";
+
+/// Converts a float without a fraction to an integer, as CUE does with the results of these functions.
+fn whole(number: Number) -> Number {
+    if number.is_int { number } else { Number::inferred(number.value) }
+}
 
 fn numbers<'a>(c: &Call<'a, '_>) -> Outcome<'a, Vec<Number>> {
     c.items(0)?.into_iter().map(|item| c.number(item)).collect()

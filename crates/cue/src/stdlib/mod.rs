@@ -15,6 +15,7 @@ mod regexp;
 mod strconv;
 mod strings;
 mod structs;
+mod time;
 mod uuid;
 mod yaml;
 
@@ -61,6 +62,7 @@ static PACKAGES: &[Package] = &[
     strconv::PACKAGE,
     strings::PACKAGE,
     structs::PACKAGE,
+    time::PACKAGE,
     uuid::PACKAGE,
     yaml::PACKAGE,
 ];

@@ -4,6 +4,7 @@ use super::encoding::hex_byte;
 use super::{Package, Returned};
 use crate::Kinds;
 use crate::eval::{Call, Function, Operand, Outcome};
+use goformat::url::Url;
 use num_bigint::BigInt;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -39,6 +40,11 @@ pub(super) const PACKAGE: Package = Package {
                     || is_link_local(ip)
                     || ip == Ipv4Addr::BROADCAST)
             })
+        }),
+        Function::validator("net.URL", 1, Kinds::STRING, |c| c.result(Url::parse(c.string(0)?).map(|_| true))),
+        Function::validator("net.AbsURL", 1, Kinds::STRING, |c| match Url::parse(c.string(0)?) {
+            Ok(url) if url.scheme.is_empty() => Err(c.error("the URL is not absolute")),
+            url => c.result(url.map(|_| true)),
         }),
         Function::validator("net.FQDN", 1, Kinds::STRING, |c| c.ok(is_domain_name(c.string(0)?))),
         Function::validator("net.InCIDR", 2, Kinds::ANY, |c| {

@@ -21,7 +21,6 @@ pub(super) const PACKAGE: Package = Package {
             c.ok(documents.collect::<Outcome<'_, Vec<_>>>()?.join("---\n"))
         }),
         Function::new("yaml.Unmarshal", 1, |c| match documents(c)?[..] {
-            [] => Ok(Term::Atom(Atom::Null)),
             [document] => Ok(document),
             _ => Err(c.error("expected a single YAML document")),
         }),
@@ -44,7 +43,8 @@ fn documents<'a>(c: &Call<'a, '_>) -> Outcome<'a, Vec<Term<'a>>> {
     c.evaluator.charge(text.len())?;
     // The scanner may buffer the tokens of a whole flow collection.
     c.evaluator.reserve(64 * text.len())?;
-    Reader { call: c, parser: Parser::new_from_str(text), anchors: HashMap::new() }.values()
+    let documents = Reader { call: c, parser: Parser::new_from_str(text), anchors: HashMap::new() }.values()?;
+    Ok(if documents.is_empty() { vec![Term::Atom(Atom::Null)] } else { documents })
 }
 
 struct Reader<'a, 'c> {

@@ -11,7 +11,6 @@ mod dicts;
 mod encoding;
 mod go;
 mod keys;
-mod layout;
 mod lists;
 mod math;
 mod passwords;

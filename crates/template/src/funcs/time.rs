@@ -1,10 +1,11 @@
 //! Sprig's functions on dates, and the methods of `time.Time` and `time.Duration` that templates use.
 
 use super::convert::to_int;
-use super::layout::{format, parse, zone_name};
 use super::{Table, arg, int, text};
 use crate::value::{Result, Special, Val};
 use crate::world::World;
+pub(crate) use gotime::duration_string;
+use gotime::{format, parse, zone_name};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 
@@ -177,44 +178,6 @@ pub(crate) fn string(t: &ZonedDateTime) -> String {
 /// A time in RFC 3339 with its fraction, as JSON has it.
 pub(crate) fn rfc3339_nano(t: &ZonedDateTime) -> String {
     format(t, "2006-01-02T15:04:05.999999999Z07:00")
-}
-
-/// A duration as `time.Duration` prints itself: `1h2m3.5s`.
-pub(crate) fn duration_string(nanos: i64) -> String {
-    let total = nanos.unsigned_abs();
-    let sign = if nanos < 0 { "-" } else { "" };
-    if total == 0 {
-        return "0s".to_owned();
-    }
-    let decimal = |unit: u64| {
-        let (whole, rest) = (total / unit, total % unit);
-        if rest == 0 {
-            return whole.to_string();
-        }
-        let width = unit.ilog10() as usize;
-        format!("{whole}.{}", format!("{rest:0width$}").trim_end_matches('0'))
-    };
-    match total {
-        0..1_000 => format!("{sign}{total}ns"),
-        1_000..1_000_000 => format!("{sign}{}µs", decimal(1_000)),
-        1_000_000..1_000_000_000 => format!("{sign}{}ms", decimal(1_000_000)),
-        _ => {
-            let minutes = total / 60_000_000_000;
-            let rest = total % 60_000_000_000;
-            let fraction = rest % 1_000_000_000;
-            let fraction = if fraction == 0 {
-                String::new()
-            } else {
-                format!(".{}", format!("{fraction:09}").trim_end_matches('0'))
-            };
-            let seconds = format!("{}{fraction}s", rest / 1_000_000_000);
-            match (minutes / 60, minutes % 60) {
-                (0, 0) => format!("{sign}{seconds}"),
-                (0, m) => format!("{sign}{m}m{seconds}"),
-                (h, m) => format!("{sign}{h}h{m}m{seconds}"),
-            }
-        }
-    }
 }
 
 pub(crate) use goformat::duration::parse as parse_duration;

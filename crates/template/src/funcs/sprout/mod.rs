@@ -5,7 +5,7 @@ mod groups;
 mod yaml;
 
 use super::convert::{items_of, to_int};
-use super::{Entry, Index, Param, Signature, Table, arg, dicts, int, layout, lists, text};
+use super::{Entry, Index, Param, Signature, Table, arg, dicts, int, lists, text};
 use crate::value::{IntType, MAX_NESTING, Result, Special, TOO_DEEP, Val};
 use crate::world::World;
 
@@ -79,7 +79,7 @@ const TABLE: Table = &[
     ("toUint64", "a", |_, a| Ok(Val::Int(to_int(&arg(a, 0)).max(0), IntType::Uint64))),
     ("toLocalDate", "sss", |_, a| {
         let zone = jiff::tz::TimeZone::get(&text(a, 1)).map_err(|error| error.to_string())?;
-        Ok(Val::special(Special::Time(layout::parse(&text(a, 0), &text(a, 2), &zone)?)))
+        Ok(Val::special(Special::Time(gotime::parse(&text(a, 0), &text(a, 2), &zone)?)))
     }),
     ("hasField", "sa", |_, a| {
         let Val::Special(special) = arg(a, 1) else { return Ok(Val::Bool(false)) };

@@ -150,8 +150,8 @@ fn parts(layout: &str) -> Vec<Part<'_>> {
     out
 }
 
-/// A time in a layout.
-pub(super) fn format(t: &ZonedDateTime, layout: &str) -> String {
+/// Formats a time according to a layout.
+pub fn format(t: &ZonedDateTime, layout: &str) -> String {
     let mut out = String::new();
     let hour12 = match t.hour() % 12 {
         0 => 12,
@@ -208,8 +208,8 @@ pub(super) fn format(t: &ZonedDateTime, layout: &str) -> String {
     out
 }
 
-/// The abbreviation of a time's zone.
-pub(super) fn zone_name(t: &ZonedDateTime) -> String {
+/// Returns the abbreviation of a time's zone.
+pub fn zone_name(t: &ZonedDateTime) -> String {
     if t.time_zone() == &TimeZone::UTC {
         return "UTC".to_owned();
     }
@@ -231,9 +231,9 @@ struct Fields {
     utc: bool,
 }
 
-/// Reads a time in a layout; without a zone in it, it is in `zone`.
-pub(super) fn parse(layout: &str, value: &str, zone: &TimeZone) -> Result<ZonedDateTime, String> {
-    let quote = object::go::quote;
+/// Parses a time according to a layout. `zone` applies if the text names none. The error is the message of Go.
+pub fn parse(layout: &str, value: &str, zone: &TimeZone) -> Result<ZonedDateTime, String> {
+    let quote = goformat::quote;
     let cannot = |rest: &str, element: &str| {
         format!(
             "parsing time {} as {}: cannot parse {} as {}",
