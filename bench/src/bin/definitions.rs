@@ -47,7 +47,7 @@ impl Definitions for Only {
 
 fn main() -> Result<()> {
     let args = Args::parse();
-    let definitions = Only(file::read("definition", &std::fs::read_to_string(&args.definition)?)?);
+    let definitions = Only(file::read("definition", &std::fs::read_to_string(&args.definition)?)?.definition);
     let template = definitions.0.str_at(&["spec", "schematic", "cue", "template"]).unwrap_or_default();
     let context = Context { app: "shop".into(), namespace: "default".into(), ..Context::default() };
     let start = cpu_per_run(args.budget, || export(&args, "output: 1, outputs: 1").map(drop))?;

@@ -236,10 +236,8 @@ fn merge_list<'a>(
         |item, rest: &[cue::Value<'a>]| rest.iter().try_fold(Node::Cue(item), |item, all| item.merge_in(*all, scope));
     let paths: Vec<Vec<&str>> =
         scope.key.iter().flat_map(|key| key.split(',')).map(|key| key.split('.').collect()).collect();
-    let key = |item: &Node<'a>| {
-        let values: Vec<Option<String>> = paths.iter().map(|path| item.key(path)).collect();
-        values.iter().any(Option::is_some).then_some(values)
-    };
+    // With `+patchKey=a,b`, an item is identified by the first of these fields that it has.
+    let key = |item: &Node<'a>| paths.iter().find_map(|path| Some((path, item.key(path)?)));
     let keys: Vec<_> = patches.iter().map(|item| key(&Node::Cue(*item))).collect();
     if keys.iter().any(Option::is_some) || (scope.key.is_some() && patches.is_empty()) {
         let replaces = marker(patch, "patchStrategy") == Some("retainKeys");

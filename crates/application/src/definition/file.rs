@@ -20,24 +20,33 @@ pub const TYPES: [(&str, &str); 4] = [
     ("workflow-step", "WorkflowStepDefinition"),
 ];
 
+/// The content of a definition file.
+#[derive(Clone, Debug, PartialEq)]
+pub struct File {
+    /// The definition.
+    pub definition: Value,
+    /// The parts of the file that have no effect.
+    pub warnings: Vec<String>,
+}
+
 /// Returns the validated definition in a file. `name` appears in errors, whose lines are those of the file.
 ///
 /// # Errors
 ///
 /// If the file is not valid CUE, lacks the header or the template, or the template does not compile.
-pub fn read(name: &str, source: &str) -> Result<Value, String> {
+pub fn read(name: &str, source: &str) -> Result<File, String> {
     let source = source.trim_start_matches('\u{feff}').replace("\r\n", "\n");
-    let definition = parse(name, &source)?;
+    let File { definition, warnings } = parse(name, &source)?;
     let outline = cue::outline(name, &source).map_err(|error| error.to_string())?;
     let is_step = definition.str_at(&["kind"]) == Some("WorkflowStepDefinition");
     let in_place = only(&source, &template_ranges(&source, &outline));
     check_parameters(&*Template::compile(name, &in_place, if is_step { Role::Step } else { Role::Resource })?)?;
     validate(&definition)?;
-    Ok(definition)
+    Ok(File { definition, warnings })
 }
 
 /// Returns the definition in a file without compiling its template.
-pub(super) fn parse(name: &str, source: &str) -> Result<Value, String> {
+pub(super) fn parse(name: &str, source: &str) -> Result<File, String> {
     let outline = cue::outline(name, source).map_err(|error| error.to_string())?;
     let (templates, headers): (Vec<&OutlineField>, Vec<_>) =
         outline.fields.iter().partition(|field| field.name == "template");
@@ -49,11 +58,12 @@ pub(super) fn parse(name: &str, source: &str) -> Result<Value, String> {
     let [(name, Value::Object(header))] = fields[..] else {
         return Err("besides `template`, the file must have exactly one struct, named after the definition".to_owned());
     };
-    let mut definition = from_header(name, header)?;
+    let mut warnings = Vec::new();
+    let mut definition = from_header(name, header, &mut warnings)?;
     let parts: Vec<String> =
         template_ranges(source, &outline).into_iter().map(|range| dedent(&source[range])).collect();
     definition.set_at(&["spec", "schematic", "cue", "template"], parts.join("\n").into());
-    Ok(definition)
+    Ok(File { definition, warnings })
 }
 
 /// Evaluates the header. Status templates that are written as structs become strings first.
@@ -79,7 +89,7 @@ fn evaluate_header(name: &str, source: &str, outline: &Outline, headers: &[&Outl
     cue_template::evaluate(|cue| cue_template::export(cue.load(&program)))
 }
 
-fn from_header(name: &str, header: &Map) -> Result<Value, String> {
+fn from_header(name: &str, header: &Map, warnings: &mut Vec<String>) -> Result<Value, String> {
     let kind = TYPES.iter().find(|(known, _)| header.get("type").and_then(Value::as_str) == Some(known));
     let (_, kind) = kind.ok_or_else(|| format!("{name}.type must be component, trait, policy or workflow-step"))?;
     let mut definition =
@@ -99,11 +109,7 @@ fn from_header(name: &str, header: &Map) -> Result<Value, String> {
             ("type", _) => {}
             ("description" | "alias", _) => return Err(format!("{name}.{field} must be a string")),
             ("attributes" | "labels" | "annotations", _) => return Err(format!("{name}.{field} must be a struct")),
-            _ => {
-                return Err(format!(
-                    "{name}.{field}: unknown field; expected type, description, alias, labels, annotations or attributes"
-                ));
-            }
+            _ => warnings.push(format!("unknown field {name}.{field} is ignored")),
         }
     }
     Ok(definition)
@@ -165,7 +171,7 @@ template: {
 
     #[test]
     fn a_file_becomes_a_definition() {
-        let definition = read("note.cue", FILE).unwrap();
+        let definition = read("note.cue", FILE).unwrap().definition;
         assert_eq!((definition.name(), definition.label("custom.definition.oam.dev/team")), ("note", Some("blü")));
         assert_eq!(
             cue_template::source(&definition),
@@ -173,7 +179,12 @@ template: {
         );
         let policy = definition.str_at(&["spec", "status", "healthPolicy"]).unwrap();
         assert!(policy.starts_with("import \"strings\"\nisHealth: "), "{policy}");
-        assert_eq!(read("note.cue", &format!("\u{feff}{}", FILE.replace('\n', "\r\n"))), Ok(definition));
+        assert_eq!(
+            read("note.cue", &format!("\u{feff}{}", FILE.replace('\n', "\r\n"))).unwrap().definition,
+            definition
+        );
+        let misspelled = read("note.cue", &FILE.replace("labels", "lables")).unwrap();
+        assert_eq!(misspelled.warnings, ["unknown field note.lables is ignored"]);
     }
 
     #[test]
@@ -181,7 +192,6 @@ template: {
         for (from, to, expected) in [
             ("parameter.text", "paramter.text", "note.cue:11:"),
             ("\"component\"", "\"widget\"", "note.type must be"),
-            ("labels", "lables", "note.lables: unknown field"),
             ("template", "other", "no `template` field"),
         ] {
             let error = read("note.cue", &FILE.replace(from, to)).unwrap_err();

@@ -97,7 +97,7 @@ fn from_yaml(file: &[u8]) -> ByName {
 }
 
 fn from_cue(files: &[&str]) -> ByName {
-    by_name(files.iter().filter_map(|source| file::parse("built-in", source).ok()))
+    by_name(files.iter().filter_map(|source| file::parse("built-in", source).ok()).map(|file| file.definition))
 }
 
 fn by_name(definitions: impl IntoIterator<Item = Value>) -> ByName {

@@ -1,4 +1,4 @@
-//! Hashes that end up in names and pod labels. They equal KubeVela's, so that a migration recreates and restarts nothing.
+//! Hashes that end up in names and pod labels. They follow KubeVela's algorithms, so that a migration does not change them.
 
 use object::{Value, go, json};
 

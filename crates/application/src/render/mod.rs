@@ -1,12 +1,12 @@
 //! Renders components into objects.
 
 mod assembly;
+#[cfg(test)]
+mod cases;
 mod environment;
 mod hashes;
 mod metadata;
 mod pod_patch;
-#[cfg(test)]
-mod recorded;
 pub(crate) mod ref_objects;
 pub mod schematic;
 pub(crate) mod upgrade;
@@ -171,27 +171,32 @@ pub(crate) fn render_policy(
     context: &Context,
 ) -> Result<Vec<Value>, String> {
     let environment = Environment::offline(application);
-    let mut artifacts = Value::from(Map::new());
-    if Schematic::of(definition)?.cue().is_some_and(|template| template.reads("artifacts")) {
-        for component in crate::api::spec::components(application)? {
-            // A component that needs inputs or provider calls has no artifacts yet.
-            for object in
-                render_in(&component, definitions, context, None, &environment).unwrap_or_default().iter().rev()
-            {
-                match object.label(names::TRAIT_TYPE).zip(object.label(names::TRAIT_RESOURCE)) {
-                    Some((kind, name)) => artifacts.set_at(&[&component.name, "traits", kind, name], object.clone()),
-                    None => artifacts.set_at(&[&component.name, "workload"], object.clone()),
-                }
-            }
-        }
-    }
+    let reads_artifacts = Schematic::of(definition)?.cue().is_some_and(|template| template.reads("artifacts"));
+    let artifacts =
+        reads_artifacts.then(|| budget::scope(|| artifacts(application, definitions, context))).transpose()?;
     let rendered = cue_template::evaluate(|cue| {
         let mut assembly = Assembly::new(cue, policy, context, &environment);
-        assembly.context.set_at(&["artifacts"], artifacts);
+        assembly.context.set_at(&["artifacts"], artifacts.into());
         assembly.start_with_definition(definition)?;
         assembly.finish(context)
     });
     rendered.map_err(|error| format!("policy {}: {error}", policy.name))
+}
+
+fn artifacts(application: &Value, definitions: &dyn Definitions, context: &Context) -> Result<Value, String> {
+    let mut artifacts = Value::from(Map::new());
+    for component in crate::api::spec::components(application)? {
+        // A component that needs inputs or provider calls has no artifacts yet. An exhausted budget is an error.
+        let objects = render_in(&component, definitions, context, None, &Environment::offline(application));
+        budget::charge_bytes(0)?;
+        for object in objects.unwrap_or_default().iter().rev() {
+            match object.label(names::TRAIT_TYPE).zip(object.label(names::TRAIT_RESOURCE)) {
+                Some((kind, name)) => artifacts.set_at(&[&component.name, "traits", kind, name], object.clone()),
+                None => artifacts.set_at(&[&component.name, "workload"], object.clone()),
+            }
+        }
+    }
+    Ok(artifacts)
 }
 
 /// Labels an object that a workflow step applies, as if it were the workload of a component with the step's name.

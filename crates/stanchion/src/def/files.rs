@@ -8,7 +8,7 @@ use object::{Value, yaml};
 
 use super::view::type_of;
 use crate::cluster::Failure;
-use crate::terminal::read_file;
+use crate::terminal::{note, read_file};
 
 /// Returns the definitions in files and directories. If any is invalid, the error lists every invalid file.
 pub fn read(paths: &[PathBuf]) -> Result<Vec<Value>, Failure> {
@@ -59,7 +59,11 @@ fn expand(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {
 fn parse(path: &Path, content: &[u8]) -> Result<Vec<Value>, String> {
     if !is_manifest(path) {
         let source = std::str::from_utf8(content).map_err(|_| "the file is not valid UTF-8")?;
-        return Ok(vec![file::read(&path.file_name().unwrap_or_default().to_string_lossy(), source)?]);
+        let file = file::read(&path.file_name().unwrap_or_default().to_string_lossy(), source)?;
+        for warning in file.warnings {
+            note!("Warning: {}: {warning}", path.display());
+        }
+        return Ok(vec![file.definition]);
     }
     let documents = yaml::parse_all(content)?.into_iter().map(|(document, _)| document);
     let definitions: Vec<Value> = documents.filter(|document| !document.is_null()).collect();

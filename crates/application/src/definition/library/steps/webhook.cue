@@ -39,6 +39,7 @@ template: {
 			$params: value: {apiVersion: "core.oam.dev/v1beta1", kind: "Application", metadata: {name: context.name, namespace: context.namespace}}
 		}
 	}]
+	failures: [for read in own if read.$returns.err != _|_ {builtin.#Fail & {$params: message: read.$returns.err}}]
 	_body: [for read in own {read.$returns.value}, if parameter.data != _|_ {parameter.data}][0]
 	webhook: req: http.#HTTPPost & {$params: {url: address.text, request: body: json.Marshal(_body)}}
 	_status: webhook.req.$returns.statusCode

@@ -1,4 +1,4 @@
-//! Renders `testdata/cases.yaml` and compares the results with those recorded from KubeVela.
+//! Renders `testdata/cases.yaml` and compares the results with `testdata/expected.json`.
 
 use object::{Map, Value, json, map, yaml};
 
@@ -8,17 +8,17 @@ use crate::api::spec::{Component, list};
 use crate::definition::catalog::Known;
 
 #[test]
-fn cue_definitions_render_as_in_kubevela() {
+fn cue_definitions_follow_the_rules_for_patches_status_and_schemas() {
     let suite = yaml::parse(include_bytes!("testdata/cases.yaml")).unwrap();
-    let recorded = json::parse(include_bytes!("testdata/kubevela.json")).unwrap();
+    let results = json::parse(include_bytes!("testdata/expected.json")).unwrap();
     let mut differences = Vec::new();
     for (name, case) in suite.get("cases").and_then(Value::as_object).unwrap().iter() {
         let actual = outcome(name, case, case.get("component").or(suite.get("component")).unwrap())
             .map(|it| json::to_string(&it));
-        let expected = json::to_string(recorded.get(name).unwrap());
+        let expected = json::to_string(results.get(name).unwrap());
         if actual.as_deref().unwrap_or("\"rejected\"") != expected {
             differences
-                .push(format!("{name}:\n  KubeVela  {expected}\n  Stanchion {}", actual.unwrap_or_else(|error| error)));
+                .push(format!("{name}:\n  expected {expected}\n  actual   {}", actual.unwrap_or_else(|error| error)));
         }
     }
     assert!(differences.is_empty(), "{}", differences.join("\n"));
