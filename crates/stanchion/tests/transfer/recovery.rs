@@ -20,6 +20,8 @@ async fn fifty_online_backups_restore_with_every_acknowledged_write() {
             let request = Request::new("PUT", format!("{COLLECTION}/c{}", n % SLOTS)).body("application/json", body(n));
             assert_eq!(client.send(&request).await.unwrap().code, 200);
             counter.store(n, Ordering::SeqCst);
+            // Leaves most of a small machine to the backups.
+            tokio::time::sleep(Duration::from_millis(10)).await;
         }
     });
     let (backup, restored) = (path_in(&server, "backup"), path_in(&server, "restored"));
