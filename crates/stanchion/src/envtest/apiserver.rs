@@ -175,6 +175,8 @@ fn help() {
     names.sort_unstable();
     names.dedup();
     names.iter().for_each(|name| say!("      --{name}"));
+    say!("\nOther flags are ignored with a warning, including:\n");
+    ignored::UNSUPPORTED.split(' ').for_each(|name| say!("      --{name}"));
 }
 
 #[cfg(test)]

@@ -28,6 +28,10 @@ const FIXED: &[(&str, &[&str])] = &[
     ("tls-min-version", &["VersionTLS12"]),
 ];
 
+/// Common flags that are ignored with a warning, whatever their value. Flags that are listed nowhere are treated alike.
+pub const UNSUPPORTED: &str = "etcd-servers-overrides http2-max-streams-per-connection kubelet-certificate-authority \
+    kubelet-client-certificate kubelet-client-key kubelet-preferred-address-types kubelet-timeout tls-cipher-suites";
+
 /// Returns whether the server behaves as a flag requests although it ignores the flag.
 pub fn is_harmless(name: &str, value: &str) -> bool {
     let same =

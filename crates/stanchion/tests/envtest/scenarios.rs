@@ -67,6 +67,7 @@ async fn run(name: &str) {
         if step.ours && reference_assets().is_some() {
             continue;
         }
+        assert!(failures.is_empty() || step.start.is_none() && step.upgrade.is_none(), "{}", failures.join("\n"));
         step.prepare(&mut environment).await;
         let Some(request) = step.request() else { continue };
         let deadline = Instant::now() + Duration::from_secs(if step.eventually { 30 } else { 0 });
