@@ -556,7 +556,9 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     assert_eq!(records::rewrite(&f.hub, "us", None).await.unwrap(), 1);
     // Somebody looks at the application again, as detaching does by removing the Secret.
     let patch = Patch::Merge(parse("{metadata: {labels: {look: again}}}"));
-    f.hub.api(&kinds::APPLICATIONS).patch("default", "app", &patch, &PatchParams::default()).await.unwrap();
+    // A reconciliation that was already queued may have finalized it.
+    let patched = f.hub.api(&kinds::APPLICATIONS).patch("default", "app", &patch, &PatchParams::default()).await;
+    assert!(patched.err().is_none_or(|error| error.is_not_found()));
     f.app_is_gone().await;
     assert!(f.map("us", "a").await.is_some());
 }

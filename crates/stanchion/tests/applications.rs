@@ -225,6 +225,7 @@ fn admission_rejects_invalid_applications() {
     for (components, rest, why) in [
         ("{name: a, type: webservce}", "", "definition webservce not found"),
         ("{name: a, type: webservice}", "", "image"),
+        ("{name: a, type: webservice, trait: []}", "", "spec.components[0].trait"),
         ("{name: a, type: webservice, properties: {image: i, cpu: 1}}", "", "cpu"),
         (&format!("{web}, {web}"), "", "spec.components[1].name: Duplicate value"),
         (&web.replace("type", "dependsOn: [b], type"), "", "component b not found"),

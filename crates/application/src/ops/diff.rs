@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use client::{Client, PatchParams, WriteParams};
 use object::Value;
 
-use super::dry_run::mask_secrets;
+use super::dry_run::{check_structure, mask_secrets};
 use super::{Error, resources, rollback};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -87,6 +87,7 @@ pub async fn drift(fleet: &Fleet, application: &Value, trackers: &Trackers) -> R
 ///
 /// If the Application is invalid, or a request to the control plane fails.
 pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Diff, Error> {
+    check_structure(application)?;
     let (namespace, name) = (application.namespace(), application.name());
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
     let trackers = match &live {

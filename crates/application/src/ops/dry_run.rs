@@ -3,6 +3,8 @@
 use object::Value;
 
 use super::Error;
+use crate::api::kinds;
+use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
 use crate::dispatch::normalize::{is_core, without_bookkeeping};
 use crate::version::Version;
@@ -16,6 +18,7 @@ pub use crate::version::preview::{Omission, Preview};
 ///
 /// The reason for which admission would reject the Application.
 pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Error> {
+    check_structure(application)?;
     let catalogue = Catalogue::offline(files);
     let mut version = Version::resolve(&catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
     version.load_definitions(&catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
@@ -24,6 +27,35 @@ pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Err
     preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();
     preview.omissions.extend(version.warnings.into_iter().map(|message| Omission { component: None, message }));
     Ok(preview)
+}
+
+/// Rejects the unknown fields and wrong types in a spec that the API server would reject before admission.
+pub(super) fn check_structure(application: &Value) -> Result<(), Error> {
+    let crds = kinds::definitions().map_err(Error::Rejected)?;
+    let crd = crds.iter().find(|crd| crd.name() == "applications.core.oam.dev");
+    let schema = crd.and_then(|crd| {
+        list(crd, &["spec", "versions"]).first()?.at(&["schema", "openAPIV3Schema", "properties", "spec"])
+    });
+    application
+        .get("spec")
+        .zip(schema)
+        .map_or(Ok(()), |(spec, schema)| check_field("spec", spec, schema))
+        .map_err(Error::Rejected)
+}
+
+fn check_field(path: &str, value: &Value, schema: &Value) -> Result<(), String> {
+    match (text(schema, "type").as_str(), value, schema.get("properties").or(schema.get("items"))) {
+        ("object", Value::Object(fields), Some(known)) => fields.iter().try_for_each(|(key, value)| {
+            let path = format!("{path}.{key}");
+            check_field(&path, value, known.get(key).ok_or_else(|| format!("unknown field {path:?}"))?)
+        }),
+        ("array", Value::Array(items), Some(schema)) => items
+            .iter()
+            .enumerate()
+            .try_for_each(|(index, item)| check_field(&format!("{path}[{index}]"), item, schema)),
+        (_, Value::Null, _) | ("object", Value::Object(_), None) | ("string", Value::String(_), _) => Ok(()),
+        (expected, ..) => Err(format!("{path}: must be of type {expected}")),
+    }
 }
 
 /// Replaces the values of every Secret in `object`, also of one that is embedded in another object. A value that
