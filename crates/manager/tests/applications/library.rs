@@ -30,7 +30,7 @@ fn rows() -> Vec<Row> {
             "a task is healthy when it is done, and says how far it is",
             vec![
                 Up(of("task", "{image: perl, count: 2, cmd: [perl, -v]}", "")),
-                Has("job/web", "{spec: {parallelism: 2, completions: 2, template: {spec: {restartPolicy: Never}}}}".into()),
+                Has("job/app-web", "{spec: {parallelism: 2, completions: 2, template: {spec: {restartPolicy: Never}}}}".into()),
                 Says("Active/Failed/Succeeded:0/0/0"),
             ],
         ),
@@ -52,7 +52,7 @@ fn rows() -> Vec<Row> {
             vec![
                 Up("{components: [{name: web, type: webservice, properties: {image: nginx}}], policies: [{name: o, type: override, properties: {components: [{type: webservice, traits: [{type: scaler, properties: {replicas: 3}}]}, {name: job, type: task, properties: {image: perl}}]}}]}".into()),
                 Has("deployment/web", "{spec: {replicas: 3}}".into()),
-                Has("job/job", "{spec: {completions: 1}}".into()),
+                Has("job/app-job", "{spec: {completions: 1}}".into()),
             ],
         ),
         (

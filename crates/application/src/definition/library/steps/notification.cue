@@ -43,13 +43,15 @@ template: {
 		}
 	}
 
+	_chats: [for name in ["dingding", "lark", "slack"] if parameter[name] != _|_ {name}]
+
 	// All Secrets are read first, so that waiting for one repeats no message.
 	sources: {
-		urls: {for name in ["dingding", "lark", "slack"] if parameter[name] != _|_ {(name): #Resolve & {source: parameter[name].url}}}
+		urls: {for name in _chats {(name): #Resolve & {source: parameter[name].url}}}
 		if parameter.email != _|_ {password: #Resolve & {source: parameter.email.from.password}}
 	}
-	chats: [for name, address in sources.urls {
-		post: http.#HTTPPost & {$params: {url: address.text, request: body: json.Marshal(parameter[name].message)}}
+	chats: [for name in _chats {
+		post: http.#HTTPPost & {$params: {url: sources.urls[name].text, request: body: json.Marshal(parameter[name].message)}}
 		warnings: [if post.$returns.statusCode >= 400 {
 			builtin.#Message & {$params: message: "\(name) responded with status \(post.$returns.statusCode)"}
 		}]
