@@ -294,10 +294,21 @@ async fn connect(endpoint: &str, tls: Option<&TlsSource>) -> Result<SendRequest<
         .map_err(|e| text(&e))?;
     tokio::spawn(async move {
         if let Err(error) = connection.await {
-            tracing::warn!(error = with_causes(&error), "the connection to etcd failed");
+            log_failure(with_causes(&error));
         }
     });
     Ok(sender)
+}
+
+/// Logs each cause at most once a minute, because reconnecting repeats it many times a second.
+fn log_failure(error: String) {
+    static LOGGED: parking_lot::Mutex<Vec<(Instant, String)>> = parking_lot::Mutex::new(Vec::new());
+    let mut logged = LOGGED.lock();
+    logged.retain(|(time, _)| time.elapsed() < Duration::from_secs(60));
+    if logged.iter().all(|(_, known)| *known != error) {
+        tracing::warn!(error, "the connection to etcd failed");
+        logged.push((Instant::now(), error));
+    }
 }
 
 async fn unary<R: Message + Default>(mut sender: SendRequest<Body>, request: Request<Body>) -> Result<R, Error> {
