@@ -26,7 +26,7 @@ class Loader(yaml.SafeLoader):
 
 
 for tag in ("timestamp", "value"):
-    Loader.add_constructor(f"tag:yaml.org,2002:{tag}", Loader.construct_yaml_str)
+    Loader.add_constructor(f"tag:yaml.org,2002:{tag}", lambda _, node: node.value)
 
 
 def at(value: Any, path: str) -> Any:

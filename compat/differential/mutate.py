@@ -39,7 +39,7 @@ ADDRESSES = [
     "x",
     "",
 ]
-WRONG_TYPES = [None, None, 7, "7", True, [], {"unknown": 1}]
+WRONG_TYPES: list[Any] = [None, None, 7, "7", True, [], {"unknown": 1}]
 
 
 class Field(NamedTuple):

@@ -114,9 +114,9 @@ themes! {
     cr_validate: "cr-validate", 130 cases, 1254 responses;
     crd_schema: "crd-schema", 514 cases, 527 responses;
     edge_cases: "edge-cases", 29 cases, 183 responses;
-    gates_default: "gates-default", 19 cases, 0 responses;
-    gates_disabled: "gates-disabled", 12 cases, 0 responses;
-    gates_enabled: "gates-enabled", 7 cases, 0 responses;
+    gates_default: "gates-default", 19 cases, 38 responses;
+    gates_disabled: "gates-disabled", 12 cases, 16 responses;
+    gates_enabled: "gates-enabled", 7 cases, 22 responses;
     generic_api: "generic-api", 214 cases, 1132 responses;
     managed_fields: "managed-fields", 74 cases, 301 responses;
     prune_default: "prune-default", 85 cases, 305 responses;
@@ -124,7 +124,7 @@ themes! {
     ssa: "ssa", 198 cases, 831 responses;
     storage_versions: "storage-versions", 46 cases, 228 responses;
     watch: "watch", 26 cases, 27 responses;
-    writes: "writes", 17 cases, 0 responses;
+    writes: "writes", 19 cases, 135 responses;
 }
 
 macro_rules! over_etcd {

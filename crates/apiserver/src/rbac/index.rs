@@ -92,7 +92,8 @@ impl Marks {
     }
 
     fn of_request(request: &Attributes<'_>) -> Self {
-        let targets = if request.is_page() { Marks::PAGE } else { bit(request.resource, 63) };
+        let resource = request.resource.split('/').next().unwrap_or_default();
+        let targets = if request.is_page() { Marks::PAGE } else { bit(resource, 63) };
         Marks { verbs: bit(request.verb, 64), targets }
     }
 }

@@ -142,7 +142,9 @@ fn families(spec: &mut Value, before: &Value) {
     let addresses = spec.strings("clusterIPs");
     let configured = service_ips::families();
     let inferred = addresses.iter().skip(list.len()).map_while(|ip| service_ips::parse(ip).map(service_ips::family_of));
-    list.extend(inferred.take_while(|family| configured.contains(family)).map(str::to_owned));
+    if single || !reduced {
+        list.extend(inferred.take_while(|family| configured.contains(family)).map(str::to_owned));
+    }
     if list.is_empty() && (addresses.is_empty() || headless(spec)) {
         list.extend(configured.first().copied().map(str::to_owned));
     }
