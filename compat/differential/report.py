@@ -14,6 +14,7 @@ from .servers import Json
 # The upstream bugs listed in docs/compatibility.md: the kind, and patterns for kube-apiserver's and Stanchion's side.
 DOCUMENTED = [
     ("Service", r"^20[01] ", r"provided port is not in the valid range"),
+    ("Service", r"^500 .*duplicate nodePort", r"^422 "),
     ("ControllerRevision", r"^422 data: .*field is immutable$", r"^(200|422) "),
     ("Pod", r"overlapping paths: (\S+ \(\w+\)) with \1", r""),
 ]

@@ -1,6 +1,7 @@
 //! What is checked when a job's status is written.
 
 use crate::check::{self, Errors};
+use crate::gates::Gate;
 use crate::gostruct;
 use crate::read::Read;
 use object::Value;
@@ -15,6 +16,9 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     }
     uncounted(new.sub("status"), &path.child("uncountedTerminatedPods"), &mut out);
     conditions(new, old, &path, &mut out);
+    if !Gate::JobManagedBy.is_enabled() {
+        return out;
+    }
     times(new, old, &path, &mut out);
     finished(new, old, &path, &mut out);
     counters(new, old, &path, &mut out);
@@ -50,7 +54,9 @@ fn uncounted(status: &Value, path: &Path<'_>, out: &mut Errors) {
 }
 
 fn conditions(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
-    let changed = |kind: &str| is(new, kind) != is(old, kind);
+    // Most rules exist to constrain external Job controllers.
+    let strict = Gate::JobManagedBy.is_enabled();
+    let changed = |kind: &str| strict && is(new, kind) != is(old, kind);
     let mut refuse = |why: String| out.push(check::without_value(&path.child("conditions"), why));
     let complete = is(new, "Complete");
     for (other, shown) in [("Failed", "Failed=true"), ("FailureTarget", "FailureTarget=true")] {
@@ -74,7 +80,7 @@ fn conditions(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
         refuse("cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True".to_owned());
     }
     for kind in ["Failed", "Complete", "FailureTarget"] {
-        if is(old, kind) && !is(new, kind) {
+        if changed(kind) && is(old, kind) {
             refuse(format!("cannot disable the terminal {kind}=True condition"));
         }
     }
@@ -126,7 +132,8 @@ fn finished(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
             out.push(FieldError::invalid(&path.child(key), count, why));
         }
     }
-    if !status.has("startTime") && concerns("startTime") {
+    let never_starts = new.sub("spec").flag("suspend") && new.sub("spec").opt_int("completions") == Some(0);
+    if !status.has("startTime") && concerns("startTime") && !never_starts {
         out.push(FieldError::required(&path.child("startTime"), "startTime is required for finished job"));
     }
     let key = "uncountedTerminatedPods";
