@@ -15,6 +15,7 @@ from .servers import Json
 DOCUMENTED = [
     ("Service", r"^20[01] ", r"provided port is not in the valid range"),
     ("Service", r"^500 .*duplicate nodePort", r"^422 "),
+    ("TokenReview", r"kubernetes\.default\.svc", r"<absent>"),
     ("ControllerRevision", r"^422 data: .*field is immutable$", r"^(200|422) "),
     ("Pod", r"overlapping paths: (\S+ \(\w+\)) with \1", r""),
 ]

@@ -12,14 +12,14 @@ fn shared(file: &str) -> Value {
     let packed = std::fs::read(format!("{folder}/openapi/{file}")).expect("the corpus in STANCHION_SHARED");
     let mut text = Vec::new();
     std::io::Read::read_to_end(&mut flate2::read::GzDecoder::new(packed.as_slice()), &mut text).unwrap();
-    json::parse(&text).ok()
+    json::parse(&text).unwrap()
 }
 
 /// The OpenAPI v3 schemas of a real server.
 fn published() -> Map {
     let document = shared("openapi-v3.json.gz");
     let mut schemas = Map::new();
-    for group in document.as_object()?.values() {
+    for group in document.as_object().unwrap().values() {
         for (name, schema) in
             group.at(&["components", "schemas"]).and_then(Value::as_object).into_iter().flat_map(Map::iter)
         {
