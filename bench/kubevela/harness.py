@@ -107,6 +107,7 @@ class Cluster:
     def controller(self, name: str) -> Iterator[int]:
         """Runs `kubevela` or `stanchion` without webhooks and leader election. Yields the process ID."""
         command = [self.args.stanchion, "manager", "--install-kinds=false", "--leader-elect=false"]
+        command.append("--manager-controllers=applications")
         if name == "kubevela":
             command = [self.args.vela_core, "--metrics-addr=127.0.0.1:0", "--health-addr=127.0.0.1:0"]
             command += ["--feature-gates=ZstdResourceTracker=true,ZstdApplicationRevision=true"]

@@ -486,9 +486,9 @@ fn is_to_be_seen(change: &Change) -> bool {
     let flag =
         |object: &Value, key: &str| object.at(&["status", "workflow", key]).and_then(Value::as_bool) == Some(true);
     let steps = |object: &Value| object.at(&["status", "workflow", "steps"]).cloned();
-    ["generation", "deletionTimestamp", "labels", "annotations", "finalizers"]
-        .iter()
-        .any(|key| metadata(old, key) != metadata(new, key))
+    ["generation", "deletionTimestamp", "labels", "annotations"].iter().any(|key| metadata(old, key) != metadata(new, key))
+        // The controller requeues the Application itself after it adds the finalizer.
+        || !new.meta_list("finalizers").contains(&names::FINALIZER)
         || flag(old, "suspend") && !flag(new, "suspend")
         // A step that suspends the run changes the steps as well.
         || !flag(old, "suspend") && flag(new, "suspend") && steps(old) == steps(new)

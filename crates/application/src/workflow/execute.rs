@@ -149,7 +149,7 @@ impl Executor<'_> {
             }
             Ok(objects)
         });
-        if let Ok(objects) = rendered.collect::<Result<Vec<Vec<Value>>, String>>() {
+        if let Ok(objects) = budget::scope(|| rendered.collect::<Result<Vec<Vec<Value>>, String>>()) {
             let writer = dispatcher.writer;
             _ = dispatch(writer, &Mutex::new(dispatcher), objects.concat()).await;
         }
