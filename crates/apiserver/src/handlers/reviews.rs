@@ -30,9 +30,10 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let mut object = incoming::read_body(request, options.validation)?;
     write::match_namespace(request, &mut object)?;
     write::drop_repeated_owners(request, &mut object, "");
-    for key in ["uid", "selfLink", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] {
+    for key in ["uid", "selfLink", "deletionTimestamp", "deletionGracePeriodSeconds"] {
         object.remove_at(&["metadata", key]);
     }
+    object.metadata_mut().insert("creationTimestamp", Value::Null);
     let object = admitted(request, Part::Main, object, &options).await?;
     let manager = request.manager(&options.field_manager);
     let mut object = request.resource.strategy.ownership().created(object, &manager, request.now.as_second());
