@@ -214,7 +214,7 @@ mod tests {
         let review = read("{request: {uid: u, operation: DELETE, userInfo: {username: bob}}}");
         let answer = |review| answer(&admission, Step::Validate, review, now);
         assert_eq!(answer(&review), Err("the manager is starting; try again".to_owned()));
-        assert_eq!(answer(&read("{}")), Err("this is no AdmissionReview with a request".to_owned()));
+        assert_eq!(answer(&read("{}")), Err("expected an AdmissionReview with a request".to_owned()));
         assert_eq!(user(&review), "bob");
     }
 }

@@ -42,6 +42,10 @@ pub(super) fn validate<'a>(write: &Write<'a>, object: &Value) -> Check {
                 keys.extend(matching);
             }
         }
+        // The manager sets managed metadata and removes finalizers on objects that predate a rule.
+        if let Some(old) = write.request.old.filter(|_| write.shared.is_controller(write.request.user)) {
+            keys.retain(|key| old.at(&["metadata", field, key]) != present.get(key));
+        }
         for key in keys {
             let path = format!("metadata.{field}[{key:?}]");
             let Some(value) = present.get(key).and_then(Value::as_str) else {
