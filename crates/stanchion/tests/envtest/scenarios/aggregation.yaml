@@ -1,9 +1,5 @@
-- start: &flags >-
-    --proxy-client-cert-file=proxy.crt --proxy-client-key-file=proxy.key --requestheader-client-ca-file=ca.crt
-    --requestheader-allowed-names=proxy --requestheader-username-headers=X-Login,X-Remote-User --enable-aggregator-routing
-- send: GET /api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication
-  eventually: true
-  has: {data: {requestheader-allowed-names: '["proxy"]', requestheader-client-ca-file: "-----BEGIN CERTIFICATE*"}}
+# With this flag, upstream never dials a cluster IP, but it does not support ExternalName.
+- start: --enable-aggregator-routing
 - send: POST /apis/apiregistration.k8s.io/v1/apiservices
   body:
     metadata: {name: v1.extra.test}
@@ -25,6 +21,12 @@
 - {send: POST endpoints, body: {metadata: {name: backend}}}
 - {send: *status, eventually: true, text: MissingEndpoints}
 - {send: PATCH services/backend, body: {spec: {type: ExternalName, externalName: localhost}}}
+- start: &flags >-
+    --proxy-client-cert-file=proxy.crt --proxy-client-key-file=proxy.key --requestheader-client-ca-file=ca.crt
+    --requestheader-allowed-names=proxy --requestheader-username-headers=X-Login,X-Remote-User
+- send: GET /api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication
+  eventually: true
+  has: {data: {requestheader-allowed-names: '["proxy"]', requestheader-client-ca-file: "-----BEGIN CERTIFICATE*"}}
 - {send: *status, eventually: true, has: {status: {conditions: [{type: Available, status: "True", reason: Passed}]}}}
 
 # Discovery.
