@@ -38,6 +38,7 @@ const STEP_FILES: &[&str] = &[
     include_str!("library/steps/collect-service-endpoints.cue"),
     include_str!("library/steps/create-config.cue"),
     include_str!("library/steps/delete-config.cue"),
+    include_str!("library/steps/deploy2env.cue"),
     include_str!("library/steps/export-data.cue"),
     include_str!("library/steps/export-service.cue"),
     include_str!("library/steps/list-config.cue"),

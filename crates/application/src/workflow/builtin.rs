@@ -36,7 +36,7 @@ const MISSING: [(&str, &[&str]); 3] = [
     ),
     (
         "it is deprecated; use the deploy step, or apply KubeVela's definition",
-        &["apply-application", "apply-application-in-parallel", "apply-remaining", "deploy2env", "deploy2runtime"],
+        &["apply-application", "apply-application-in-parallel", "apply-remaining", "deploy2runtime"],
     ),
     ("it runs a vendor's image; apply KubeVela's definition to use it", &["build-push-image", "vela-cli"]),
 ];
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(check(&step("apply-object"), Some(&cue)), Ok(()));
         assert!(replaces(Some(&own)) && replaces(Some(&cue)) && !replaces(None));
         for (kind, why) in [
-            ("deploy2env", "step s: the step deploy2env of KubeVela is not built in: it is deprecated"),
+            ("deploy2runtime", "step s: the step deploy2runtime of KubeVela is not built in: it is deprecated"),
             ("share-cloud-resource", "step s: the step share-cloud-resource of KubeVela is not built in: Terraform"),
             ("mine", "step s: step definition mine not found, and no built-in step has that name"),
         ] {

@@ -117,3 +117,16 @@ async fn a_task_keeps_the_job_name_of_an_earlier_release() {
     assert_eq!(f.get(&JOBS, "old").await.unwrap().meta_str("uid"), job.meta_str("uid"));
     assert_eq!(f.get(&JOBS, "app-old").await, None);
 }
+
+#[tokio::test]
+async fn an_env_binding_policy_deploys_to_its_environments() {
+    let f = Fixture::new().await;
+    let staging = f.place("staging").await;
+    let [plain, patched] = ["{k: a}", "{k: b}"].map(|data| crate::fixture::component("c", "m", data));
+    let env =
+        format!("{{name: e, placement: {{namespaceSelector: {{name: staging}}}}, patch: {{components: [{patched}]}}}}");
+    let policy = format!("{{name: p, type: env-binding, properties: {{envs: [{env}]}}}}");
+    f.apply("app", "{}", &format!("{{components: [{plain}], policies: [{policy}]}}")).await;
+    staging.data_is("m", r#"{"k":"b"}"#).await;
+    assert_eq!(f.get(&CONFIG_MAPS, "m").await, None);
+}
