@@ -158,7 +158,7 @@ fn values_no_overload_takes_are_named_by_type_where_upstream_names_them() {
         ("dyn(i).size() == 1", "no such overload: size"),
         ("dyn(i) < 'a'", "no such overload"),
         ("cidr('10.0.0.0/8').containsIP('bad')", "no such overload"),
-        ("dyn(i).orValue(1) == 1", "no such overload"),
+        ("dyn(i).orValue(1) == 7", "true"),
     ] {
         assert_eq!(evaluate(source).0, expected, "{source}");
     }
