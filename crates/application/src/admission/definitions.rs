@@ -13,7 +13,11 @@ pub(super) fn writes() -> Value {
 }
 
 /// Rejects a new or changed definition that does not compile. Other writes pass.
-pub(super) async fn validate(request: &Request<'_>, object: &Value) -> Result<(), String> {
+///
+/// # Errors
+///
+/// The compilation error, with its line.
+pub async fn validate(request: &Request<'_>, object: &Value) -> Result<(), String> {
     let is_definition = (request.group, request.subresource) == (&*APPLICATIONS.group, "")
         && DefinitionKind::ALL.iter().any(|kind| kind.resource().plural == request.resource);
     if !is_definition || request.old.is_some_and(|old| old.get("spec") == object.get("spec")) {

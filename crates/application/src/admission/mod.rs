@@ -1,6 +1,6 @@
 //! Admission for Applications.
 
-mod definitions;
+pub mod definitions;
 pub mod identity;
 mod validation;
 

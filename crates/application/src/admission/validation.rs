@@ -19,7 +19,6 @@ use crate::version::{self, Version};
 ///
 /// The reason for rejecting the write.
 pub async fn validate(client: &Client, request: &Request<'_>, object: &Value) -> Result<(), String> {
-    super::definitions::validate(request, object).await?;
     // An invalid Application can still be labelled, repaired step by step while it is terminating, and finalized.
     if !is_application(request) || is_deleted(object) || request.old.is_some_and(|old| is_same_version(old, object)) {
         return Ok(());

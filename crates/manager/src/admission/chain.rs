@@ -112,8 +112,11 @@ impl Admission {
         if self.families.tenancy {
             self.tenancy.validate_request(request, object, context).await?;
         }
-        if let Some(object) = object.filter(|_| self.families.applications && is_application(request)) {
-            application::admission::validate(self.client.get().ok_or(STARTING)?, request, object).await?;
+        if let Some(object) = object.filter(|_| self.families.applications) {
+            application::admission::definitions::validate(request, object).await?;
+            if is_application(request) {
+                application::admission::validate(self.client.get().ok_or(STARTING)?, request, object).await?;
+            }
         }
         Ok(())
     }
