@@ -12,7 +12,7 @@ fullnameOverride: ""
 # Every replica serves the webhooks. The leader also runs the controllers.
 replicaCount: 2
 controllers: [tenancy, applications]
-# Install missing CRDs at startup. CRDs from Capsule or KubeVela are never changed.
+# Install missing CRDs at startup. Existing CRDs from Capsule or KubeVela are reused.
 installCRDs: true
 
 concurrentReconciles: 4
