@@ -17,6 +17,7 @@ DOCUMENTED = [
     ("Service", r"^500 .*duplicate nodePort", r"^422 "),
     ("TokenReview", r"kubernetes\.default\.svc", r"<absent>"),
     ("ControllerRevision", r"^422 data: .*field is immutable$", r"^(200|422) "),
+    ("Pod", r"^500 .*invalid resource name", r"^403 .*RuntimeClass"),
     ("Pod", r"overlapping paths: (\S+ \(\w+\)) with \1", r""),
 ]
 

@@ -255,11 +255,11 @@ mod tests {
     #[test]
     fn too_many_warnings_are_cut() {
         let mut warnings = Warnings::default();
-        for i in 0..10 {
+        for i in 0..20 {
             warnings.add(format!("{i}{}", "x".repeat(2000)));
         }
         let mut response = plain(200, "");
         warnings.write_to(&mut response);
-        assert_eq!(response.headers().get_all("warning").iter().count(), 4);
+        assert_eq!(response.headers().get_all("warning").iter().count(), MAX_WARNINGS / CUT_WARNING);
     }
 }
