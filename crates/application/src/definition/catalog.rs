@@ -376,6 +376,13 @@ impl Known {
         for step in plan.all() {
             if !BUILT_IN_STEPS.contains(&bare(&step.kind)) {
                 finding.add(DefinitionKind::WorkflowStep, &step.kind, &mut self.steps).await?;
+                let mentioned = self.steps.get(&step.kind).map(|it| super::mentions::types(it, &step.properties));
+                for kind in mentioned.unwrap_or_default() {
+                    if !BUILT_IN.contains(&bare(&kind)) {
+                        finding.add(DefinitionKind::Component, &kind, &mut self.components).await?;
+                    }
+                    finding.add(DefinitionKind::Trait, &kind, &mut self.traits).await?;
+                }
             } else {
                 self.retain_unused(&finding, DefinitionKind::WorkflowStep, &step.kind);
             }

@@ -4,6 +4,7 @@ pub mod catalog;
 pub mod file;
 pub(crate) mod kind;
 pub mod library;
+mod mentions;
 pub mod parameters;
 pub(crate) mod revisions;
 pub(crate) mod schema_config_map;

@@ -32,11 +32,12 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<Value>, Failure> {
 
 /// Returns whether a path has the extension of a definition file.
 pub fn is_definition_file(path: &Path) -> bool {
-    is_manifest(path) || path.extension().is_some_and(|extension| extension == "cue")
+    is_manifest(path) || path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("cue"))
 }
 
 fn is_manifest(path: &Path) -> bool {
-    matches!(path.extension().and_then(|extension| extension.to_str()), Some("yaml" | "yml" | "json"))
+    path.extension()
+        .is_some_and(|extension| ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known)))
 }
 
 fn expand(path: &Path, files: &mut Vec<PathBuf>) -> std::io::Result<()> {

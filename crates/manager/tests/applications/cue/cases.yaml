@@ -90,3 +90,9 @@ cases:
       import "vela/builtin"
       hold: builtin.#Suspend & {$params: duration: "1s"}
       say: builtin.#Message & {$params: message: "resumed"}
+  type-named-only-by-a-step:
+    expect: {phase: running, objects: {c: {size: 2, replicas: 1, parts: [{name: one}]}, extra: {a: "1"}}, steps: [[succeeded, null, null]]}
+    steps:
+    - |
+      import "vela/op"
+      deploy: op.#Deploy & {inlinePolicies: [{type: "override", properties: components: [{traits: [{type: "scaler"}]}]}]}

@@ -18,8 +18,8 @@ template: {
 		ip: string
 		// +usage=Port of the Service
 		port: int
-		// +usage=Port at the address
-		targetPort: int
+		// +usage=Port at the address; by default the same as port
+		targetPort: *port | int
 		// +usage=Topology policy that selects the clusters; by default the local cluster
 		topology?: string
 	}
