@@ -62,6 +62,11 @@ impl Marks {
     fn is_default(self, surviving: u128) -> bool {
         self.default != 0 && self.other & surviving == 0
     }
+
+    /// Returns whether one branch is a default whenever the other is, so that it can stand for both.
+    fn is_comparable(self, other: Marks) -> bool {
+        [self.other, other.other].contains(&(self.other & other.other))
+    }
 }
 
 fn surviving_defaults(branches: &[Branch<'_>]) -> u128 {
@@ -145,9 +150,16 @@ impl<'a> Evaluator<'a> {
     pub(super) fn resolve_disjunctions(&self, node: &'a Node<'a>) -> Outcome<'a, ()> {
         self.details(node).disjuncts.set(&[]);
         let mut failures = Vec::new();
-        let branches =
+        let mut branches =
             self.decide(vec![Branch { node, marks: Marks::default(), outer: Vec::new() }], 0, &mut failures)?;
         let surviving = surviving_defaults(&branches);
+        if branches.iter().any(|branch| choices(branch.node).nth(1).is_some()) {
+            // Equal branches with different marks were kept apart until the defaults were known.
+            for branch in std::mem::take(&mut branches) {
+                let marks = Marks { default: branch.marks.is_default(surviving).into(), other: 0 };
+                self.insert_branch(&mut branches, Branch { marks, ..branch })?;
+            }
+        }
         match &branches[..] {
             [] => return Err(self.no_alternative(node, &failures)),
             [only] => node.branch.set(Some(only.node)),
@@ -266,7 +278,9 @@ impl<'a> Evaluator<'a> {
 
     fn insert_branch(&self, branches: &mut Vec<Branch<'a>>, new: Branch<'a>) -> Outcome<'a, ()> {
         self.charge(branches.len() / 4)?;
-        match branches.iter_mut().find(|known| self.is_duplicate(known.node, new.node) && known.outer == new.outer) {
+        let mut candidates =
+            branches.iter_mut().filter(|known| known.marks.is_comparable(new.marks) && known.outer == new.outer);
+        match candidates.find(|known| self.is_duplicate(known.node, new.node)) {
             Some(known) => {
                 known.marks.default |= new.marks.default;
                 known.marks.other &= new.marks.other;

@@ -102,6 +102,14 @@ impl<'a> Evaluator<'a> {
             if !resolved.disjuncts().is_empty() && self.default_of(resolved).is_none() {
                 return Ok(());
             }
+            // Unlike a scalar type, `_` and whatever else may become a struct or a list counts as a value.
+            let chosen = self.preferred(node)?;
+            if chosen.is_expanded()
+                && chosen.fault.get().is_none()
+                && chosen.kinds.get().intersects(Kinds::STRUCT | Kinds::LIST)
+            {
+                return self.validate(chosen);
+            }
             match self.concrete(operand)? {
                 Operand::Node(node) if node.state.get() != State::Expanding => self.validate(node),
                 _ => Ok(()),
