@@ -12,10 +12,11 @@ impl<'a> Evaluator<'a> {
     /// Returns the node for an expression whose value is about to be used.
     pub(super) fn target(&self, frame: &Frame<'a>, expr: &'a Expr) -> Outcome<'a, &'a Node<'a>> {
         let node = self.locate(frame, expr)?;
-        if self.is_running_early()
-            && let (Some(parent), Some(label)) = (node.parent, node.label)
-        {
-            self.pending_effect(parent, label, frame.place(expr))?;
+        if self.may_have_to_wait() {
+            let (place, is_decided) = (frame.place(expr), self.resolved(node).atom.get().is_some());
+            if !is_decided && self.pending_effect(node, None, place)? == Effect::Postponed {
+                return Err(self.failure(Class::Cycle, place, format_args!("cycle between comprehensions")));
+            }
         }
         Ok(node)
     }
@@ -27,7 +28,7 @@ impl<'a> Evaluator<'a> {
         found.unwrap_or_else(|| self.inline(frame, Term::Expr(expr, env)))
     }
 
-    fn locate(&self, frame: &Frame<'a>, expr: &'a Expr) -> Outcome<'a, &'a Node<'a>> {
+    pub(super) fn locate(&self, frame: &Frame<'a>, expr: &'a Expr) -> Outcome<'a, &'a Node<'a>> {
         let place = frame.place(expr);
         match &expr.kind {
             ExprKind::Reference(up, Target::Field(name)) => self.lookup(frame.env.up(*up).node, name.selector(), place),
@@ -121,14 +122,14 @@ impl<'a> Evaluator<'a> {
             Selector::Field(name) => child.is_none() && !self.allows_new_field(node, name),
             _ => false,
         };
-        let effect = self.pending_effect(node, label, place)?;
+        let effect = self.pending_effect(node, Some(label), place)?;
         if let Some(child) = child.filter(|_| effect == Effect::Declared && node.state.get() == State::Expanding) {
             child.is_assumed_absent.set(self.testing.get().is_some_and(|tester| tester.is(node)));
         }
         let class = match effect {
             Effect::None if is_impossible() => Class::Conflict,
             Effect::None => Class::Incomplete,
-            Effect::Circular => Class::Cycle,
+            Effect::Circular | Effect::Postponed => Class::Cycle,
             _ => Class::Unsettled,
         };
         let problem = match (presence, label) {

@@ -71,6 +71,8 @@ pub struct Details<'a> {
     pub pinned: Seq<'a, &'a Choice<'a>>,
     /// The valid branches, if there are several.
     pub disjuncts: Cell<&'a [Disjunct<'a>]>,
+    /// The nodes that this one subscribes to.
+    pub sources: Seq<'a, &'a Node<'a>>,
     /// The nodes that copied the conjuncts of this one while more could still arrive.
     pub subscribers: Seq<'a, (&'a Node<'a>, Origin<'a>)>,
 }
@@ -235,6 +237,11 @@ impl<'a> Node<'a> {
 
     pub fn is_expanded(&self) -> bool {
         matches!(self.state.get(), State::Expanded)
+    }
+
+    /// Returns whether the node's children can still receive conjuncts.
+    pub fn may_grow(&self) -> bool {
+        !self.is_expanded() || self.each(|details| &details.sources).next().is_some()
     }
 
     pub fn fatal_fault(&self) -> Option<&'a Fault<'a>> {

@@ -86,7 +86,8 @@ impl<'a> Evaluator<'a> {
         let whole = Some(self.alloc(Trail { target, node, previous: origin.trail }));
         let mut regrouping = Regrouping::new(self, origin, node, target);
         let count = target.conjuncts.len();
-        if !target.containers().all(Node::is_expanded) {
+        if target.containers().any(Node::may_grow) {
+            self.details(node).sources.push(self.bump, target);
             self.details(target).subscribers.push(self.bump, (node, Origin { trail: whole, is_recursive, ..origin }));
         }
         self.pin_choices(node, target);

@@ -10,6 +10,7 @@ use super::{Class, Conjunct, Env, Evaluator, Fault, Node, Origin, Outcome, Place
 use crate::Selector;
 use crate::syntax::ast::{Comprehension, Declaration, Expr, ExprKind, Field, Label};
 use std::cell::Cell;
+use std::collections::BTreeSet;
 
 #[derive(Default)]
 pub struct Scheduler {
@@ -19,6 +20,8 @@ pub struct Scheduler {
     early: Cell<Option<(u32, Effect)>>,
     /// Advances whenever stalled nodes are worth another attempt.
     epoch: Cell<u32>,
+    /// Whether any task has met a cycle.
+    has_postponed: Cell<bool>,
 }
 
 /// A part of a node's value that depends on other nodes.
@@ -59,6 +62,8 @@ pub enum Effect {
     Declared,
     /// Depending on the value that is asking for the field.
     Circular,
+    /// By a task that met a cycle and will run again.
+    Postponed,
 }
 
 impl Task<'_> {
@@ -192,6 +197,9 @@ impl<'a> Evaluator<'a> {
             Ok(()) => self.mark_done(node, task),
             Err(fault) => {
                 task.status.set(Status::Failed(fault, node.progress.get()));
+                if fault.class == Class::Cycle {
+                    self.scheduler.has_postponed.set(true);
+                }
                 if fault.is_fatal() {
                     node.fail(fault);
                     return Err(fault);
@@ -222,7 +230,7 @@ impl<'a> Evaluator<'a> {
                 match &expr.kind {
                     ExprKind::List(list) => self.add_list(frame, place, list),
                     _ if expr.is_reference() => {
-                        self.add_reference(place, self.target(frame, expr)?, origin, expr.names_definition())
+                        self.add_reference(place, self.locate(frame, expr)?, origin, expr.names_definition())
                     }
                     _ => self.add(place, self.compute(frame, expr)?, origin),
                 }
@@ -264,48 +272,64 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    /// Returns the effect of unfinished tasks on a field of `node`. Fails if the current task has to wait for one.
+    /// Returns the effect of unfinished tasks on the missing field `label` of `node`, or else on the node itself.
+    /// Fails if the current task has to wait for one of them.
     pub(super) fn pending_effect(
         &self,
         node: &'a Node<'a>,
-        label: Selector<'a>,
+        label: Option<Selector<'a>>,
         place: Place<'a>,
     ) -> Outcome<'a, Effect> {
+        let lineage = |node: &'a Node<'a>| [node].into_iter().chain(node.containers());
+        let sources = |node: &'a Node<'a>| node.each(|details| &details.sources);
         self.count(node.depth as usize / 8);
-        if node.is_expanded() && node.containers().all(Node::is_expanded) {
+        if !lineage(node).any(Node::may_grow) {
             return Ok(Effect::None);
         }
-        let (mut path, mut strongest) = (vec![label], Effect::None);
-        for container in [node].into_iter().chain(node.containers()) {
-            for task in container.tasks.iter().filter(|task| !container.is_expanded() && !task.is_done()) {
-                let effect = self.task_effect(task, &path);
-                strongest = strongest.max(effect);
-                let blocks = self.scheduler.early.get().is_some_and(|(level, needed)| match task.status.get() {
-                    Status::Running(own) => own < level && effect >= needed,
-                    Status::Failed(fault, _) => fault.class == Class::Blocked && effect >= needed,
-                    _ => false,
-                });
-                if blocks {
-                    return Err(self.failure(Class::Blocked, place, format_args!("cycle between comprehensions")));
+        let (mut queue, mut seen, mut strongest) = (vec![(node, Vec::from_iter(label))], BTreeSet::new(), Effect::None);
+        while let Some((start, mut path)) = queue.pop() {
+            for container in lineage(start) {
+                self.charge(1 + container.tasks.len() / 4)?;
+                for task in container.tasks.iter().filter(|_| !container.is_expanded() && !path.is_empty()) {
+                    strongest = strongest.max(self.unfinished_effect(container, task, &path, place)?);
                 }
-                // Only the struct's own guards may take a field for absent while it is being decided.
-                let is_deciding = matches!(
-                    task.status.get(),
-                    Status::Running(_) | Status::Failed(Fault { class: Class::Cycle, .. }, _)
-                );
-                let is_unknown =
-                    effect == Effect::Declared || (effect == Effect::Possible && path.len() == 1 && !node.is_struct());
-                if is_deciding && is_unknown && !place.node.is(container) {
-                    strongest = Effect::Circular;
-                }
+                let new = sources(container).filter(|&source| seen.insert(std::ptr::from_ref(source)));
+                queue.extend(new.map(|source| (source, path.clone())));
+                path.extend(container.label);
             }
-            path.extend(container.label);
         }
         Ok(strongest)
     }
 
-    pub(super) fn is_running_early(&self) -> bool {
-        self.scheduler.early.get().is_some()
+    fn unfinished_effect(
+        &self,
+        owner: &'a Node<'a>,
+        task: &Task<'a>,
+        path: &[Selector<'a>],
+        place: Place<'a>,
+    ) -> Outcome<'a, Effect> {
+        let effect = if task.is_done() { Effect::None } else { self.task_effect(task, path) };
+        let blocks = self.scheduler.early.get().is_some_and(|(level, needed)| match task.status.get() {
+            Status::Running(own) => own < level && effect >= needed,
+            Status::Failed(fault, _) => fault.class == Class::Blocked && effect >= needed,
+            _ => false,
+        });
+        if blocks {
+            return Err(self.failure(Class::Blocked, place, format_args!("cycle between comprehensions")));
+        }
+        let decides =
+            effect == Effect::Declared || (effect == Effect::Possible && path.len() == 1 && !owner.is_struct());
+        Ok(match task.status.get() {
+            // Only the struct's own guards may take a field for absent while they decide about it.
+            Status::Running(_) if decides && !place.node.is(owner) => Effect::Circular,
+            Status::Failed(Fault { class: Class::Cycle, .. }, _) if decides => Effect::Postponed,
+            _ => effect,
+        })
+    }
+
+    /// Returns whether a field that is present may have to wait for a task before it is read.
+    pub(super) fn may_have_to_wait(&self) -> bool {
+        self.scheduler.early.get().is_some() || self.scheduler.has_postponed.get()
     }
 
     /// Returns the effect of a task on the field at `path`, whose outermost label comes last.
