@@ -1,0 +1,122 @@
+"""Quotas under parallel requests, deletion, revocation and replication."""
+
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import Cluster, Json, binding, eventually, new, path, pod, replication, user
+
+
+def admitted(c: Cluster, actor: str, objects: list[Json]) -> list[Json]:
+    """Creates objects in parallel and returns those that were not rejected for a quota."""
+    with ThreadPoolExecutor(len(objects)) as pool:
+        responses = list(pool.map(lambda obj: c.create(obj, actor), objects))
+    assert all(response.ok or "quota" in response.message.lower() for response in responses), responses
+    return [response.body for response in responses if response.ok]
+
+
+def test_the_namespace_quota_holds_in_parallel(c: Cluster) -> None:
+    c.tenant("few", namespaceOptions={"quota": 3})
+    assert c.create(new("Namespace", "few-dry"), "few", dry_run=True).ok
+    assert len(admitted(c, "few", [new("Namespace", f"few-n{i}") for i in range(10)])) == 2
+    assert c.create(new("Namespace", "few-1"), "few").body["reason"] == "AlreadyExists"
+
+
+def check_shared_limit(c: Cluster, name: str, **spec: Json | list[Json]) -> None:
+    c.tenant(name, 2, **spec)
+    eventually(lambda: all(c.get("ResourceQuota", f"{name}-{i}/")["items"][0]["status"]["used"] for i in (1, 2)))
+    pods = [pod(f"{name}-{i % 2 + 1}/p{i}", {"resources": {"requests": {"cpu": "300m"}}}) for i in range(11)]
+    created = admitted(c, name, pods[:10])
+    assert len(created) == 3, len(created)
+    assert c.send("DELETE", path(created[0])).ok
+    eventually(lambda: c.create(pods[10], name).message, "")
+
+
+def test_shared_quotas_hold_in_parallel(c: Cluster) -> None:
+    hard = {"requests.cpu": "1"}
+    check_shared_limit(c, "summed", resourceQuotas={"items": [{"hard": hard}]})
+    check_shared_limit(c, "shared", rules=[{"quota": [{"name": "cpu", "hard": hard}]}])
+    eventually(lambda: c.get("GlobalResourceQuota", "shared-cpu")["status"]["total"]["used"], {"requests.cpu": "900m"})
+    lowered = {"spec": {"rules": [{"quota": [{"name": "cpu", "hard": {"requests.cpu": "500m"}}]}]}}
+    assert "while 900m is allocated" in c.patch("Tenant", "shared", lowered).message
+
+
+def test_an_annotation_limits_the_number_of_objects(c: Cluster) -> None:
+    c.tenant("counted", 2)
+    key = "resources.capsule.clastix.io/roles.rbac.authorization.k8s.io_v1"
+    assert c.patch("Tenant", "counted", {"metadata": {"annotations": {f"quota.{key}": "2"}}}).ok
+    eventually(lambda: c.get("Tenant", "counted")["metadata"]["annotations"][f"used.{key}"], "0")
+    assert len(admitted(c, "counted", [new("Role", f"counted-{i % 2 + 1}/r{i}") for i in range(8)])) == 2
+
+
+def test_a_tenant_is_deleted_after_its_namespaces(c: Cluster) -> None:
+    c.tenant("ending", preventDeletion=True)
+    assert "protected" in c.delete("Tenant", "ending").message
+    assert "protected" in c.send("DELETE", path(new("Tenant", "")) + "?fieldSelector=metadata.name=ending").message
+    c.apply(new("ConfigMap", "ending-1/held"))
+    assert c.patch("ConfigMap", "ending-1/held", {"metadata": {"finalizers": ["example.com/hold"]}}).ok
+    assert c.patch("Tenant", "ending", {"spec": {"preventDeletion": False}}).ok
+    assert c.delete("Tenant", "ending").ok
+    eventually(lambda: "example.com/hold" in str(c.get("Namespace", "ending-1")["status"]))
+    eventually(lambda: c.get("Tenant", "ending")["status"]["state"], "Terminating")
+    response = c.patch("ConfigMap", "ending-1/held", {"metadata": {"finalizers": None}}, "ending")
+    assert response.ok, response
+    eventually(lambda: c.get("Tenant", "ending"), {})
+    assert not c.get("Namespace", "ending-1")
+
+
+def test_an_orphaning_delete_keeps_the_namespaces(c: Cluster) -> None:
+    c.tenant("left")
+    assert c.send("DELETE", path(new("Tenant", "left")) + "?propagationPolicy=Orphan").ok
+    eventually(lambda: c.get("Tenant", "left"), {})
+    assert c.get("Namespace", "left-1")["status"]["phase"] == "Active"
+
+
+def test_a_namespace_terminates_after_the_execution_account_lost_its_permissions(c: Cluster) -> None:
+    c.tenant("brief")
+    c.apply(binding("brief-1/runner", "edit", {"kind": "ServiceAccount", "name": "default", "namespace": "brief-1"}))
+    account = {"name": "default"}
+    template = {"impersonation": account, "approvals": {"auto": True}, "resources": [{"targets": [new("ConfigMap", "a")]}]}
+    c.reconcile(new("ResourcePermitTemplate", "brief-1/note", spec=template))
+    c.apply(new("ResourcePermit", "brief-1/note", spec={"template": {"kind": "ResourcePermitTemplate", "name": "note"}}))
+    c.reconcile(new("TenantResource", "brief-1/note", spec={"serviceAccount": account, "resources": [{"rawItems": [new("ConfigMap", "b")]}]}))
+    eventually(lambda: bool(c.get("ConfigMap", "brief-1/a")))
+    assert c.delete("RoleBinding", "brief-1/runner").ok and c.delete("Namespace", "brief-1").ok
+    eventually(lambda: c.get("Namespace", "brief-1"), {})
+
+
+def test_an_invalid_binding_does_not_stop_revocation(c: Cluster) -> None:
+    c.tenant("former")
+    invalid = [{"clusterRoleName": "view", "subjects": [{"kind": "user", "name": "reader"}]}]
+    c.apply(new("Tenant", "former", spec={"owners": [user("successor")], "additionalRoleBindings": invalid}))
+    eventually(lambda: [c.can(name, "get", "secrets", "former-1") for name in ("former", "successor")], [False, True])
+    eventually(lambda: 'Unsupported value: "user"' in c.condition("Tenant", "former"))
+
+
+def test_no_field_is_silently_ignored(c: Cluster) -> None:
+    misspelt = new("Tenant", "typo", spec={"owner": []})
+    assert "spec.owner" in c.send("POST", path(misspelt, collection=True) + "?fieldValidation=Strict", misspelt).message
+    owner = user("proxied") | {"proxySettings": [{"kind": "Nodes", "operations": ["List"]}]}
+    assert "proxySettings has no effect" in c.create(new("Tenant", "proxied", spec={"owners": [owner]})).warnings
+    eventually(lambda: "proxySettings" in c.condition("Tenant", "proxied", "Enforced"))
+
+
+def test_the_node_selector_needs_no_admission_plugin(c: Cluster) -> None:
+    c.tenant("pinned", nodeSelector={"pool": "a"})
+    assert c.create(pod("pinned-1/a"), "pinned").body["spec"]["nodeSelector"] == {"pool": "a"}
+    assert "conflicts" in c.create(pod("pinned-1/b", nodeSelector={"pool": "b"}), "pinned").message
+
+
+def test_each_namespace_gets_its_own_random_values(c: Cluster) -> None:
+    c.tenant("keys", 2)
+    template = "apiVersion: v1\nkind: Secret\nmetadata: {name: key}\nstringData:\n  key: {{ (generateAgeKey).Identity }}"
+    c.reconcile(replication("keys", "keys", {"policy": {"condition": "object == null"}, "generators": [{"template": template}]}))
+    assert c.get("Secret", "keys-1/key")["data"] != c.get("Secret", "keys-2/key")["data"]
+
+
+def test_orphan_takes_effect_without_a_reconciliation(c: Cluster) -> None:
+    c.tenant("kept")
+    block = {"rawItems": [new("ConfigMap", "data")]}
+    c.reconcile(replication("kept", "kept", block))
+    c.apply(replication("kept", "kept", {**block, "policy": {"deletion": "Orphan"}}, cordoned=True))
+    assert c.delete("GlobalTenantResource", "kept").ok
+    eventually(lambda: c.get("GlobalTenantResource", "kept"), {})
+    assert "ownerReferences" not in c.get("ConfigMap", "kept-1/data")["metadata"]
