@@ -126,6 +126,12 @@ impl Work<'_> {
                 }
             }
         }
+        let protector =
+            live.and_then(|live| self.keeper.shared.index.lock().privileged_protector(&key, live, &self.parent.key));
+        if let Some(protector) = protector {
+            let message = format!("conflict: object ({}) is protected by {protector}", item.identity);
+            return Attempt::done(self.failed(item.clone(), &message));
+        }
         let created = match plan::adopt(live, target, self.creation(target, desired, live), rivals) {
             Ok(created) => created,
             Err(message) => return Attempt::done(self.failed(item.clone(), &message)),
@@ -172,11 +178,6 @@ impl Work<'_> {
         let live_version = live.map_or("", |live| live.meta_str("resourceVersion"));
         if desired.rendered_from.as_ref().is_some_and(|version| version != live_version) {
             return Some(self.failed(item.clone(), "the object changed since it was read for the template"));
-        }
-        let protector =
-            self.keeper.shared.index.lock().privileged_protector(&item.identity.object(), live?, &self.parent.key);
-        if let Some(protector) = protector {
-            return Some(self.failed(item.clone(), &format!("object ({}) is protected by {protector}", item.identity)));
         }
         live?.at(&["metadata", "deletionTimestamp"])?;
         if (item.identity.kind.group.as_str(), item.identity.kind.kind.as_str()) == ("", "Namespace") {

@@ -135,9 +135,13 @@ async fn parents_share_an_object_and_the_last_one_out_takes_it_away() {
     let f = Fixture::new().await;
     let (first, second) = ((parent("first"), Recorded::default()), (parent("second"), Recorded::default()));
     f.run(&first.0, &first.1, vec![map("a", r#"{"x":"1"}"#, OWNER)]).await;
-    // Ownership is the parent's, not the family's.
+    // As in Capsule, `Owner` shares an object with another replication, but not with a permit.
+    let other = (permit("other"), Recorded::default());
+    f.run(&other.0, &other.1, vec![map("a", r#"{"y":"1"}"#, OWNER)]).await;
+    assert_eq!(other.1.state("a").1, Some(false));
+    f.run(&other.0, &other.1, vec![]).await;
     f.run(&second.0, &second.1, vec![map("a", r#"{"y":"1"}"#, OWNER)]).await;
-    assert_eq!(second.1.state("a").1, Some(false));
+    assert_eq!(second.1.state("a").1, Some(true));
     f.run(&second.0, &second.1, vec![map("a", r#"{"y":"1"}"#, MERGE)]).await;
     assert_eq!((f.data("a").await.as_str(), second.1.state("a").0), (r#"{"x":"1","y":"1"}"#, false));
     // The creator leaves first: the object stays, and is deleted by the one who is left.

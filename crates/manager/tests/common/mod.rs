@@ -117,7 +117,7 @@ impl Fixture {
         let user =
             UserInfo { name: options.user.clone(), groups: vec!["system:masters".into()], ..UserInfo::default() };
         let own = Client::new(Arc::new(InProcess::new(server, user)));
-        let manager = tokio::spawn(async move { manager::run(own, options).await.unwrap() });
+        let manager = tokio::spawn(manager::Manager::open(own, options).await.unwrap().run());
         let fixture = Fixture { client, manager, gate };
         for (tenant, namespaces) in [("solar", &["solar-a", "solar-b"][..]), ("wind", &["wind-a"])] {
             fixture.apply(&format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {{name: {tenant}, labels: {{energy: renewable}}}}, spec: {{owners: [{{kind: User, name: {tenant}-owner}}]}}}}")).await;

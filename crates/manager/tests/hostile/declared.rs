@@ -365,7 +365,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
         "dependency nobody-to-wait-for not ready",
     ),
     // Times without an end.
-    ("never-again", "{resyncPeriod: 5000000000000000h, resources: []}", ""),
+    ("never-again", "{resyncPeriod: 2562047h, resources: []}", ""),
     ("all-the-time", "{resyncPeriod: 1ns, resources: []}", ""),
     ("too-long", "{resyncPeriod: 9000000000000000h, resources: []}", "spec.resyncPeriod: invalid duration"),
     ("before", "{resyncPeriod: -1s, resources: []}", "spec.resyncPeriod: invalid duration"),

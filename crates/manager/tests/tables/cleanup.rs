@@ -80,7 +80,8 @@ async fn the_matrix_is_as_in_2_5() {
             Delete(TR),
             Is(TR, GONE),
             Is("ConfigMap solar-b/NAME", "{data: {k: v}}"),
-            Is("ConfigMap solar-b/NAME", UNMARKED),
+            // As in Capsule, the provenance label stays.
+            Is("ConfigMap solar-b/NAME", "{metadata: {labels: {projectcapsule.dev/created-by: replications, projectcapsule.dev/managed-by: null, projectcapsule.dev/protected-by: null, protection.projectcapsule.dev/replications: null}}}"),
         ]),
         ("2.5 a replacement that others made is left alone", &[
             Declare("resources: [{rawItems: [{MAP, data: {k: v}}]}]"),
@@ -109,14 +110,15 @@ async fn the_matrix_is_as_in_2_5() {
             Note("ConfigMap solar-b/NAME"),
             Same("ConfigMap solar-b/NAME"),
         ]),
-        ("2.5 a change of deletion that failed does not count", &[
+        ("2.5 a change to Orphan counts even if applying failed", &[
             Declare("resources: [{rawItems: [{MAP, data: {k: v}}]}]"),
             Fails("resources: [{policy: {deletion: Orphan}, rawItems: [{MAP, data: {'not a key': v}}]}]", "applying of 2"),
             Declare("resources: []"),
-            Is("ConfigMap solar-b/NAME", GONE),
+            Is("ConfigMap solar-b/NAME", "{data: {k: v}}"),
+            Is("ConfigMap solar-b/NAME", UNMARKED),
         ]),
         ("2.5 a created object that another still wants is handed over, not deleted (9.2)", &[
-            Global("resources: [{namespaceSelector: {matchLabels: {name: solar-b}}, rawItems: [{MAP, data: {k: v}}]}]"),
+            Global("resources: [{namespaceSelector: {matchLabels: {name: solar-b}}, policy: {protect: false}, rawItems: [{MAP, data: {k: v}}]}]"),
             Declare("resources: [{namespaceSelector: {matchLabels: {name: solar-b}}, policy: {creation: Merge}, rawItems: [{MAP, data: {x: z}}]}]"),
             Note("ConfigMap solar-b/NAME"),
             Delete(GTR),

@@ -162,7 +162,7 @@ async fn accounts_are_chosen_as_in_3_6() {
         ]),
         ("3.6 a TenantResource: else the controller", &[
             Declare("resources: [{rawItems: [{MAP}]}]"),
-            Says("{status: {serviceAccount: null}}"),
+            Says("{status: {serviceAccount: {name: capsule, namespace: capsule-system}}}"),
         ]),
         ("3.6 a GlobalTenantResource: its own account where it is whole", &[
             GlobalFails("{serviceAccount: {name: NAME, namespace: wind-a}, resources: [{rawItems: [{MAP}]}]}", "applying of"),

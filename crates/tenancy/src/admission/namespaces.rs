@@ -49,8 +49,10 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
         Some(old) => {
             // A write that drops only one of the two, such as a replace, keeps the namespace in its tenant.
             let current = find(tenant_label(old)).filter(|tenant| is_owned_by(old, tenant));
-            if let Some(tenant) =
-                current.filter(|tenant| requested == Some(tenant.name()) || is_owned_by(namespace, tenant))
+            // Outsiders who change the label are rejected by `validate` instead.
+            let restores_label = is_administrator || is_tenant_user(shared, request);
+            if let Some(tenant) = current
+                .filter(|tenant| requested == Some(tenant.name()) || restores_label && is_owned_by(namespace, tenant))
             {
                 assign(namespace, Some(&tenant));
             }

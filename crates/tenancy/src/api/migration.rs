@@ -5,7 +5,7 @@ use client::{Client, Error, Patch, PatchParams};
 use kinds::read::Read;
 use object::{Value, map};
 
-/// Checks that replacing the existing CRDs loses no stored objects, then removes their conversion webhooks.
+/// Removes Capsule's conversion webhooks and the versions that need them, unless objects are stored in those versions.
 pub async fn prepare(client: &Client, definitions: &[Value]) -> Result<(), Error> {
     let api = client.api(&CUSTOM_RESOURCE_DEFINITIONS);
     let mut converted = Vec::new();
@@ -20,21 +20,17 @@ pub async fn prepare(client: &Client, definitions: &[Value]) -> Result<(), Error
                  rewrite them while Capsule runs and remove {old} from status.storedVersions (see \"Migrating from Capsule\")"
             )));
         }
-        for version in live.sub("spec").list("versions").iter().filter(|version| version.text("name") != "v1beta2") {
-            tracing::warn!(
-                crd = name,
-                version = version.text("name"),
-                "removing a version that is not supported; use v1beta2"
-            );
-        }
         if live.str_at(&["spec", "conversion", "strategy"]) == Some("Webhook") {
-            converted.push(definition);
+            converted.push(live);
         }
     }
     for definition in converted {
+        tracing::warn!(crd = definition.name(), "removing the conversion webhook and all versions but v1beta2");
+        let mut versions = definition.sub("spec").list("versions").to_vec();
+        versions.retain(|version| version.text("name") == "v1beta2");
         let spec = map! {
             "conversion" => map! { "strategy" => "None", "webhook" => Value::Null },
-            "versions" => definition.sub("spec").sub("versions").clone(),
+            "versions" => versions,
         };
         api.patch("", definition.name(), &Patch::Merge(map! { "spec" => spec }.into()), &PatchParams::default())
             .await?;
