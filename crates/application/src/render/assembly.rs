@@ -45,7 +45,9 @@ impl<'a, 'c> Assembly<'a, 'c> {
         context: &Context,
         environment: &'a Environment<'a>,
     ) -> Self {
-        let context = context.to_value(component);
+        // The context hashes the properties, which is costly for a long list of objects that no template reads.
+        let is_literal = bare(&component.kind) == "k8s-objects" && component.traits.is_empty();
+        let context = if is_literal { Value::Null } else { context.to_value(component) };
         Assembly {
             cue,
             component,
