@@ -226,11 +226,15 @@ impl Look<'_> {
             _ => None,
         });
         let all = Live { output: live(Part::Workload).cloned().unwrap_or_default(), outputs: outputs.collect() };
-        let mut context = self.context.to_value(self.component);
-        all.put_into(&mut context);
+        // Building the context hashes all properties, so it waits until a definition needs it.
+        let context = std::sync::LazyLock::new(|| {
+            let mut context = self.context.to_value(self.component);
+            all.put_into(&mut context);
+            context
+        });
         let told = |is_meant: &dyn Fn(&Part<'_>) -> bool, judge: Option<&Schematic<'_>>, properties: &Value| {
             let own = || seen.iter().filter(|(part, _)| is_meant(part)).filter_map(|(_, live)| live.as_ref());
-            if let Some(verdict) = judge.and_then(|judge| judge.health(properties, context.clone())) {
+            if let Some(verdict) = judge.and_then(|judge| judge.health(properties, Value::clone(&context))) {
                 // What is not there is not well, whatever its definition says.
                 let missing = own().find_map(|live| live.as_ref().err());
                 return match missing {
@@ -265,6 +269,7 @@ impl Look<'_> {
             TraitHealth { kind: attached.kind.clone(), told, is_pending }
         });
         let service = Service::of(self.component, self.placement, workload, of_workload, traits.collect());
+        drop(context);
         Ok((service, all))
     }
 }

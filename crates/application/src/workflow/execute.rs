@@ -441,7 +441,9 @@ impl Executor<'_> {
                 if let Ok((Service { health: Health { healthy: true, .. }, .. }, live)) = &brought {
                     healthy.push((&component.name, &component.replica_key));
                     let mut output = live.to_value();
-                    output.set_at(&["context"], self.context.to_value(component));
+                    if !component.outputs.is_empty() {
+                        output.set_at(&["context"], self.context.to_value(component));
+                    }
                     for (name, value) in spec::given(&component.outputs, &output) {
                         given.insert(name, value);
                     }
