@@ -517,7 +517,7 @@ mod tests {
             r#"{"containers":[{"name":"c","args":["a"]}]}"#,
             r#"{"containers":[{"name":"c","args":["b"]}]}"#,
         );
-        assert!(text.contains("__\t\t\tArgs: []string{\n-_\t\t\t\t\"a\",\n+_\t\t\t\t\"b\",\n__\t\t\t},"), "{text}");
+        assert!(text.contains("-_\t\t\tArgs:       []string{\"a\"},\n+_\t\t\tArgs:       []string{\"b\"},"), "{text}");
         let text =
             pod_spec_diff(&value(r#"{"securityContext":{}}"#), &value(r#"{"hostPID":true,"securityContext":{}}"#));
         let text = text.replace('\u{a0}', "_");

@@ -165,7 +165,8 @@ impl Checker<'_> {
     }
 
     fn types(&self, node: &Node, value: &Value, place: &Place<'_>, verdict: &mut Verdict) {
-        let wanted = if node.int_or_string() { self.int_or_string } else { node.typ().map_or("", Type::name) };
+        let is_either = node.int_or_string() && !self.int_or_string.is_empty();
+        let wanted = if is_either { self.int_or_string } else { node.typ().map_or("", Type::name) };
         let contains = |name: &str| wanted.split(',').any(|w| w == name);
         let actual = value.type_name();
         if value.is_null() {

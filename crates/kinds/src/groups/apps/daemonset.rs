@@ -78,12 +78,14 @@ fn default(object: &mut Value) {
     let Some(spec) = object_mut(object, &["spec"]) else { return };
     if let Some(strategy) = object_mut(spec, &["updateStrategy"]) {
         default_text(strategy, "type", "RollingUpdate");
-        if strategy.text("type") == "RollingUpdate" {
+        let is_rolling = strategy.text("type") == "RollingUpdate";
+        if is_rolling {
             default_to(strategy, "rollingUpdate", Map::new());
-            if let Some(rolling) = object_mut(strategy, &["rollingUpdate"]) {
-                default_to(rolling, "maxUnavailable", 1);
-                default_to(rolling, "maxSurge", 0);
-            }
+        }
+        // Upstream's internal type cannot omit these, so they become zero under any other strategy.
+        if let Some(rolling) = object_mut(strategy, &["rollingUpdate"]) {
+            default_to(rolling, "maxUnavailable", i64::from(is_rolling));
+            default_to(rolling, "maxSurge", 0);
         }
     }
     default_to(spec, "revisionHistoryLimit", 10);

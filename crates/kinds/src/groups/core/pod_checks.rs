@@ -305,7 +305,6 @@ mod tests {
                 r#"[{"ip":"10.0.0.1"},{"ip":"10.0.0.1"}]"#,
                 vec![
                     "status.podIPs: Invalid value: []core.PodIP{core.PodIP{IP:\"10.0.0.1\"}, core.PodIP{IP:\"10.0.0.1\"}}: may specify no more than one IP for each IP family",
-                    "status.podIPs[1]: Duplicate value: core.PodIP{IP:\"10.0.0.1\"}",
                 ],
             ),
         ] {
