@@ -155,7 +155,10 @@ impl<'a> Evaluator<'a> {
         node.conjuncts.push(self.bump, conjunct);
         reopen(node);
         for (subscriber, origin) in node.each(|details| &details.subscribers) {
-            self.defer(subscriber, origin, Work::Term(conjunct.term))?;
+            // A struct that embeds its own field feeds itself. Only the conjunct's trail shows when that repeats.
+            let feeds_itself = node.containers().any(|container| container.is(subscriber));
+            let trail = conjunct.origin.trail.filter(|_| feeds_itself).or(origin.trail);
+            self.defer(subscriber, Origin { trail, ..origin }, Work::Term(conjunct.term))?;
             advance(&subscriber.progress);
             reopen(subscriber);
         }
