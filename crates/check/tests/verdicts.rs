@@ -179,7 +179,7 @@ fn applications_are_rendered_and_templates_are_compiled() {
     };
     expect(application("a", "image: i"), &[]);
     expect(application("a", ""), &["image"]);
-    expect(application("a.b", "image: i"), &["4 Warning rendered Deployment a.b", "4 Error rendered Deployment a.b"]);
+    expect(application("a.b", "image: i"), &["4 Error rendered Deployment a.b"]);
     let head = "apiVersion: capsule.clastix.io/v1beta2\nkind: TenantResource\nmetadata: {name: a}";
     expect(
         check(&[&format!("{head}\nspec: {{resources: [{{generators: [{{template: '{{{{ nope }}}}'}}]}}]}}")]),

@@ -169,7 +169,7 @@ mod tests {
             assert!(read(entry).unwrap_err().contains(wrong), "{entry}");
         }
         let exec = read(
-            "{command: bin/a, args: [x], env: [{name: N, value: v}], apiVersion: client.authentication.k8s.io/v1beta1}",
+            "{command: bin/a, args: [x], env: [{name: NAME, value: v}], apiVersion: client.authentication.k8s.io/v1beta1}",
         );
         let exec = exec.unwrap();
         assert_eq!((exec.command.to_str(), exec.args.len(), exec.env.len()), (Some("bin/a"), 1, 1));
