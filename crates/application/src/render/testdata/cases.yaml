@@ -1,6 +1,9 @@
 # Each case is a component `c` of an Application `app`. `component` is its template (by default the one below), and each
-# item of `traits` is the template of a trait. The results in `expected.json` are model-written from KubeVela's source; they
-# were not recorded from KubeVela.
+# item of `traits` is the template of a trait. `expected.json` was recorded with the Go packages that KubeVela uses for
+# patches, status, schemas and hashes. Three results differ from the recorded ones on purpose:
+# - key-path: KubeVela patches the wrong item if an earlier item lacks the key.
+# - key-alternatives: KubeVela adds a duplicate of an item that has both keys.
+# - schema: KubeVela omits the types in `oneOf`, and writes `additionalProperties: {}` for an open struct.
 component: |
   parameter: {size: *2 | int, mode: *"slow" | "fast"}
   output: {
@@ -61,12 +64,14 @@ cases:
         kept: {apiVersion: "v1", kind: "ConfigMap", metadata: name: "kept", data: context.outputs.extra.data}
       }
   reported-errors: {traits: ['errs: [if context.output.spec.size < 3 {"too small"}]']}
+  generated-names:
+    traits: ['outputs: unnamed: {apiVersion: "test.example/v1", kind: "Thing", spec: {a: [1, 1.5, true, "s", {}], b: []}}']
   context:
     properties: {a: "<b>"}
     component: |
       output: {apiVersion: "test.example/v1", kind: "Thing"}
       output: spec: {
-        for key in ["name", "namespace", "appName", "appRevision", "appRevisionNum", "cluster", "replicaKey",
+        for key in ["name", "namespace", "appName", "appRevision", "appRevisionNum", "revision", "cluster", "replicaKey",
           "publishVersion", "workflowName"] {(key): context[key]}
         minor: context.clusterVersion.minor
       }
