@@ -12,13 +12,13 @@ import urllib.request
 
 FLAGS = """# Commands and flags
 
-This page is what `stanchion help` says. A test compares the two.
+This page is generated from `stanchion help`.
 """
 
 METRICS = """# Metrics
 
-What `/metrics` of a server can have, in the text form of Prometheus. Names are upstream's where upstream has the same thing, so that
-dashboards made for kube-apiserver show something. A test compares this page with a running server.
+The server exposes these Prometheus metrics at `/metrics`. Where kube-apiserver has an equivalent metric, the name is the same.
+This page is generated from a running server.
 
 | metric | type | labels | meaning |
 |---|---|---|---|
@@ -26,7 +26,11 @@ dashboards made for kube-apiserver show something. A test compares this page wit
 
 
 # What only some servers have: name, type, labels, meaning.
-ELSEWHERE = [("etcd_request_duration_seconds", "histogram", "`operation`, `type`", "Time that etcd took, by what it was asked (with `--storage etcd://…`).")]
+ELSEWHERE = [
+    ("etcd_request_duration_seconds", "histogram", "`operation`, `type`", "Latency of etcd requests (with `--storage etcd://…`)."),
+    ("controller_runtime_reconcile_errors_total", "counter", "`controller`", "Failed reconciles; absent until one fails."),
+    ("stanchion_watch_errors_total", "counter", "`resource`", "Failed lists and watches; absent until one fails."),
+]
 
 
 def guard(resources):
@@ -142,6 +146,7 @@ def metrics(stanchion):
     rows = [
         f"| `{name}` | {kinds[name]} | {', '.join(f'`{label}`' for label in sorted(labels.get(name, ())))} | {meanings.get(name, '')} |"
         for name in kinds
+        if name not in (row[0] for row in ELSEWHERE)
     ]
     rows += [f"| `{name}` | {kind} | {labels} | {meaning} |" for name, kind, labels, meaning in ELSEWHERE]
     return METRICS + "\n".join(sorted(rows)) + "\n"

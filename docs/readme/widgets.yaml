@@ -16,8 +16,8 @@ spec:
         properties:
           spec:
             type: object
-            description: What is wanted.
+            description: The desired state.
             properties:
-              size: {type: integer, description: How large it is.}
+              size: {type: integer, description: The number of parts.}
               max: {type: integer}
             x-kubernetes-validations: [{rule: self.size <= self.max, message: size must not exceed max}]

@@ -1,4 +1,0 @@
-apiVersion: example.com/v1
-kind: Widget
-metadata: {name: small}
-spec: {size: 5, max: 20}
