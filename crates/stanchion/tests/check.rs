@@ -27,7 +27,7 @@ fn variants(object: &Value) -> Vec<Value> {
 #[tokio::test]
 async fn verdicts_equal_those_of_a_dry_run() {
     let flags = ["--disable-admission-plugins=ServiceAccount", "--service-cluster-ip-range=10.0.0.0/12,fd00::/108"];
-    let server = compat::Server::start(Path::new(PROGRAM), &flags).unwrap();
+    let server = compat::server::Server::start(Path::new(PROGRAM), &flags).unwrap();
     let client = Client::new(Arc::new(Connection::new(&Kubeconfig::read(&server.kubeconfig, None).unwrap()).unwrap()));
     let list = yaml::parse(include_bytes!("../../../compat/every-kind.yaml")).unwrap();
     let (file, dry_run) =

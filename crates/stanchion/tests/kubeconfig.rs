@@ -21,13 +21,13 @@ const ADMIN: &str = "token: admintoken";
 const GET: &str = "ownership namespace default";
 
 struct Fixture {
-    server: compat::Server,
+    server: compat::server::Server,
     runtime: tokio::runtime::Runtime,
 }
 
 impl Fixture {
     fn new(flags: &[&str]) -> Self {
-        let server = compat::Server::start(Path::new(PROGRAM), flags).unwrap();
+        let server = compat::server::Server::start(Path::new(PROGRAM), flags).unwrap();
         Fixture { server, runtime: tokio::runtime::Runtime::new().unwrap() }
     }
 
