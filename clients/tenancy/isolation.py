@@ -4,7 +4,22 @@ import itertools
 from collections.abc import Iterator
 from typing import Any
 
-from cluster import APPLY, MERGE, TENANT, Cluster, Json, Response, binding, eventually, new, path, pod, replication, stanchion, user
+from cluster import (
+    APPLY,
+    MERGE,
+    TENANT,
+    Cluster,
+    Json,
+    Response,
+    binding,
+    eventually,
+    new,
+    path,
+    pod,
+    replication,
+    stanchion,
+    user,
+)
 
 
 def writes(c: Cluster, actor: str, target: Json, subresource: str) -> Iterator[tuple[str, Response]]:

@@ -2,7 +2,17 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Cluster, Json, binding, eventually, new, path, pod, replication, user
+from cluster import (
+    Cluster,
+    Json,
+    binding,
+    eventually,
+    new,
+    path,
+    pod,
+    replication,
+    user,
+)
 
 
 def admitted(c: Cluster, actor: str, objects: list[Json]) -> list[Json]:

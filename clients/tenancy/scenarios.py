@@ -7,7 +7,17 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from cluster import TENANT, TIMEOUT, Cluster, Json, eventually, new, pod, replication, user
+from cluster import (
+    TENANT,
+    TIMEOUT,
+    Cluster,
+    Json,
+    eventually,
+    new,
+    pod,
+    replication,
+    user,
+)
 
 RECORDED = pathlib.Path(__file__).with_name("scenarios.json")
 Observations = Iterator[tuple[str, Callable[[], Any]]]

@@ -38,9 +38,9 @@ fn cases(lines: &str) -> Vec<Case> {
     out
 }
 
-fn render(case: &Case) -> Result<String, String> {
+fn render(case: &Case, functions: Functions) -> Result<String, String> {
     let settings = Settings { missing_key: case.missing, ..Settings::default() };
-    let template = Template::parse("t", &case.text, Functions::Go).map_err(|e| e.to_string())?;
+    let template = Template::parse("t", &case.text, functions).map_err(|e| e.to_string())?;
     template.render(&Data::from(&case.data), &settings).map_err(|e| e.to_string())
 }
 
@@ -50,10 +50,20 @@ fn templates_give_what_they_give_in_go() {
         Ok(path) => std::fs::read_to_string(path).unwrap(),
         Err(_) => include_str!("golden/go.jsonl").to_owned(),
     };
-    let cases = cases(&lines);
+    check(&lines, Functions::Go);
+}
+
+/// The answers were recorded from Sprout 1.0.3 with its Sprig compatibility layer, as Capsule uses it.
+#[test]
+fn functions_give_what_they_give_in_sprout() {
+    check(include_str!("golden/sprout.jsonl"), Functions::Sprig);
+}
+
+fn check(lines: &str, functions: Functions) {
+    let cases = cases(lines);
     let mut wrong = 0;
     for case in &cases {
-        let got = render(case);
+        let got = render(case, functions);
         if got != case.expected {
             wrong += 1;
             if wrong <= 60 {
