@@ -27,10 +27,15 @@ pub fn mutating_webhooks(user: &str, authenticates: bool) -> Vec<Value> {
 /// Returns the validating webhooks. `user` is the manager's user name.
 pub fn validating_webhooks(user: &str) -> Vec<Value> {
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
-    // Finalizers can be removed while the manager is down.
+    // Finalizers can be removed from an invalid object.
     let is_live = condition("not-terminating", "!has(object.metadata.deletionTimestamp)".to_owned());
-    vec![
+    let mut webhooks = vec![
         webhook("applications", writes, vec![not_the_manager(user), is_live.clone()]),
         webhook("definitions", definitions::writes(), vec![not_the_manager(user), is_live]),
-    ]
+    ];
+    // The controller validates again before it applies anything, so an outage need not block writes.
+    for webhook in &mut webhooks {
+        webhook.set_at(&["failurePolicy"], "Ignore".into());
+    }
+    webhooks
 }
