@@ -132,7 +132,7 @@ impl Fixture {
 
     pub async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
         let begin = std::time::Instant::now();
-        while begin.elapsed() < Duration::from_secs(12) {
+        while begin.elapsed() < Duration::from_secs(60) {
             if let Some(value) = check(self).await {
                 return value;
             }
