@@ -149,10 +149,10 @@ impl<'a> Run<'a> {
     /// Creates an object, or updates it if it is built in or appears twice.
     fn store(&self, object: &'a Value) -> Verdict {
         let verdict = self.submit(object, Mode::Store);
-        match self.sandbox.resource(object) {
-            Some(resource) if verdict.already_exists => self.sandbox.patch(&resource, object, Mode::Store),
-            _ => verdict,
-        }
+        let Some(resource) = self.sandbox.resource(object).filter(|_| verdict.already_exists) else { return verdict };
+        let update = self.sandbox.patch(&resource, object, Mode::Store);
+        // Two classes of one name are usually meant for different clusters. Two CRDs must agree on their objects.
+        if is_crd(object) { update } else { verdict }
     }
 
     fn submit(&self, object: &'a Value, mode: Mode) -> Verdict {
