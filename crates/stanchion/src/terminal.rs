@@ -39,7 +39,7 @@ pub enum Output {
     Json,
     /// YAML
     Yaml,
-    /// What kubectl takes as the name of an object
+    /// Resource and name, as kubectl accepts them
     Name,
 }
 

@@ -50,7 +50,7 @@ pub struct Args {
 enum Output {
     /// YAML with the managers in comments, or a line for each field
     Text,
-    /// JSON for programs
+    /// Machine-readable JSON
     Json,
 }
 

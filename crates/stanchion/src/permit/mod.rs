@@ -22,14 +22,14 @@ pub struct Args {
     #[command(flatten)]
     cluster: ClusterArgs,
 
-    /// Form of the output [default: text for people]
+    /// Output format [default: human-readable text]
     #[arg(short, long, value_enum, value_name = "FORMAT", global = true)]
     output: Option<Output>,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Ask for what a template offers
+    /// Request a permit from a template
     Request {
         /// Template: NAME, or KIND/NAME with the kind ResourcePermitTemplate (rpt) or GlobalResourcePermitTemplate (grpt)
         template: String,
@@ -59,12 +59,12 @@ enum Command {
         #[arg(short, long)]
         watch: bool,
     },
-    /// Show what a permit would do: who asks for what, the rendered objects, and how they differ from the cluster's
+    /// Show a permit's request, its rendered objects, and a diff against the cluster
     #[command(visible_alias = "describe")]
     Review {
         /// Name of the permit
         name: String,
-        /// Show what secrets hold
+        /// Show Secret values
         #[arg(long)]
         show_secrets: bool,
     },
@@ -82,7 +82,7 @@ enum Command {
         /// When they begin, in RFC 3339
         #[arg(long, value_name = "TIME")]
         start_time: Option<String>,
-        /// How long they are kept after their end; such as 7d
+        /// Retention period after expiry, such as 7d
         #[arg(long, value_name = "DURATION")]
         keep_for: Option<String>,
         #[command(flatten)]

@@ -18,7 +18,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 #[derive(Debug, ClapArgs)]
 #[group(skip)]
 pub struct Args {
-    /// Audit policy (audit.k8s.io/v1): what is written of which requests
+    /// Audit policy file (audit.k8s.io/v1)
     #[arg(long, value_name = "FILE", env = "STANCHION_AUDIT_POLICY_FILE")]
     audit_policy_file: Option<PathBuf>,
 
@@ -30,11 +30,11 @@ pub struct Args {
     #[arg(long, value_name = "MEGABYTES", default_value_t = 100, env = "STANCHION_AUDIT_LOG_MAXSIZE")]
     audit_log_maxsize: u64,
 
-    /// How many older audit logs are kept; 0 for all
+    /// Number of rotated audit logs to retain; 0 retains all
     #[arg(long, value_name = "NUMBER", default_value_t = 0, env = "STANCHION_AUDIT_LOG_MAXBACKUP")]
     audit_log_maxbackup: usize,
 
-    /// For how many days older audit logs are kept; 0 for ever
+    /// Days to retain rotated audit logs; 0 means no limit
     #[arg(long, value_name = "DAYS", default_value_t = 0, env = "STANCHION_AUDIT_LOG_MAXAGE")]
     audit_log_maxage: u16,
 

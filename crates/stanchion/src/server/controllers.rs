@@ -6,7 +6,7 @@ use clap::ValueEnum;
 /// Whether workloads do something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Workloads {
-    /// They are kept as they are; nothing is made of them
+    /// Workloads are stored but not reconciled
     Off,
     /// Their controllers run: a Deployment gets its ReplicaSets and Pods, which wait for a scheduler
     Controllers,

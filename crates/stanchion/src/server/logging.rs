@@ -10,7 +10,7 @@ use tracing_subscriber::reload::Handle;
 /// How log lines look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// A line for people, coloured on a terminal
+    /// Human-readable lines, coloured on a terminal
     Text,
     /// A JSON object a line
     Json,
