@@ -90,8 +90,11 @@ impl RequestInfo {
             rest: Vec::new(),
             watch_path: false,
         };
-        // The path is decoded first, so no part of it contains a slash.
-        let parts: Vec<String> = info.path.trim_matches('/').split('/').map(str::to_owned).collect();
+        // As upstream, `%2F` separates segments, except where that could turn a name into a whole collection to delete.
+        let parts: Vec<String> = match *method {
+            Method::DELETE => path.trim_matches('/').split('/').map(percent_decoded).collect(),
+            _ => info.path.trim_matches('/').split('/').map(str::to_owned).collect(),
+        };
         let mut parts = parts.into_iter().peekable();
         let minimum = match parts.next().as_deref() {
             Some("api") => 2,
