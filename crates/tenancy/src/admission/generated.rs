@@ -9,10 +9,17 @@ use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 
+/// The built-in resources that the controllers generate in namespaces.
+const GENERATED: [&str; 4] = ["limitranges", "networkpolicies", "resourcequotas", "rolebindings"];
+
 pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
     let is_generated =
         [request.old, object].into_iter().flatten().any(|object| object.label(MANAGED_BY) == Some(CONTROLLER));
     if !is_generated || request.namespace.is_empty() && request.group != GROUP || shared.is_controller(request.user) {
+        return Ok(());
+    }
+    // A stray label on a kind that is never generated must not make the object undeletable.
+    if object.is_none() && request.group != GROUP && !GENERATED.contains(&request.resource) {
         return Ok(());
     }
     let terminating =
