@@ -273,5 +273,5 @@ async fn a_value_that_explodes_is_an_error() {
     );
     bind(&f, "p", &rest).await;
     let (code, message) = f.message("POST", MAPS, r#"{"metadata":{"name":"m"}}"#).await;
-    assert!(code == 403 && message.ends_with("the value is too large"), "{message}");
+    assert!(code == 403 && message.contains("the value is too large (limit: "), "{message}");
 }

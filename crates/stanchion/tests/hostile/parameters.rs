@@ -76,7 +76,7 @@ async fn absurd_parameters_are_refused_or_passed_over() {
             {
                 requests.push(Request::new("GET", format!("{place}?{name}={value}")));
                 let end = if name == "timeoutSeconds" { "" } else { "&timeoutSeconds=-5" };
-                if !(name == "timeoutSeconds" && !matches!(value, "-1" | "garbage" | "1.5" | "null" | "%zz")) {
+                if !(name == "timeoutSeconds" && !matches!(value, "-1" | "garbage" | "1.5" | "null")) {
                     requests.push(Request::new("GET", format!("{place}?watch=1&{name}={value}{end}")));
                 }
             }
