@@ -29,6 +29,8 @@ const MAX_ANCHORED: usize = 2_000_000;
 
 /// How many repeated keys are complained about.
 const MAX_REPEATED: usize = 1000;
+/// How many events after an invalid value are searched for a syntax error.
+const MAX_LOOKAHEAD: usize = 10_000;
 
 /// Reads the first document of a text. Of repeated keys the last one wins.
 pub fn parse(text: &[u8]) -> Result<Value, String> {
@@ -191,7 +193,11 @@ impl<'t> Reader<'t> {
     fn document(&mut self) -> Result<Value, String> {
         self.build().or_else(|error| {
             // As in Go, a syntax error takes precedence over an invalid key or value before it.
-            while !error.starts_with("yaml: ") && self.events.next()?.is_some() {}
+            for _ in 0..MAX_LOOKAHEAD {
+                if error.starts_with("yaml: ") || self.events.next()?.is_none() {
+                    break;
+                }
+            }
             Err(error)
         })
     }
