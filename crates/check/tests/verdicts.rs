@@ -169,8 +169,8 @@ fn upgrades_are_validated_as_updates() {
     expect(upgrade(&[CRD], &[&renamed]), &["status.storedVersions", "the storage version v1 was removed"]);
     expect(upgrade(&[CRD], &[CONFIG_MAP]), &["Warning the CRD is no longer in the files"]);
     expect(check(&[CRD, &CRD.replace("Namespaced", "Cluster")]), &["spec.scope"]);
-    let class = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: a}, provisioner: one}";
-    expect(check(&[class, &class.replace("one", "other")]), &[]);
+    let class = "{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: a}, provisioner: first}";
+    expect(check(&[class, &class.replace("first", "second")]), &[]);
 }
 
 #[test]

@@ -53,6 +53,8 @@ async fn verdicts_equal_those_of_a_dry_run() {
             let namespace = if resource.namespaced { "default" } else { "" };
             let expected = client.api(&resource).create_with(namespace, variant, &dry_run).await.err();
             rejected += usize::from(expected.is_some());
+            // Printed metadata ends with the client's name and the time.
+            let errors: Vec<&str> = errors.iter().filter_map(|error| error.split("ManagedFields:").next()).collect();
             let agrees = match &expected {
                 None => errors.is_empty(),
                 Some(expected) => errors.first().is_some_and(|error| expected.to_string().contains(error)),
