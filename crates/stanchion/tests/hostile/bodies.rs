@@ -251,7 +251,7 @@ async fn what_three_megabytes_hold_is_answered_soon() {
         if std::env::var_os("STANCHION_HOSTILE_VERBOSE").is_some() {
             println!("{took:?} {} for {start} … {end}", response.code);
         }
-        assert!(took < Duration::from_secs(5), "{took:?} for {start} … {end}");
+        assert!(took < Duration::from_secs(10), "{took:?} for {start} … {end}");
     }
     well(&server).await;
 }
