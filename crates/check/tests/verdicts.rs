@@ -188,3 +188,10 @@ fn applications_are_rendered_and_templates_are_compiled() {
         &["\"nope\" not defined"],
     );
 }
+
+#[test]
+fn an_empty_select_policy_is_rejected_instead_of_defaulted() {
+    let head = "apiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: a}";
+    let spec = "maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: a}, behavior: {scaleUp: {selectPolicy: ''}}";
+    expect(check(&[&format!("{head}\nspec: {{{spec}}}")]), &["selectPolicy: Unsupported value: \"\""]);
+}

@@ -3,7 +3,7 @@
 mod convert;
 mod rules;
 
-use crate::read::{Read, default_text, default_to, object_mut};
+use crate::read::{Read, default_to, object_mut};
 use crate::resource::{Column, Conversion, Generation, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
@@ -81,7 +81,7 @@ fn default_behavior(behavior: &mut Value) {
         if direction == "scaleUp" {
             default_to(rules, "stabilizationWindowSeconds", 0);
         }
-        default_text(rules, "selectPolicy", "Max");
+        default_to(rules, "selectPolicy", "Max");
         default_to(rules, "policies", Value::Array(policies));
     }
 }
