@@ -269,7 +269,7 @@ impl Controller {
     }
 }
 
-/// Says in the status what is known of the version before its workflow is looked at.
+/// Records the version in the status before its workflow runs.
 fn announce(declared: &Declared, status: &mut Status) {
     let revision = &declared.revision;
     status.done("Parsed");

@@ -48,7 +48,7 @@ pub trait Renderer: Send + Sync {
     ///
     /// # Errors
     ///
-    /// In words for whoever wrote the definition or the parameters; with the place.
+    /// The cause and its location in the definition or the parameters.
     fn fill(&self, place: &str, tree: &Value, parameter: &Value, context: &Value) -> Result<Value, String>;
 }
 
