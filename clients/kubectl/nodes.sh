@@ -58,11 +58,11 @@ k run seen --image=nginx >/dev/null
 works "events are watched" soon grep -q event/seen "$work/events"
 says "describe shows events" 'Events:.*Successfully assigned default/seen' sh -c "'$KUBECTL' wait pod/seen --for=condition=Ready >/dev/null; '$KUBECTL' describe pod seen"
 
-no_nodes='this server connects to no nodes'
+no_nodes='connecting to nodes is not supported'
 refused "logs" "Get \"https://node-[1-3]:10250/containerLogs/default/seen/seen\".*$no_nodes" k logs seen
 refused "logs that follow" "$no_nodes" k logs -f seen --tail=5 --timestamps
 refused "logs of a deployment" "$no_nodes" k logs deployment/web
-refused "logs of the last run" 'previous terminated container "seen" in pod "seen" not found|connects to no nodes' k logs seen --previous
+refused "logs of the last run" 'previous terminated container "seen" in pod "seen" not found|connecting to nodes is not supported' k logs seen --previous
 refused "logs of no container" 'container none is not valid for pod seen' k logs seen -c none
 refused "exec" "$no_nodes" k exec seen -- true
 refused "exec in a deployment" "$no_nodes" k exec deployment/web -- true

@@ -28,7 +28,7 @@ impl Converter for NoConverter {
     ) -> Pin<Box<dyn Future<Output = Result<Value, String>> + Send + 'a>> {
         let text = |key: &str| object.str_at(&[key]).unwrap_or_default();
         let message = format!(
-            "conversion webhook for {}, Kind={} failed: this server calls no webhooks",
+            "conversion webhook for {}, Kind={} failed: webhooks are disabled on this server",
             text("apiVersion"),
             text("kind")
         );

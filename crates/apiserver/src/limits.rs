@@ -66,7 +66,7 @@ impl Turnstiles {
         let side = |most: usize| (most > 0).then(|| Arc::new(Turnstile { most, ..Turnstile::default() }));
         let waits = Histograms::new(
             "apiserver_flowcontrol_request_wait_duration_seconds",
-            "How long requests waited that had to wait.",
+            "Time that queued requests spent waiting, in seconds.",
             NONE,
             &["execute", "flow_schema", "priority_level"],
             &WAITS,

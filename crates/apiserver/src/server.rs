@@ -104,7 +104,7 @@ pub enum StartError {
     #[error(transparent)]
     Read(#[from] store::ReadError),
     /// The objects that every cluster has cannot be made.
-    #[error("the first objects cannot be made: {0}")]
+    #[error("failed to create the bootstrap objects: {0}")]
     Objects(String),
 }
 

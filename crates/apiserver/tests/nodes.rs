@@ -224,7 +224,7 @@ async fn a_node_asks_for_tokens_that_its_pods_need() {
         let (code, message) = send(&f, "POST", TOKEN, &body).await;
         if why.is_empty() {
             // The server of this test signs no tokens; that it comes to say so is enough.
-            assert!(code == 500 && message.contains("signs no tokens"), "{name}: {code} {message}");
+            assert!(code == 500 && message.contains("token signing is not configured"), "{name}: {code} {message}");
         } else {
             assert!(code == 403 && message.contains(why), "{name}: {code} {message}");
         }

@@ -57,7 +57,7 @@ fn written(value: &Cel<'_>, left: &mut usize, depth: usize) -> Result<Value, Str
         Cel::Map(map) => {
             let mut members = Members::new();
             for (key, member) in map.iter() {
-                let key = key.as_str().ok_or("a key is no string")?.to_owned();
+                let key = key.as_str().ok_or("map keys must be strings")?.to_owned();
                 budget::charge_bytes(budget::NODE_BYTES + key.len())?;
                 members.insert(key.as_str(), written(&member.map_err(|e| e.to_string())?, left, depth + 1)?);
             }
@@ -65,7 +65,7 @@ fn written(value: &Cel<'_>, left: &mut usize, depth: usize) -> Result<Value, Str
         }
         Cel::Optional(Some(value)) => written(value, left, depth + 1)?,
         Cel::Optional(None) => Value::Null,
-        other => return Err(format!("a value of type {} has no JSON", &*other.type_name())),
+        other => return Err(format!("cannot convert a value of type {} to JSON", &*other.type_name())),
     })
 }
 

@@ -28,7 +28,7 @@ pub struct Unprintable;
 
 impl fmt::Display for Unprintable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("expression cannot be written as text")
+        f.write_str("failed to format the expression")
     }
 }
 

@@ -166,7 +166,7 @@ impl<'a> Run<'a> {
             Some(Ok(old))
                 if needs_webhook && [old, object].iter().any(|o| type_of(o).1 != resource.storage.version) =>
             {
-                "it needs the conversion webhook".to_owned()
+                "the conversion webhook is required".to_owned()
             }
             Some(Ok(old)) => return self.sandbox.patch(&resource, &upgrade::patch(old, object), mode),
         };

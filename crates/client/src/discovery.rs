@@ -37,7 +37,7 @@ impl Discovery {
 /// The resources (not their subresources) of an `APIResourceList`.
 fn read(list: &Value, group: &str, version: &str) -> Result<Vec<Resource>> {
     let items = list.get("resources").and_then(Value::as_array);
-    let items = items.ok_or_else(|| Error::Content("discovery gave no resources".to_owned()))?;
+    let items = items.ok_or_else(|| Error::Content("discovery returned no resources".to_owned()))?;
     let text = |item: &Value, key: &str| item.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     let resources = items.iter().filter(|item| !text(item, "name").contains('/')).map(|item| Resource {
         group: group.to_owned().into(),

@@ -91,21 +91,19 @@ impl Queues {
         type Number<'a> = &'a dyn Fn(&Measures) -> String;
         type Histogram = (&'static str, &'static str, fn(&Measures) -> Times);
         let simple: [(&str, &str, &str, Number<'_>); 5] = [
-            ("workqueue_adds_total", "counter", "Keys that came into a queue.", &|m| m.adds.to_string()),
-            ("workqueue_depth", "gauge", "Keys that are ready to be worked on.", &|m| m.depth.to_string()),
-            ("workqueue_retries_total", "counter", "How often a key was to come back later.", &|m| {
-                m.retries.to_string()
-            }),
+            ("workqueue_adds_total", "counter", "Keys added to the work queue.", &|m| m.adds.to_string()),
+            ("workqueue_depth", "gauge", "Keys waiting in the work queue.", &|m| m.depth.to_string()),
+            ("workqueue_retries_total", "counter", "Retries scheduled by the work queue.", &|m| m.retries.to_string()),
             (
                 "workqueue_unfinished_work_seconds",
                 "gauge",
-                "Time for which what is being worked on now is, all together.",
+                "Total running time of all reconciles in progress, in seconds.",
                 &|m| seconds(m.unfinished),
             ),
             (
                 "workqueue_longest_running_processor_seconds",
                 "gauge",
-                "Time for which what is being worked on the longest is.",
+                "Running time of the longest reconcile in progress, in seconds.",
                 &|m| seconds(m.longest),
             ),
         ];
@@ -116,10 +114,8 @@ impl Queues {
             }
         }
         let times: [Histogram; 2] = [
-            ("workqueue_queue_duration_seconds", "Time for which keys were ready before they were worked on.", |m| {
-                m.waited
-            }),
-            ("workqueue_work_duration_seconds", "Time for which keys were worked on.", |m| m.worked),
+            ("workqueue_queue_duration_seconds", "Time that a key waited in the work queue, in seconds.", |m| m.waited),
+            ("workqueue_work_duration_seconds", "Time spent processing a key, in seconds.", |m| m.worked),
         ];
         for (name, help, times) in times {
             _ = writeln!(out, "# HELP {name} {help}\n# TYPE {name} histogram");

@@ -73,7 +73,7 @@ impl Watch {
             "DELETED" => Ok(WatchEvent::Deleted(object)),
             "BOOKMARK" => Ok(WatchEvent::Bookmark(object.meta_str("resourceVersion").to_owned())),
             "ERROR" => Err(status_of_value(500, &object).into()),
-            other => Err(Status::new(500, "", format!("a watch sent an event of type {other:?}")).into()),
+            other => Err(Status::new(500, "", format!("unexpected watch event type {other:?}")).into()),
         }
     }
 }

@@ -122,7 +122,7 @@ impl Client {
             Ok(outcome) => outcome,
             Err(_) => {
                 self.sender = None;
-                Err(format!("no answer to {} {} within {PATIENCE:?}", request.method, request.path))
+                Err(format!("no response to {} {} within {PATIENCE:?}", request.method, request.path))
             }
         }
     }

@@ -36,7 +36,7 @@ pub async fn replay(target: &Target, cases: Vec<Case>, jobs: usize) -> Vec<Outco
                 let Some((place, case)) = queue.lock().await.pop_front() else { return outcomes };
                 let differences = match run(&mut client, &case, &hooks).await {
                     Ok(differences) => differences,
-                    Err(error) => vec![format!("the case broke off: {error}")],
+                    Err(error) => vec![format!("the case was aborted: {error}")],
                 };
                 outcomes.push((place, Outcome { id: case.id.clone(), about: case.about.clone(), differences }));
             }
@@ -294,7 +294,7 @@ pub(crate) fn difference(path: &str, want: &Value, got: &Value, out: &mut Vec<St
                 }
             }
             for (key, value) in b.iter().filter(|(k, _)| !a.contains_key(k)) {
-                out.push(format!("{path}.{key}: not wanted {}", short(value)));
+                out.push(format!("{path}.{key}: unexpected {}", short(value)));
             }
         }
         (Value::Array(a), Value::Array(b)) => {
@@ -305,7 +305,7 @@ pub(crate) fn difference(path: &str, want: &Value, got: &Value, out: &mut Vec<St
                 out.push(format!("{path}[{i}]: missing {}", short(value)));
             }
             for (i, value) in b.iter().enumerate().skip(a.len()) {
-                out.push(format!("{path}[{i}]: not wanted {}", short(value)));
+                out.push(format!("{path}[{i}]: unexpected {}", short(value)));
             }
         }
         (a, b) if a == b => {}

@@ -88,7 +88,9 @@ impl Server {
         loop {
             match self.child.try_wait().map_err(|e| e.to_string())? {
                 Some(status) => return Ok(status.success()),
-                None if start.elapsed() > patience => return Err(format!("it still runs after {patience:?}")),
+                None if start.elapsed() > patience => {
+                    return Err(format!("the server is still running after {patience:?}"));
+                }
                 None => std::thread::sleep(Duration::from_millis(5)),
             }
         }
@@ -151,9 +153,9 @@ fn spawn(program: &Path, folder: &Path, flags: &[String], listen: &str) -> Resul
         .stdout(Stdio::piped())
         .spawn()
         .map_err(|e| format!("{}: {e}", program.display()))?;
-    let stdout = child.stdout.take().ok_or("the server's output is not there")?;
+    let stdout = child.stdout.take().ok_or("failed to capture the server's output")?;
     let mut lines = BufReader::new(stdout).lines();
-    let mut next = || lines.next().and_then(Result::ok).ok_or("the server ended before it was ready");
+    let mut next = || lines.next().and_then(Result::ok).ok_or("the server exited before it was ready");
     let url = next()?.split(" on ").nth(1).and_then(|s| s.split(' ').next()).unwrap_or_default().to_owned();
     next()?;
     Ok((child, url))

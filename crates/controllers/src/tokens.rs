@@ -120,7 +120,7 @@ impl Tokens {
     fn sign(&self, secret: &Value, uid: &str) -> Result<String> {
         let name = secret.annotation(ACCOUNT).unwrap_or_default().to_owned();
         let tokens = self.context.server().tokens();
-        let accounts = tokens.accounts.as_ref().ok_or_else(|| Error::Content("tokens cannot be signed".to_owned()))?;
+        let accounts = tokens.accounts.as_ref().ok_or_else(|| Error::Content("failed to sign a token".to_owned()))?;
         let account = Bound { name, uid: uid.to_owned() };
         let signed = accounts.sign_legacy(secret.namespace(), &account, secret.name());
         signed.map_err(|e| Error::Content(e.to_string()))

@@ -66,7 +66,7 @@ impl Work<'_> {
             let now = shared.now();
             if let Some(until) = index.is_fought_over(&key, now) {
                 item.state.ready = Some(false);
-                item.state.message = "another actor changes this object back again and again".to_owned();
+                item.state.message = "another actor keeps reverting this object".to_owned();
                 let wait = Duration::try_from(until.duration_since(now)).unwrap_or(SOON);
                 return Done { fought_over: true, retry_after: Some(wait), ..Done::kept(item, 0) };
             }
@@ -241,7 +241,7 @@ impl Work<'_> {
         }
         *writes += 1;
         if self.creation(target, desired, Some(written)) == Creation::Merge {
-            let error = Error::Content(format!("{} was made by another at the same time", item.identity));
+            let error = Error::Content(format!("{} was created concurrently by another actor", item.identity));
             return Attempt::Again(error);
         }
         let message = format!("object ({}) exists and cannot be adopted", item.identity);

@@ -62,7 +62,10 @@ pub fn adopt(live: Option<&Value>, target: Target<'_>, creation: Creation, rival
         return Ok(true);
     }
     if live.label(tracking::MANAGED_BY) == Some(tracking::OF_ANOTHER) {
-        return Err(format!("object {} is kept by another controller and cannot be adopted", Described(target.item)));
+        return Err(format!(
+            "object {} is managed by another controller and cannot be adopted",
+            Described(target.item)
+        ));
     }
     let was_adopted = target.item.state.last_apply.is_some() && managed::applied(live, target.manager).is_some();
     match creation {
@@ -153,7 +156,7 @@ pub fn release(
     let created = is_created(live, target, rivals);
     let deleting = live.at(&["metadata", "deletionTimestamp"]).is_some();
     match (heirs, deletion(item, parent)) {
-        (Heirs::Waiting, Deletion::Remove) => Release::Wait("waiting for another parent to take the object over"),
+        (Heirs::Waiting, Deletion::Remove) => Release::Wait("waiting for another parent to adopt the object"),
         (Heirs::Holding, Deletion::Remove) => {
             Release::Disown { operations: tracking::reprotect(live, parent, false, family_protects), fields: true }
         }

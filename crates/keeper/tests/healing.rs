@@ -128,7 +128,7 @@ async fn a_fight_is_reported_and_slowed_down() {
         }
         assert_eq!((outcome.fought_over.len(), outcome.apply_failures), (1, 1));
         assert!(outcome.retry_after.unwrap() <= Duration::from_secs(300));
-        assert_eq!(healing.recorded.state("a").2, "another actor changes this object back again and again");
+        assert_eq!(healing.recorded.state("a").2, "another actor keeps reverting this object");
         // When it is time, it is repaired, without anybody having to say so.
         *healing.time.lock() += SignedDuration::from_mins(20);
         healing.f.keeper.load(&parent("q"), &[]);

@@ -198,7 +198,7 @@ async fn statuses_are_written_by_reviewers_only_as_the_table_allows() {
         (&mallory, "{phase: Approved}", "\"mallory\" is not an approver"),
         (&alice, "{phase: Active}", "invalid transition from Requested to Active"),
         (&alice, "{phase: Failed}", "set by the controller only"),
-        (&alice, "{size: 5}", "only lifecycle transitions are possible"),
+        (&alice, "{size: 5}", "only lifecycle transitions are allowed"),
         (&alice, "{phase: Approved, request: {resources: []}}", "written by the controller only"),
     ] {
         let error = try_move(who, "p", status).await.unwrap_err();

@@ -124,7 +124,7 @@ async fn global_resources_select_tenants_and_know_three_scopes() {
         "scope: None\nresources:\n- rawItems: [{apiVersion: v1, kind: ConfigMap, metadata: {name: x}}]",
     ))
     .await;
-    f.ready(GTR, "", "placeless", "False", "needs a metadata.namespace").await;
+    f.ready(GTR, "", "placeless", "False", "requires metadata.namespace").await;
     // A tenant that is no longer selected loses what it got.
     f.merge("capsule.clastix.io/v1beta2/Tenant", "", "wind", "metadata: {labels: {energy: null}}").await;
     f.gone("wind-a", "cm").await;

@@ -96,7 +96,7 @@ impl JsonPatch {
             if bound > json::MAX_DEPTH {
                 bound = depth(&document);
                 if bound > json::MAX_DEPTH {
-                    return Err(Error("the document nests too deeply".into()));
+                    return Err(Error("the document is nested too deeply".into()));
                 }
             }
         }
@@ -433,7 +433,7 @@ mod tests {
         let wrap = r#"{"op":"add","path":"/b","value":{}},{"op":"move","from":"/a","path":"/b/a"},{"op":"move","from":"/b","path":"/a"}"#;
         let wrapped = |times| apply(r#"{"a":{}}"#, &format!("[{}]", vec![wrap; times].join(",")));
         assert!(wrapped(400).is_ok());
-        assert_eq!(wrapped(3000), Err("the document nests too deeply".into()));
+        assert_eq!(wrapped(3000), Err("the document is nested too deeply".into()));
     }
 
     #[test]

@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub fn parse(file: &[u8]) -> Result<Vec<Value>, String> {
     match object::yaml::parse(file)?.remove_at(&["definitions"]) {
         Some(Value::Array(all)) => Ok(all),
-        _ => Err("the file has no list of definitions".to_owned()),
+        _ => Err("the file contains no list of CRDs".to_owned()),
     }
 }
 

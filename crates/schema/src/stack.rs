@@ -22,7 +22,9 @@ pub(crate) fn with_room<R: Send>(depth: usize, work: impl FnOnce() -> R + Send) 
         match std::thread::Builder::new().stack_size(size).spawn_scoped(scope, work) {
             Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
             // Memory for the thread's stack could not be had: nothing a caller could do better.
-            Err(error) => std::panic::panic_any(format!("no thread for a deep schema: {error}")),
+            Err(error) => {
+                std::panic::panic_any(format!("failed to start a thread for a deeply nested schema: {error}"))
+            }
         }
     })
 }

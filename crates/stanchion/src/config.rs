@@ -86,7 +86,7 @@ fn flags(command: &Command, matches: &ArgMatches, file: &Path) -> Result<Vec<OsS
     let settings = match yaml::parse(text.as_bytes()).map_err(|e| fail(None, e))? {
         Value::Object(settings) => settings,
         Value::Null => return Ok(Vec::new()),
-        _ => return Err(fail(Some(1), "it has to be a mapping of flags to their values".to_owned())),
+        _ => return Err(fail(Some(1), "must be a mapping of flag names to values".to_owned())),
     };
     let mut out = Vec::new();
     for (name, value) in settings.iter() {
@@ -103,7 +103,7 @@ fn flags(command: &Command, matches: &ArgMatches, file: &Path) -> Result<Vec<OsS
             (true, _) => out.push(format!("--{name}={text}").into()),
             (false, "true") => out.push(format!("--{name}").into()),
             (false, "false") => {}
-            (false, _) => return Err(fail(line, format!("{name}: it has to be true or false"))),
+            (false, _) => return Err(fail(line, format!("{name}: must be true or false"))),
         }
     }
     Ok(out)
@@ -114,7 +114,7 @@ fn text_of(flag: &Arg, value: &Value) -> Result<String, String> {
     let scalar = |value: &Value| match value {
         Value::String(text) => Ok(text.to_string()),
         Value::Int(_) | Value::Float(_) | Value::Bool(_) => Ok(object::json::to_string(value)),
-        _ => Err("it has to be a text, a number, or true or false".to_owned()),
+        _ => Err("must be a string, a number or a boolean".to_owned()),
     };
     match value {
         Value::Array(items) if flag.get_value_delimiter().is_some() => {
@@ -163,9 +163,9 @@ mod tests {
         for (file, wanted) in [
             ("listen: a\nlissten: b\n", "FILE:2: stanchion server has no flag --lissten"),
             ("config: x\n", "FILE:1: stanchion server has no flag --config"),
-            ("fast: 7\n", "FILE:1: fast: it has to be true or false"),
-            ("listen: [a]\n", "FILE:1: listen: it has to be a text, a number, or true or false"),
-            ("- a\n", "FILE:1: it has to be a mapping of flags to their values"),
+            ("fast: 7\n", "FILE:1: fast: must be true or false"),
+            ("listen: [a]\n", "FILE:1: listen: must be a string, a number or a boolean"),
+            ("- a\n", "FILE:1: must be a mapping of flag names to values"),
         ] {
             assert_eq!(expanded(file, &[]).unwrap_err(), wanted);
         }

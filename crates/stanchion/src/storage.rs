@@ -202,7 +202,7 @@ async fn refuse_upstream(store: &Etcd, prefix: &str) -> Result<(), Error> {
     let page = store.list(&Range::prefix(ROOT), some).await?;
     match page.entries.iter().find(|entry| entry.value.starts_with(UPSTREAM)) {
         Some(entry) => Err(format!(
-            "etcd holds data of a kube-apiserver below {prefix} ({}): use a different --etcd-prefix",
+            "etcd contains kube-apiserver data under {prefix} ({}): use a different --etcd-prefix",
             entry.key
         )
         .into()),

@@ -94,10 +94,10 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.ok(&join(&f.eu, "--name eu --labels tier=prod,region=eu --alias Europe"));
     f.ok(&join(&f.us, "--name us --labels tier=prod"));
     // What cannot be joined.
-    f.fails(&join(&f.eu, "--name eu"), "there is a cluster eu already");
-    f.fails(&join(&f.eu, "--name other"), "this cluster has joined already, as eu");
-    f.fails(&join(&f.hub, "--name hub"), "this is the cluster in which the Applications are");
-    f.fails(&join(&f.us, "--name local"), "local is the cluster in which the Applications are");
+    f.fails(&join(&f.eu, "--name eu"), "cluster eu already exists");
+    f.fails(&join(&f.eu, "--name other"), "this cluster is already joined as eu");
+    f.fails(&join(&f.hub, "--name hub"), "this is the control plane cluster");
+    f.fails(&join(&f.us, "--name local"), "the name local is reserved for the control plane cluster");
     let namespace = send(&f.eu, Request::new("GET", "/api/v1/namespaces/vela-system"));
     assert_eq!(namespace.0, 200);
     let list = f.ok("cluster list -o wide");
@@ -138,9 +138,9 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.until("app status app", "Phase:     running");
 
     // Another name changes nothing that is applied.
-    assert!(f.ok("cluster rename us america").contains("cluster us is now america; 1 trackers changed"));
-    f.fails("cluster rename eu america", "there is a cluster america already");
-    f.fails(&join(&f.hub, "--name us"), "us is what cluster america was called before");
+    assert!(f.ok("cluster rename us america").contains("cluster us renamed to america; 1 ResourceTrackers updated"));
+    f.fails("cluster rename eu america", "cluster america already exists");
+    f.fails(&join(&f.hub, "--name us"), "us is a former name of cluster america");
     f.until("app status app", "one (america/default) healthy");
     let (is_up, said) = f.up("3", "--wait");
     assert!(is_up, "{said}");
@@ -168,7 +168,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.ok("app delete app");
     f.until("app status app", "Waiting for ConfigMap facts (Cluster: america");
     f.fails("cluster detach america --delete", "cluster america is unreachable");
-    assert!(f.ok("cluster detach america --orphan").contains("1 objects stay there"));
+    assert!(f.ok("cluster detach america --orphan").contains("1 objects orphaned"));
     f.until("app status app", "not found in namespace");
     f.us.restart_in_place().unwrap();
     assert_eq!(facts(&f.us).0, "3");

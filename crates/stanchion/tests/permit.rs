@@ -123,7 +123,7 @@ fn a_permit_lives_from_the_terminal() {
     f.apply(TEMPLATE);
     f.apply(PEOPLE);
     let out = f.permit("request access --name p -p name=x --reason fire --as bob --wait");
-    assert_eq!(out, "resourcepermit/p waits for review\n");
+    assert_eq!(out, "resourcepermit/p waiting for review\n");
     assert!(f.permit("list --phase requested").contains("p      access     bob         Requested   True"));
     assert_eq!(f.permit("list --phase active"), "No permits found\n");
     assert_eq!(f.permit("ls -A -o name"), "resourcepermit.capsule.clastix.io/p\n");
@@ -135,15 +135,15 @@ fn a_permit_lives_from_the_terminal() {
     for line in [
         "Requester     bob (User), groups system:authenticated\n",
         "Reason        fire\n",
-        "Lasts         30m\n",
+        "Duration      30m\n",
         "Approvers     User alice, Group ops\n",
-        "Block 0: may be there already, removed at the end, protected, taking fields from others\n",
+        "Block 0: may already exist, deleted on expiration, protected, overriding field conflicts\n",
         "change ConfigMap default/cm-x\n",
         "-   level: low\n",
         "+   level: high\n",
         "+   by: bob\n",
         "create Secret default/s-x\n",
-        "1 to create, 1 to change, 0 as they are\n",
+        "1 to create, 1 to change, 0 unchanged\n",
     ] {
         assert!(shown.contains(line), "{line:?} is not in\n{shown}");
     }
@@ -152,7 +152,7 @@ fn a_permit_lives_from_the_terminal() {
 
     assert!(f.refused("approve p --as bob").contains("\"bob\" is not an approver of this request"));
     assert!(f.refused("approve p --as alice --duration 2h").contains("must be at most 1h0m0s"));
-    assert!(f.refused("approve p --as-group ops").contains("--as-group needs --as"));
+    assert!(f.refused("approve p --as-group ops").contains("--as-group requires --as"));
     assert!(f.refused("activate p --as alice").contains("invalid transition from Requested to Active"));
     assert!(f.refused("retry p --as alice").contains("invalid transition from Requested to Retrying"));
     let out =
@@ -160,16 +160,16 @@ fn a_permit_lives_from_the_terminal() {
     assert!(out.starts_with("resourcepermit/p active until 20"), "{out}");
     let shown = f.permit("review p");
     assert!(shown.contains("Approved by carol: fine\n") && shown.contains("Active until  20"), "{shown}");
-    assert!(shown.contains("as it is ConfigMap default/cm-x\n"), "{shown}");
+    assert!(shown.contains("unchanged ConfigMap default/cm-x\n"), "{shown}");
 
-    assert_eq!(f.permit("expire p --as alice -m done --wait"), "resourcepermit/p expired and gone\n");
+    assert_eq!(f.permit("expire p --as alice -m done --wait"), "resourcepermit/p expired and deleted\n");
     assert_eq!(f.permit("list"), "No permits found\n");
 
     // One that is kept is there when it is over, with nothing left of what it made.
     f.permit("request access --name kept -p name=x --as bob --wait");
     f.permit("approve kept --as alice --keep-for 1d --wait");
     let out = f.permit("expire kept --as alice --wait");
-    assert!(out.starts_with("resourcepermit/kept expired; kept until 20"), "{out}");
+    assert!(out.starts_with("resourcepermit/kept expired; retained until 20"), "{out}");
     assert!(f.permit("list").contains("Expired"));
 }
 
@@ -179,18 +179,24 @@ fn what_is_wrong_is_said_in_words_that_help() {
     f.apply(TEMPLATE);
     f.apply(TYPED);
     for (words, why) in [
-        ("request nothing", "there is no template \"nothing\", in namespace \"default\" or for all"),
-        ("request x/access", "x is no kind of template: use rpt/access or grpt/access"),
-        ("request access -p name", "--param name: it has to be KEY=VALUE"),
+        ("request nothing", "template \"nothing\" not found in namespace \"default\" or at the cluster scope"),
+        ("request x/access", "x is not a template kind: use rpt/access or grpt/access"),
+        ("request access -p name", "--param name: expected KEY=VALUE"),
         ("request rpt/access --duration 2h -p name=x", "duration: must be at most 1h0m0s"),
-        ("request access --wait", "it cannot be prepared: parameter \"name\" is missing: "),
-        ("request access", "give it when you ask: -p name=VALUE"),
-        ("request access --name lacks", "resourcepermit/lacks: it cannot be prepared: parameter \"name\" is missing: "),
+        ("request access --wait", "failed to prepare the permit: parameter \"name\" is missing: "),
+        ("request access", "set it in the request: -p name=VALUE"),
+        (
+            "request access --name lacks",
+            "resourcepermit/lacks: failed to prepare the permit: parameter \"name\" is missing: ",
+        ),
         ("request access --name lacks -p name=x", "resourcepermits.capsule.clastix.io \"lacks\" already exists"),
         ("request access --name A_B -p name=x", "metadata.name: Invalid value: \"A_B\""),
         ("request typed --name x", "params.count: Required value"),
         ("request typed -p count=many", "params.count: must be of type integer"),
-        ("request access -n nowhere -p name=x", "there is no template \"access\", in namespace \"nowhere\" or for all"),
+        (
+            "request access -n nowhere -p name=x",
+            "template \"access\" not found in namespace \"nowhere\" or at the cluster scope",
+        ),
         ("request access -p name=x --start-time yesterday", "startTime"),
         ("request access -p name=x --as eve", "cannot create resource \"resourcepermits\""),
         ("list --as eve", "User \"eve\" cannot list resource \"resourcepermits\""),
@@ -198,14 +204,14 @@ fn what_is_wrong_is_said_in_words_that_help() {
             "list a b",
             "resourcepermits.capsule.clastix.io \"a\" not found\nresourcepermits.capsule.clastix.io \"b\" not found",
         ),
-        ("get lacks -A", "cannot be got by its name across all namespaces"),
-        ("approve pod/x", "pod/x: pod is no permit: use x"),
+        ("get lacks -A", "cannot be retrieved by name across all namespaces"),
+        ("approve pod/x", "pod/x: pod is not a permit kind: use x"),
         ("approve", "required arguments were not provided"),
         ("approve nobody", "resourcepermits.capsule.clastix.io \"nobody\" not found"),
         ("approve lacks", "invalid transition from Created to Approved"),
         ("list --watches", "unexpected argument '--watches'"),
         ("review nobody", "resourcepermits.capsule.clastix.io \"nobody\" not found"),
-        ("list --phase nope", "\"nope\" is no phase; phases are Created, Requested"),
+        ("list --phase nope", "unknown phase \"nope\"; supported values: Created, Requested"),
         ("deny nobody else", "\"nobody\" not found\nresourcepermits.capsule.clastix.io \"else\" not found"),
         ("list -o table", "invalid value 'table' for '--output"),
     ] {
@@ -246,7 +252,7 @@ fn whoever_asks_learns_that_no_manager_runs() {
     let ran = f.run(&words, "");
     assert!(ran.is_ok, "{}", ran.err);
     assert_eq!(ran.out, "resourcepermit/p requested\n");
-    assert!(ran.err.contains("nobody has looked at it yet: does `stanchion manager` run?"), "{}", ran.err);
+    assert!(ran.err.contains("not reconciled yet: is `stanchion manager` running?"), "{}", ran.err);
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub enum ImportError {
     #[error(transparent)]
     Read(#[from] ReadError),
     /// The store holds objects.
-    #[error("there are {0} objects below the prefix already")]
+    #[error("the prefix already contains {0} objects")]
     NotEmpty(usize),
     /// An object cannot be written.
     #[error(

@@ -102,7 +102,7 @@ pub enum OpenError {
     #[error("no etcd endpoint is specified")]
     NoEndpoint,
     /// No member answers as it should.
-    #[error("etcd at {endpoints} does not answer: {why}")]
+    #[error("etcd at {endpoints} is unreachable: {why}")]
     Unreachable {
         /// The members.
         endpoints: String,

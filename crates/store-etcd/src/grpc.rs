@@ -177,7 +177,7 @@ impl Channel {
     ) -> Result<R, Error> {
         let (sender, number) = self.sender(deadline).await?;
         let body = Full::new(body).boxed_unsync();
-        let late = |_| Err(Error::Broken("no response in time".to_owned()));
+        let late = |_| Err(Error::Broken("timed out waiting for a response".to_owned()));
         let calling = unary(sender, self.request(method, number, body)?);
         let outcome = timeout_at(deadline, calling).await.unwrap_or_else(late);
         if let Err(error) = &outcome
@@ -207,7 +207,7 @@ impl Channel {
         let response = match timeout_at(deadline, sender.send_request(request)).await {
             Ok(response) => response.map_err(broken)?,
             Err(_) => {
-                let error = Error::Broken("no response in time".to_owned());
+                let error = Error::Broken("timed out waiting for a response".to_owned());
                 self.leave(number, &error).await;
                 return Err(error);
             }
@@ -232,7 +232,7 @@ impl Channel {
 
     /// The connection, and its number.
     async fn sender(&self, deadline: Instant) -> Result<(SendRequest<Body>, usize), Error> {
-        let late = |_| Error::Unsent("no connection in time".to_owned());
+        let late = |_| Error::Unsent("timed out connecting".to_owned());
         let mut connection = timeout_at(deadline, self.connection.lock()).await.map_err(late)?;
         if let Some(sender) = connection.sender.as_ref().filter(|sender| !sender.is_closed()) {
             return Ok((sender.clone(), connection.count));
@@ -245,7 +245,7 @@ impl Channel {
         let connecting = timeout_at(deadline, timeout(CONNECT, connect(&endpoint, self.tls.as_ref())));
         let sender = match connecting.await {
             Ok(Ok(sender)) => sender.map_err(|error| Error::Unsent(format!("{endpoint}: {error}")))?,
-            _ => return Err(Error::Unsent(format!("{endpoint}: no connection in time"))),
+            _ => return Err(Error::Unsent(format!("{endpoint}: timed out connecting"))),
         };
         connection.sender = Some(sender.clone());
         Ok((sender, connection.count))
@@ -323,7 +323,7 @@ async fn unary<R: Message + Default>(mut sender: SendRequest<Body>, request: Req
         status(trailers)?;
     }
     let mut bytes = BytesMut::from(body.to_bytes());
-    let whole = "the answer ends too early";
+    let whole = "the response is truncated";
     unframed(&mut bytes)?.ok_or_else(|| Error::Broken(whole.to_owned()))
 }
 

@@ -254,5 +254,5 @@ async fn nobody_there_is_an_error_that_names_the_address() {
     tokio::time::pause();
     let error = Etcd::open(Options::at([&one, &two])).await.unwrap_err();
     let text = error.to_string();
-    assert!(text.starts_with(&format!("etcd at {one}, {two} does not answer: ")), "{text}");
+    assert!(text.starts_with(&format!("etcd at {one}, {two} is unreachable: ")), "{text}");
 }

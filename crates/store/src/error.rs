@@ -10,7 +10,7 @@ use crate::{Entry, Revision};
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum ReadError {
     /// The revision is older than the history that is kept.
-    #[error("revision {requested} is no longer kept, the oldest is {oldest}")]
+    #[error("revision {requested} has been compacted; the oldest available is {oldest}")]
     Compacted {
         /// The revision asked for.
         requested: Revision,
@@ -29,7 +29,7 @@ pub enum ReadError {
     #[error("the store is closed")]
     Closed,
     /// The backend could not answer.
-    #[error("the store cannot be read: {0}")]
+    #[error("failed to read from the store: {0}")]
     Unavailable(String),
 }
 
@@ -37,16 +37,16 @@ pub enum ReadError {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum WriteError {
     /// The key is not in the state the write expects.
-    #[error("the key's state is not the expected one")]
+    #[error("the key is not in the expected state")]
     Conflict {
         /// The key's present state; `None` if it does not exist.
         current: Option<Entry>,
     },
     /// Somebody else decided about the same thing meanwhile; see [`Store::write_claimed`](crate::Store::write_claimed).
-    #[error("another server decided about the same at the same time")]
+    #[error("the write conflicts with a concurrent write by another server")]
     Overtaken,
     /// Key or value is larger than the store takes.
-    #[error("{what} of {size} bytes is over the limit of {}", limit_text(*limit))]
+    #[error("{what} of {size} bytes exceeds the limit of {}", limit_text(*limit))]
     TooLarge {
         /// `key` or `value`.
         what: &'static str,
@@ -62,7 +62,7 @@ pub enum WriteError {
         dir: PathBuf,
     },
     /// Writing to the disk failed for another reason; later writes may work again.
-    #[error("cannot write to {}: {error}", path.display())]
+    #[error("failed to write to {}: {error}", path.display())]
     Io {
         /// The file concerned.
         path: PathBuf,
@@ -70,10 +70,10 @@ pub enum WriteError {
         error: Arc<io::Error>,
     },
     /// The backend could not be reached, or refused.
-    #[error("the store cannot be written: {0}")]
+    #[error("failed to write to the store: {0}")]
     Unavailable(String),
     /// It is not known whether the write took place.
-    #[error("it is not known whether the write took place: {0}")]
+    #[error("the outcome of the write is unknown: {0}")]
     Uncertain(String),
     /// The store was closed.
     #[error("the store is closed")]
@@ -84,7 +84,7 @@ pub enum WriteError {
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum WatchError {
     /// The history after the requested revision is no longer kept.
-    #[error("the events after revision {requested} are no longer kept, the oldest are those after {oldest}")]
+    #[error("the events after revision {requested} have been compacted; the history starts after {oldest}")]
     Compacted {
         /// The revision the watch was to start after.
         requested: Revision,
@@ -92,7 +92,7 @@ pub enum WatchError {
         oldest: Revision,
     },
     /// The reader was so slow that events it has not seen yet were dropped from the history.
-    #[error("the watch fell behind: it is at revision {delivered}, the oldest kept events are those after {oldest}")]
+    #[error("the watch fell behind: it is at revision {delivered}, but the history starts after {oldest}")]
     Lagged {
         /// The revision up to which the reader has seen everything.
         delivered: Revision,
@@ -103,7 +103,7 @@ pub enum WatchError {
     #[error("the store is closed")]
     Closed,
     /// The backend could not answer.
-    #[error("the store cannot be watched: {0}")]
+    #[error("failed to watch the store: {0}")]
     Unavailable(String),
 }
 

@@ -110,7 +110,7 @@ fn render(node: &Node, data: &Data<'_>, settings: &Settings) -> Result<Value, Er
                 };
                 let member = render(member, data, &settings.for_part(2 * i + 1))?;
                 if out.insert(key.as_str(), member).is_some() {
-                    return Err(Error(format!("two keys become {}", object::go::quote(&key))));
+                    return Err(Error(format!("two keys render to {}", object::go::quote(&key))));
                 }
             }
             Value::Object(out)
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn errors_name_the_leaf() {
         assert_eq!(render(r#"{"a":[0,"{{ end }}"]}"#).unwrap_err(), "template: t.a[1]:1: unexpected {{end}}");
-        assert_eq!(render(r#"{"key":1,"{{ .k }}":2}"#).unwrap_err(), "two keys become \"key\"");
+        assert_eq!(render(r#"{"key":1,"{{ .k }}":2}"#).unwrap_err(), "two keys render to \"key\"");
     }
 
     #[test]

@@ -216,7 +216,7 @@ impl<'a> Heap<'a> {
             }
             None => {
                 self.budget = 0;
-                Err(format!("the template makes too many or too large values (limit: {} bytes)", self.limit))
+                Err(format!("the template creates too many or too large values (limit: {} bytes)", self.limit))
             }
         }
     }
@@ -466,7 +466,7 @@ impl<'a> Heap<'a> {
     }
 }
 
-pub(crate) const TOO_DEEP: &str = "a value is nested too deeply, or holds itself";
+pub(crate) const TOO_DEEP: &str = "a value is nested too deeply or contains itself";
 const GONE: &str = "no such dictionary";
 
 fn address(map: &Map) -> usize {

@@ -67,7 +67,10 @@ fn what_is_encrypted_is_decrypted_with_the_same_password_only() {
     let known = r#"{{"30tEfhuJSVRhpG97XCuWgz2okj7L8vQ1s6V9zVUPeDQ=" | decryptAES "secretkey"}}"#;
     assert_eq!(render(known).as_deref(), Ok("plaintext"));
     assert_eq!(render(r#"{{encryptAES "k" ""}}{{decryptAES "k" ""}}"#).as_deref(), Ok(""));
-    fails(r#"{{"plaintext" | encryptAES "one" | decryptAES "other"}}"#, "was not encrypted with this password");
+    fails(
+        r#"{{"plaintext" | encryptAES "one" | decryptAES "other"}}"#,
+        "failed to decrypt the ciphertext with this password",
+    );
     fails(r#"{{decryptAES "k" "?"}}"#, "illegal base64 data");
     fails(r#"{{decryptAES "k" "AAAA"}}"#, "too short");
 }
@@ -140,12 +143,12 @@ fn keys_may_be_given() {
 fn what_cannot_be_made_says_why() {
     assert_eq!(render(r#"{{genPrivateKey "x"}}"#).as_deref(), Ok("Unknown type x"));
     for (text, why) in [
-        (r#"{{genPrivateKey "rsa"}}"#, "keys of type rsa are not made here: use ecdsa or ed25519"),
+        (r#"{{genPrivateKey "rsa"}}"#, "generating rsa keys is not supported: use ecdsa or ed25519"),
         (r#"{{genSelfSignedCert "c" (list "x") nil 1}}"#, "error parsing ip: x"),
         (r#"{{genSelfSignedCert "c" (list 1) nil 1}}"#, "error parsing ip: 1 is not a string"),
         (r#"{{genSelfSignedCert "c" nil (list 1) 1}}"#, "error processing alternate dns name: 1 is not a string"),
-        (r#"{{genCA "c" 9223372036854775807}}"#, "a certificate cannot last 9223372036854775807 days"),
-        (r#"{{genCA "c" -900000}}"#, "a certificate cannot last -900000 days"),
+        (r#"{{genCA "c" 9223372036854775807}}"#, "invalid certificate validity: 9223372036854775807 days"),
+        (r#"{{genCA "c" -900000}}"#, "invalid certificate validity: -900000 days"),
         (r#"{{genCAWithKey "c" 1 "x"}}"#, "parsing private key: no PEM data in input"),
         (r#"{{genSignedCert "c" nil nil 1 (dict)}}"#, "expected sprig.certificate; got map[string]interface {}"),
         (r#"{{genSignedCert "c" nil nil 1 nil}}"#, "cannot assign nil to sprig.certificate"),

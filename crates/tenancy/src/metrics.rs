@@ -22,15 +22,15 @@ fn count(count: usize) -> i64 {
 
 fn tenants(out: &mut Families, shared: &Shared) {
     let all = shared.tenancy.tenants();
-    let mut conditions = Gauge::new(out, "capsule_tenant_condition", "Conditions of tenants.");
+    let mut conditions = Gauge::new(out, "capsule_tenant_condition", "Status conditions of each Tenant.");
     all.iter().for_each(|tenant| conditions.conditions(&[("tenant", tenant.name())], tenant));
-    let mut counts = Gauge::new(out, "capsule_tenant_namespace_count", "Namespaces of tenants.");
+    let mut counts = Gauge::new(out, "capsule_tenant_namespace_count", "Number of namespaces in each Tenant.");
     for tenant in &all {
         let size = tenant.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
         counts.sample(&[("tenant", tenant.name())], size);
     }
     let name = "capsule_tenant_namespace_relationship";
-    let mut related = Gauge::new(out, name, "Which namespace belongs to which tenant.");
+    let mut related = Gauge::new(out, name, "Maps each namespace to its Tenant.");
     for tenant in &all {
         for namespace in tenant.at(&["status", "namespaces"]).and_then(Value::as_array).unwrap_or_default() {
             let namespace = namespace.as_str().unwrap_or_default();
@@ -62,7 +62,7 @@ fn parents(out: &mut Families, shared: &Shared) {
 }
 
 fn permits(out: &mut Families, permits: &Cache) {
-    let mut gauge = Gauge::new(out, "capsule_resourcepermit_phase", "The phases of permits.");
+    let mut gauge = Gauge::new(out, "capsule_resourcepermit_phase", "Current phase of each ResourcePermit.");
     for permit in permits.list() {
         let phase = phase(&permit);
         let labels = [("name", permit.name()), ("target_namespace", permit.namespace()), ("status", phase.name())];
@@ -71,16 +71,15 @@ fn permits(out: &mut Families, permits: &Cache) {
 }
 
 fn inventory(out: &mut Families, shared: &Shared) {
-    let mut items = Gauge::new(out, "stanchion_manager_inventory_items", "What parents manage, by their kind.");
+    let mut items = Gauge::new(out, "stanchion_manager_inventory_items", "Managed items, by parent kind.");
     for cache in shared.parents() {
         let all = cache.list();
         let Some(kind) = all.first().and_then(|parent| parent.str_at(&["kind"])).map(str::to_owned) else { continue };
         let size = |parent: &Arc<Value>| parent.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
         items.sample(&[("kind", &kind)], all.iter().map(size).sum());
     }
-    let mut objects = Gauge::new(out, "stanchion_manager_objects", "Objects under management.");
+    let mut objects = Gauge::new(out, "stanchion_manager_objects", "Number of managed objects.");
     objects.sample(&[], count(shared.keeper.objects()));
-    let mut watched =
-        Gauge::new(out, "stanchion_manager_watched_kinds", "Kinds that are watched for changes by others.");
+    let mut watched = Gauge::new(out, "stanchion_manager_watched_kinds", "Number of kinds watched for drift.");
     watched.sample(&[], count(shared.keeper.watched()));
 }

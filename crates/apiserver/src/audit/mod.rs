@@ -178,7 +178,7 @@ impl Log {
         let mut out = out.lock();
         if let Err(error) = out.write_all(line).and_then(|()| out.flush()) {
             self.unwritten.fetch_add(1, Ordering::Relaxed);
-            tracing::error!(%error, "the audit log cannot be written");
+            tracing::error!(%error, "failed to write the audit log");
         }
     }
 

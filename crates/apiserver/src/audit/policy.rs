@@ -103,7 +103,7 @@ fn strings(value: &Value, key: &str) -> Result<Vec<String>, String> {
 fn stages(value: &Value) -> Result<Vec<String>, String> {
     let stages = strings(value, "omitStages")?;
     match stages.iter().find(|stage| !STAGES.contains(&stage.as_str())) {
-        Some(unknown) => Err(format!("omitStages: there is no stage {unknown:?}, there are: {}", STAGES.join(", "))),
+        Some(unknown) => Err(format!("omitStages: unknown stage {unknown:?}; supported values: {}", STAGES.join(", "))),
         None => Ok(stages),
     }
 }
@@ -114,18 +114,18 @@ impl Policy {
         let policy = yaml::parse(text.as_bytes())?;
         let text_of = |key: &str| policy.str_at(&[key]).unwrap_or_default();
         if (text_of("apiVersion"), text_of("kind")) != ("audit.k8s.io/v1", "Policy") {
-            return Err("it must be of the kind Policy in audit.k8s.io/v1".to_owned());
+            return Err("expected kind Policy in audit.k8s.io/v1".to_owned());
         }
         let (all_stages, flag) = (stages(&policy)?, |v: &Value| v.get("omitManagedFields").and_then(Value::as_bool));
         let omit_managed_fields = flag(&policy).unwrap_or(false);
         let rules = policy.get("rules").and_then(Value::as_array).unwrap_or_default();
         if rules.is_empty() {
-            return Err("it has no rules".to_owned());
+            return Err("at least one rule is required".to_owned());
         }
         let read = |rule: &Value| {
             let level = rule.str_at(&["level"]).unwrap_or_default();
             let level = Level::parse(level).ok_or_else(|| {
-                format!("level: there is no {level:?}, there are: None, Metadata, Request, RequestResponse")
+                format!("level: unknown level {level:?}; supported values: None, Metadata, Request, RequestResponse")
             })?;
             let mut omit_stages = stages(rule)?;
             omit_stages.extend(all_stages.iter().cloned());
@@ -133,7 +133,7 @@ impl Policy {
                 let group = entry.str_at(&["group"]).unwrap_or_default().to_owned();
                 let (resources, names) = (strings(entry, "resources")?, strings(entry, "resourceNames")?);
                 if resources.is_empty() && !names.is_empty() {
-                    return Err("resourceNames: resources have to be named too".to_owned());
+                    return Err("resourceNames: requires at least one resource".to_owned());
                 }
                 Ok(Resources { group, resources, names })
             });
@@ -150,7 +150,7 @@ impl Policy {
             };
             let of_resources = !rule.resources.is_empty() || !rule.namespaces.is_empty();
             if of_resources && !rule.paths.is_empty() {
-                return Err("a rule is about resources or about nonResourceURLs, not both".to_owned());
+                return Err("a rule cannot specify both resources and nonResourceURLs".to_owned());
             }
             Ok(rule)
         };
@@ -272,7 +272,7 @@ rules:
     fn mistakes_are_told() {
         for (text, why) in [
             ("kind: Policy", "audit.k8s.io/v1"),
-            ("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: []", "no rules"),
+            ("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: []", "at least one rule"),
             ("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: All}]", "rules[0].level"),
             (
                 "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: None, omitStages: [X]}]",

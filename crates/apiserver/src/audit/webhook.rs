@@ -120,7 +120,7 @@ impl Webhook {
         let Some(mut worker) = worker else { return };
         if timeout(patience, &mut worker).await.is_err() {
             worker.abort();
-            tracing::warn!("audit events that waited for their webhook are lost");
+            tracing::warn!("dropped audit events that were buffered for the webhook");
         }
     }
 }
@@ -160,10 +160,10 @@ impl Out {
             let Err(Unsent { why, again }) = self.receiver.send(list.clone()).await else { return };
             if !again || attempt == ATTEMPTS {
                 self.lost.fetch_add(events.len() as u64, Ordering::Relaxed);
-                tracing::error!(why, events = events.len(), "audit events cannot be sent, and are lost");
+                tracing::error!(why, events = events.len(), "failed to send audit events; dropping them");
                 return;
             }
-            tracing::warn!(why, "audit events cannot be sent; they are sent again");
+            tracing::warn!(why, "failed to send audit events; retrying");
             sleep(pause).await;
             pause = pause.mul_f64(FACTOR);
         }

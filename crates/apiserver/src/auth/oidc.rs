@@ -59,7 +59,7 @@ impl Oidc {
             return Err(format!("--oidc-issuer-url: {:?} must use the https scheme", options.issuer));
         }
         if options.client_id.is_empty() {
-            return Err("--oidc-client-id: it must be set along with --oidc-issuer-url".to_owned());
+            return Err("--oidc-client-id: must be set together with --oidc-issuer-url".to_owned());
         }
         if options.username_claim.is_empty() {
             options.username_claim = "sub".to_owned();
@@ -194,11 +194,11 @@ impl Oidc {
             match claims.get("email_verified") {
                 None | Some(Value::Bool(true)) => {}
                 Some(Value::Bool(false)) => return Err("oidc: email not verified".to_owned()),
-                Some(_) => return Err("oidc: parse 'email_verified' claim: it is not a boolean".to_owned()),
+                Some(_) => return Err("oidc: parse 'email_verified' claim: must be a boolean".to_owned()),
             }
         }
         if name.is_empty() {
-            return Err("oidc: the name of the user is empty".to_owned());
+            return Err("oidc: the username is empty".to_owned());
         }
         let groups = strings(claims.get(&options.groups_claim).filter(|_| !options.groups_claim.is_empty()))
             .ok_or_else(|| self.bad_groups())?;
@@ -208,7 +208,7 @@ impl Oidc {
 
     fn bad_groups(&self) -> String {
         let claim = go::quote(&self.options.groups_claim);
-        format!("oidc: parse groups claim {claim}: it is neither a string nor a list of strings")
+        format!("oidc: parse groups claim {claim}: must be a string or a list of strings")
     }
 }
 

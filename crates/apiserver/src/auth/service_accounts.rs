@@ -234,7 +234,7 @@ impl ServiceAccounts {
             let part = |key: &str| text(&["kubernetes.io", kind, key]);
             Some(Bound { name: part("name"), uid: part("uid") })
         };
-        let account = of("serviceaccount").ok_or("service account token has no account")?;
+        let account = of("serviceaccount").ok_or("service account token does not name a service account")?;
         match self.find("serviceaccounts", &namespace, &account.name).await {
             None => return Err(format!("serviceaccounts {} not found", object::go::quote(&account.name))),
             Some(uid) if uid != account.uid => {

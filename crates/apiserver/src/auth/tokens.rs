@@ -37,7 +37,7 @@ impl StaticTokens {
             let error = |why: String| TokenFileError { file: file.to_owned(), line: i + 1, why };
             let fields = columns(line).map_err(error)?;
             let [token, name, uid, rest @ ..] = &fields[..] else {
-                let why = format!("expected token,user,uid and perhaps groups, found {} columns", fields.len());
+                let why = format!("expected token,user,uid and optional groups, found {} columns", fields.len());
                 return Err(error(why));
             };
             if token.is_empty() {
@@ -78,7 +78,7 @@ fn columns(line: &str) -> Result<Vec<String>, String> {
         if chars.next_if_eq(&'"').is_some() {
             loop {
                 match chars.next() {
-                    None => return Err("a double quote is not closed".to_owned()),
+                    None => return Err("unterminated double quote".to_owned()),
                     Some('"') if chars.next_if_eq(&'"').is_some() => column.push('"'),
                     Some('"') => break,
                     Some(c) => column.push(c),
@@ -102,9 +102,9 @@ mod tests {
     #[test]
     fn mistakes_are_told_with_file_and_line() {
         for (text, error) in [
-            ("a,b\n", "t:1: expected token,user,uid and perhaps groups, found 2 columns"),
+            ("a,b\n", "t:1: expected token,user,uid and optional groups, found 2 columns"),
             ("a,b,c\n,x,y", "t:2: the token is empty"),
-            ("a,b,c,\"d", "t:1: a double quote is not closed"),
+            ("a,b,c,\"d", "t:1: unterminated double quote"),
         ] {
             assert_eq!(StaticTokens::parse(text, "t").unwrap_err().to_string(), error);
         }

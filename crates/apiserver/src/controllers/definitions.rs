@@ -206,7 +206,7 @@ pub(crate) async fn changed(server: &Arc<Server>, key: &str) {
 
 async fn settled(server: &Arc<Server>, known: &mut Known, key: &str) {
     if let Err(failure) = settle(server, known, key).await {
-        tracing::error!(?failure, key, "a definition cannot be served");
+        tracing::error!(?failure, key, "failed to serve a CRD");
     }
 }
 
@@ -292,7 +292,7 @@ pub(crate) fn empty(server: &Arc<Server>, name: &str) {
         // What is written while this runs is looked at again: the mark goes first.
         server.emptying.lock().remove(&name);
         if let Err(failure) = remove_instances(&server, &name).await {
-            tracing::error!(?failure, name, "a definition cannot be emptied");
+            tracing::error!(?failure, name, "failed to delete the custom resources of a CRD");
         }
     });
 }

@@ -27,7 +27,7 @@ impl Server {
     pub(crate) async fn committed(self: &Arc<Self>, resource: &Resource, key: &str) {
         if resource.group == "admissionregistration.k8s.io" {
             if let Err(failure) = self.options.admission.configure(self).await {
-                tracing::error!(?failure, key, "admission cannot be configured");
+                tracing::error!(?failure, key, "failed to configure admission");
             }
         } else if definitions::is_definitions(resource) {
             definitions::changed(self, key).await;
@@ -41,7 +41,7 @@ impl Server {
             && resource.group == "networking.k8s.io"
             && let Err(failure) = service_addresses::ensure_range(self).await
         {
-            tracing::warn!(?failure, "the range of services' addresses cannot be made");
+            tracing::warn!(?failure, "failed to create the default ServiceCIDR");
         }
         if resource.plural == "clusterroles" && resource.group == crate::rbac::GROUP {
             crate::rbac::aggregate(self).await;

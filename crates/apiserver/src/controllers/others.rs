@@ -57,7 +57,7 @@ impl Topic {
             if matches!(error, WatchError::Closed) {
                 return;
             }
-            tracing::warn!(%error, "definitions or webhooks are read anew");
+            tracing::warn!(%error, "reloading CRDs or webhook configurations");
             // What is read now is at least as new as this.
             after = server.store.revision();
             while !self.reload(&server).await {
@@ -91,7 +91,7 @@ impl Topic {
             Topic::ApiServices => aggregator::reload(server).is_ok(),
             Topic::Admission(_) => {
                 let configured = server.options.admission.configure(server).await;
-                configured.inspect_err(|failure| tracing::error!(?failure, "admission cannot be configured")).is_ok()
+                configured.inspect_err(|failure| tracing::error!(?failure, "failed to configure admission")).is_ok()
             }
             Topic::Definitions => {
                 let Ok(page) = server.store.list(&self.range(), ListOptions::default()).await else { return false };

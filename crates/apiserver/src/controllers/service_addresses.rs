@@ -34,7 +34,7 @@ pub(super) async fn ensure(server: &Arc<Server>) -> Result<(), Failure> {
         while tokio::time::timeout(INTERVAL, stop.changed()).await.is_err() {
             let Some(server) = held.upgrade() else { return };
             if let Err(failure) = repair(&server).await {
-                tracing::warn!(?failure, "the addresses of services cannot be looked through");
+                tracing::warn!(?failure, "failed to repair Service IP allocations");
             }
         }
     });
@@ -148,7 +148,7 @@ async fn repair(server: &Arc<Server>) -> Outcome<()> {
     }
     let Repair { wrong, missing } = plan(&held, &services);
     for address in wrong {
-        tracing::warn!(address = address.name(), "an IPAddress is not what the services say: it is removed");
+        tracing::warn!(address = address.name(), "deleting an IPAddress that matches no Service");
         remove(server, address).await;
     }
     for (address, owner) in missing {
@@ -258,7 +258,7 @@ async fn make(server: &Arc<Server>, address: &str, (namespace, name): &Owner) {
     });
     match server.own_request(Method::POST, "/apis/networking.k8s.io/v1/ipaddresses", Some(&object)).await {
         Err(failure) if failure.code() != 409 => {
-            tracing::warn!(?failure, address, "the IPAddress of a service cannot be made");
+            tracing::warn!(?failure, address, "failed to create the IPAddress of a Service");
         }
         _ => {}
     }
@@ -270,7 +270,7 @@ async fn remove(server: &Arc<Server>, address: &Value) {
     let options = Value::Object(map! { "preconditions" => map! { "uid" => address.meta_str("uid") } });
     match server.own_request(Method::DELETE, &path, Some(&options)).await {
         Err(failure) if !matches!(failure.code(), 404 | 409) => {
-            tracing::warn!(?failure, address = address.name(), "the IPAddress of a service cannot be removed");
+            tracing::warn!(?failure, address = address.name(), "failed to delete the IPAddress of a Service");
         }
         _ => {}
     }

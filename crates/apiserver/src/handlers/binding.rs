@@ -54,7 +54,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
 async fn bind(request: &Request<'_>, name: &str, binding: &Value, dry_run: bool) -> Outcome<()> {
     let server = request.server;
     let pods = request.catalogue.resource("", "v1", "pods");
-    let pods = pods.ok_or_else(|| Failure::from(Status::internal("pods are not known")))?;
+    let pods = pods.ok_or_else(|| Failure::from(Status::internal("the pods resource is not registered")))?;
     let key = registry::key(pods, &request.info.namespace, name);
     let time = crate::generated::time(request.now);
     let mut refusal = None;

@@ -202,7 +202,7 @@ async fn store_named(
             Err(error) => return Err(registry::write_failure(&error)),
         }
     }
-    Err(Status::internal("no name could be generated").into())
+    Err(Status::internal("failed to generate a name").into())
 }
 
 /// Sets the fields that the server owns, whatever the client sent.

@@ -418,7 +418,7 @@ pub(super) async fn drop_endpoints(request: &Request<'_>, service: &str) {
     }
     match server.drop_or_mark(&key).await {
         Ok(_) => server.committed(endpoints, &key).await,
-        Err(_) => tracing::error!(namespace, name, "the endpoints of a deleted service cannot be deleted"),
+        Err(_) => tracing::error!(namespace, name, "failed to delete the Endpoints of a deleted Service"),
     }
 }
 

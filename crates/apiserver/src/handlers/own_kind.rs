@@ -59,7 +59,7 @@ pub(crate) fn read(request: &mut Request<'_>, wanted: OwnKind, validation: Field
         return Err(cannot(&format!("no kind {kind} is registered for version {version} in scheme \"{scheme}\"")));
     }
     let definition = kinds::definitions().of_kind(group, wanted.versions.first().copied().unwrap_or_default(), name);
-    let definition = definition.ok_or_else(|| Failure::from(Status::internal(format!("{name} is not known"))))?;
+    let definition = definition.ok_or_else(|| Failure::from(Status::internal(format!("{name} is not registered"))))?;
     object.set_at(&["apiVersion"], expected.as_str().into());
     let decoded = match language {
         Language::Json => kinds::decode_text(definition, object, &text, parsed.repeats),

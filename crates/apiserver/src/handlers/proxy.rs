@@ -16,7 +16,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
         "services" => service(request).await?,
         _ => pod(request).await?,
     };
-    let why = format!("error trying to reach service: dial tcp {target}: this server connects to no pods and nodes");
+    let why = format!("error trying to reach service: dial tcp {target}: proxying to pods and nodes is not supported");
     Err(Status::new(503, "ServiceUnavailable", why).into())
 }
 

@@ -40,7 +40,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
         return Err(Status::not_found(Qualified { group: "", name: "nodes" }, node).into());
     };
     let address = node_address(&registry::stored(&entry)?.value(0), "").map_err(Status::unknown)?;
-    let why = format!("dial tcp {address}: this server connects to no nodes");
+    let why = format!("dial tcp {address}: connecting to nodes is not supported");
     if subresource == "log" {
         let container = request.text("container");
         let place = format!("{}/{}/{container}", request.info.namespace, pod.name());

@@ -44,7 +44,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let server = request.server.clone();
     let tokens = &server.options.tokens;
     let Some(signer) = &tokens.accounts else {
-        return Err(Status::internal("the server signs no tokens of service accounts").into());
+        return Err(Status::internal("service account token signing is not configured").into());
     };
     if object.at(&["spec", "audiences"]).and_then(Value::as_array).is_none_or(<[Value]>::is_empty) {
         let own = tokens.audiences.iter().map(|a| Value::from(a.as_str())).collect();
@@ -188,7 +188,8 @@ async fn bind(request: &Request<'_>, object: &Value, account: &str, claims: &mut
 /// An object in the request's namespace (nodes are in none); 404 if it is not there.
 async fn find(request: &Request<'_>, plural: &str, name: &str) -> Outcome<Value> {
     let resource = request.catalogue.resource("", "v1", plural);
-    let resource = resource.ok_or_else(|| Failure::from(Status::internal(format!("{plural} are not known"))))?;
+    let resource =
+        resource.ok_or_else(|| Failure::from(Status::internal(format!("the {plural} resource is not registered"))))?;
     let key = registry::key(resource, &request.info.namespace, name);
     let entry = request.server.store.get(&key, None).await.map_err(registry::read_failure)?;
     let stored = entry.and_then(|e| Stored::read(e.value)).map(|s| s.value(0));

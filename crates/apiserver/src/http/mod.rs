@@ -133,7 +133,7 @@ impl Listener {
                     Ok(accepted) => accepted,
                     Err(error) => {
                         // Out of descriptors, most likely: others must close before this helps.
-                        tracing::warn!(%error, "cannot accept a connection");
+                        tracing::warn!(%error, "failed to accept a connection");
                         tokio::time::sleep(Duration::from_millis(50)).await;
                         continue;
                     }
@@ -174,7 +174,7 @@ impl Listener {
                     }
                 };
                 if let Err(error) = connection {
-                    tracing::debug!(error = &*error, "connection ended");
+                    tracing::debug!(error = &*error, "connection closed");
                 }
             });
         }
@@ -225,7 +225,7 @@ async fn refuse_plain(mut stream: TcpStream) -> std::io::Result<TcpStream> {
     stream.write_all(text.as_bytes()).await?;
     stream.shutdown().await?;
     linger(&mut stream).await;
-    Err(std::io::Error::other("the client does not speak TLS"))
+    Err(std::io::Error::other("the client did not start a TLS handshake"))
 }
 
 /// Reads what is still on its way for a moment: a socket closed with bytes unread takes the last answer with it.
@@ -324,9 +324,9 @@ async fn whole(mut body: Incoming, limit: usize) -> Result<Bytes, Status> {
                 }
             }
             Ok(Some(Err(error))) => {
-                return Err(Status::bad_request(format!("the request body cannot be read: {error}")));
+                return Err(Status::bad_request(format!("failed to read the request body: {error}")));
             }
-            Err(_) => return Err(Status::timeout("the request body did not arrive in time")),
+            Err(_) => return Err(Status::timeout("timed out reading the request body")),
         }
     }
     // Clients that are still sending do not read; were the connection closed on them, they would lose the answer.

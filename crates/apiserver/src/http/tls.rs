@@ -51,7 +51,7 @@ pub enum TlsError {
         source: rustls::pki_types::pem::Error,
     },
     /// A file has no certificate in it.
-    #[error("{}: there is no certificate in this file", .0.display())]
+    #[error("{}: the file contains no certificate", .0.display())]
     Empty(PathBuf),
     /// The parts do not fit together.
     #[error("{}: {why}", path.display())]

@@ -100,7 +100,7 @@ impl Wish {
                 Err(error) => Err(std::io::Error::other(error).into()),
             };
             if let Err(error) = sent {
-                tracing::debug!(%error, "a watch over a WebSocket broke");
+                tracing::debug!(%error, "a WebSocket watch failed");
             }
         });
         head

@@ -37,18 +37,18 @@ pub(crate) struct Identity {
 impl Default for Identity {
     fn default() -> Self {
         let attempts =
-            Counters::new("authentication_attempts", "Requests by what came of their credentials.", NONE, &["result"]);
+            Counters::new("authentication_attempts", "Authentication attempts, by result.", NONE, &["result"]);
         let users = Counters::new(
             "authenticated_user_requests",
-            "Requests by user; only names that many clusters have are told apart.",
+            "Authenticated requests, by username. Only well-known usernames are reported separately.",
             NONE,
             &["username"],
         );
         let decisions =
-            Counters::new("authorization_attempts_total", "Requests by whether they were allowed.", NONE, &["result"]);
+            Counters::new("authorization_attempts_total", "Authorization attempts, by result.", NONE, &["result"]);
         let certificates = Histograms::new(
             "apiserver_client_certificate_expiration_seconds",
-            "For how long the client certificates of requests are good still.",
+            "Remaining lifetime of the client certificates used in requests, in seconds.",
             NONE,
             &[],
             &LEFT_SECONDS,

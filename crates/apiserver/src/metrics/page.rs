@@ -29,11 +29,11 @@ pub(crate) async fn respond(server: &Server, info: &RequestInfo) -> Option<Respo
     if let Some(log) = &server.options.audit {
         page.sample("apiserver_audit_event_total", "counter", "Audit events.", log.events());
         let errors = log.errors().map(|(plugin, count)| (format!("plugin=\"{plugin}\""), count));
-        let help = "Audit events that did not arrive, by where they were to go.";
+        let help = "Audit events that could not be delivered, by backend.";
         page.series("apiserver_audit_error_total", "counter", help, errors);
     }
     let labels = format!("git_version=\"{}\",platform=\"{}\"", health::git_version(), health::platform());
-    page.series("kubernetes_build_info", "gauge", "What runs, as its labels.", [(labels, 1)]);
+    page.series("kubernetes_build_info", "gauge", "Build and version information, as labels.", [(labels, 1)]);
     process::write(&mut page);
     (server.options.more_metrics)(&mut page.0);
     Some(bytes_of_type(200, "text/plain; version=0.0.4; charset=utf-8", page.0))
@@ -94,29 +94,29 @@ fn limits(page: &mut Page, server: &Server) {
         let values = figures.iter().map(|(name, figures)| (format!("request_kind=\"{name}\""), value(figures)));
         page.series(name, kind, help, values);
     };
-    let inqueue = "Requests that wait until others are answered.";
+    let inqueue = "Requests waiting in a queue.";
     by_kind("apiserver_current_inqueue_requests", "gauge", inqueue, |f| f.waiting as u64);
-    let dropped = "Requests turned away as too many.";
+    let dropped = "Requests rejected because of overload.";
     by_kind("apiserver_dropped_requests_total", "counter", dropped, |f| f.overfull + f.late);
     let mut by_level = |name: &str, kind: &str, help: &str, value: fn(&Figures) -> u64| {
         let label = |level: &str| format!("flow_schema=\"{USERS}\",priority_level=\"{level}\"");
         page.series(name, kind, help, figures.iter().map(|(level, figures)| (label(level), value(figures))));
     };
-    let executing = "Requests that are being answered, those left out that need not wait for a turn.";
+    let executing = "Requests currently executing, excluding exempt requests.";
     by_level("apiserver_flowcontrol_current_executing_requests", "gauge", executing, |f| f.inside as u64);
     by_level("apiserver_flowcontrol_current_executing_seats", "gauge", executing, |f| f.inside as u64);
     by_level("apiserver_flowcontrol_current_inqueue_requests", "gauge", inqueue, |f| f.waiting as u64);
-    let dispatched = "Requests that had their turn.";
+    let dispatched = "Requests dispatched for execution.";
     by_level("apiserver_flowcontrol_dispatched_requests_total", "counter", dispatched, |f| f.dispatched);
     let limits = figures.iter().map(|(level, figures)| (format!("priority_level=\"{level}\""), figures.most));
     let name = "apiserver_flowcontrol_nominal_limit_seats";
-    page.series(name, "gauge", "How many requests are answered at the same time.", limits);
+    page.series(name, "gauge", "Maximum number of concurrent requests.", limits);
     let rejected = figures.iter().flat_map(|(level, figures)| {
         let label = |why: &str| format!("flow_schema=\"{USERS}\",priority_level=\"{level}\",reason=\"{why}\"");
         [(label("queue-full"), figures.overfull), (label("time-out"), figures.late)]
     });
     let name = "apiserver_flowcontrol_rejected_requests_total";
-    page.series(name, "counter", "Requests turned away, by reason.", rejected);
+    page.series(name, "counter", "Rejected requests, by reason.", rejected);
 }
 
 fn health(page: &mut Page, server: &Server) {
@@ -125,7 +125,7 @@ fn health(page: &mut Page, server: &Server) {
         checks.map(move |c| (format!("name=\"{}\",type=\"{kind}\"", c.name), u8::from(c.failure.is_none())))
     };
     let all = ["healthz", "livez", "readyz"].into_iter().flat_map(of);
-    page.series("kubernetes_healthcheck", "gauge", "Health checks that pass.", all);
+    page.series("kubernetes_healthcheck", "gauge", "1 for each passing health check.", all);
 }
 
 /// How many objects of each resource are stored.
@@ -143,7 +143,7 @@ fn objects(page: &mut Page, server: &Server) {
     for (prefix, name) in places {
         counts.push((format!("resource=\"{name}\""), server.store.replica().count(&Range::prefix(prefix))));
     }
-    page.series("apiserver_storage_objects", "gauge", "Objects that are stored, by resource.", counts);
+    page.series("apiserver_storage_objects", "gauge", "Stored objects, by resource.", counts);
 }
 
 /// What the store tells of itself.
@@ -151,13 +151,17 @@ fn store(page: &mut Page, server: &Server) {
     let stats = server.store().stats();
     // The label that upstream gives to the only storage that there is.
     let size = [("storage_cluster_id=\"etcd-0\"".to_owned(), stats.disk_bytes)];
-    page.series("apiserver_storage_size_bytes", "gauge", "Bytes of the store's files.", size);
+    page.series("apiserver_storage_size_bytes", "gauge", "Size of the storage files in bytes.", size);
     let mut gauge = |name: &str, help: &str, value: u64| page.sample(name, "gauge", help, value);
-    gauge("stanchion_store_keys", "Objects that are stored.", stats.keys);
-    gauge("stanchion_store_live_bytes", "Bytes of the stored objects.", stats.live_bytes);
-    gauge("stanchion_store_history_events", "Changes kept for watches and exact reads.", stats.history_events);
-    gauge("stanchion_store_history_bytes", "Bytes kept only for the history.", stats.history_bytes);
-    gauge("stanchion_store_watches", "Watches of the store.", stats.watches);
+    gauge("stanchion_store_keys", "Total number of stored objects.", stats.keys);
+    gauge("stanchion_store_live_bytes", "Size of the stored objects in bytes.", stats.live_bytes);
+    gauge(
+        "stanchion_store_history_events",
+        "Changes retained for watches and reads at an exact revision.",
+        stats.history_events,
+    );
+    gauge("stanchion_store_history_bytes", "Size in bytes of the data retained only as history.", stats.history_bytes);
+    gauge("stanchion_store_watches", "Active storage watches.", stats.watches);
     let is_full = server.store().out_of_space().is_some();
     gauge("stanchion_store_out_of_space", "1 while the disk or etcd has no space for new data.", is_full.into());
     gauge("stanchion_store_revision", "The latest revision.", server.store().revision());
@@ -168,6 +172,6 @@ fn store(page: &mut Page, server: &Server) {
         let labels = |operation, kind| format!("operation=\"{operation}\",type=\"{kind}\"");
         let requests = stats.requests.into_iter().map(|(operation, kind, figures)| (labels(operation, kind), figures));
         let requests: Vec<_> = requests.collect();
-        page.histogram("etcd_request_duration_seconds", "Time that etcd took, by what it was asked.", &requests);
+        page.histogram("etcd_request_duration_seconds", "etcd request latency in seconds, by operation.", &requests);
     }
 }

@@ -14,26 +14,31 @@ pub(super) fn write(page: &mut Page) {
             line.split_whitespace().nth(1)?.parse().ok()
         };
         if let Some(kilobytes) = field("VmRSS:") {
-            page.sample("process_resident_memory_bytes", "gauge", "Resident memory.", kilobytes * 1024.0);
+            page.sample("process_resident_memory_bytes", "gauge", "Resident memory in bytes.", kilobytes * 1024.0);
         }
         if let Some(kilobytes) = field("VmSize:") {
-            page.sample("process_virtual_memory_bytes", "gauge", "Virtual memory.", kilobytes * 1024.0);
+            page.sample("process_virtual_memory_bytes", "gauge", "Virtual memory in bytes.", kilobytes * 1024.0);
         }
         if let Some(threads) = field("Threads:") {
             page.sample("process_threads", "gauge", "Threads.", threads);
         }
     }
     if let Some(ticks) = fields().and_then(|f| Some(f.get(11)? + f.get(12)?)) {
-        page.sample("process_cpu_seconds_total", "counter", "Processor time.", ticks / TICKS);
+        page.sample("process_cpu_seconds_total", "counter", "CPU time in seconds.", ticks / TICKS);
     }
     if let Some(started) = started() {
-        page.sample("process_start_time_seconds", "gauge", "When the process began, since 1970.", started);
+        page.sample(
+            "process_start_time_seconds",
+            "gauge",
+            "Process start time in seconds since the Unix epoch.",
+            started,
+        );
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
-        page.sample("process_open_fds", "gauge", "Open files and sockets.", open.count());
+        page.sample("process_open_fds", "gauge", "Open file descriptors.", open.count());
     }
     if let Some(most) = most_files() {
-        page.sample("process_max_fds", "gauge", "How many files and sockets may be open.", most);
+        page.sample("process_max_fds", "gauge", "Limit on open file descriptors.", most);
     }
 }
 

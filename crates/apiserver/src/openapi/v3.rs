@@ -8,7 +8,8 @@ use object::{Map, Value, map};
 use std::collections::BTreeSet;
 
 const WATCH_EVENT: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.WatchEvent";
-const ABOUT_EVENTS: &str = "The object as the event left it; after a deletion, as it was before; for an error, a Status that says what failed.";
+const ABOUT_EVENTS: &str =
+    "The new state of the object. For a deletion, its last state. For an error, a Status that describes the failure.";
 const REFERENCE: &str = "#/components/schemas/";
 
 /// The document of a group in one version.

@@ -48,7 +48,7 @@ impl VersionConverter for Conversions {
             return converted.clone().map_err(ConvertError::Failed);
         }
         state.missing.push((object.clone(), api_version.to_owned()));
-        Err(ConvertError::Failed(format!("{api_version} is yet to be asked for")))
+        Err(ConvertError::Failed(format!("conversion to {api_version} is pending")))
     }
 }
 

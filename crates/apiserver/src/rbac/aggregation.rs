@@ -156,7 +156,7 @@ pub(crate) async fn run(server: &Arc<Server>) {
     let mut aggregator = server.aggregator.lock().await;
     if let Err(failure) = aggregator.bring_up_to_date(server).await {
         aggregator.changes = None;
-        tracing::error!(?failure, "cluster roles cannot be aggregated");
+        tracing::error!(?failure, "failed to aggregate ClusterRoles");
     }
 }
 

@@ -88,7 +88,7 @@ impl Rbac {
                     *feeds = new;
                 }
                 Err(error) => {
-                    tracing::error!(%error, "the roles cannot be read");
+                    tracing::error!(%error, "failed to load RBAC roles");
                     return;
                 }
             }

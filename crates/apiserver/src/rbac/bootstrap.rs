@@ -134,7 +134,7 @@ fn policy() -> Result<Vec<Wanted>, String> {
     let mut out: Vec<Wanted> = Vec::new();
     let mut bindings: Vec<Wanted> = Vec::new();
     for (i, line) in POLICY.lines().enumerate() {
-        let bad = || format!("line {} of the policy cannot be read: {line}", i + 1);
+        let bad = || format!("failed to parse line {} of the policy: {line}", i + 1);
         let words: Vec<&str> = line.split_whitespace().collect();
         match (line.starts_with(' '), &words[..]) {
             (_, [] | ["#", ..]) => {}

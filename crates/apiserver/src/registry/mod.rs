@@ -45,7 +45,7 @@ pub fn stored(entry: &Entry) -> Outcome<Stored> {
 
 /// What is told where a stored object cannot be read.
 pub fn unreadable(key: &str) -> Failure {
-    Status::internal(format!("the stored object {key} cannot be read")).into()
+    Status::internal(format!("failed to decode the stored object {key}")).into()
 }
 
 /// Whether an object can be served as it is stored (`apiVersion` apart).
@@ -227,7 +227,7 @@ pub fn write_failure(error: &WriteError) -> Failure {
     match error {
         WriteError::TooLarge { limit: 0, .. } => Status::too_large(error.to_string()).into(),
         WriteError::TooLarge { size, limit, .. } => {
-            Status::too_large(format!("the object takes {size} bytes, limit is {limit}")).into()
+            Status::too_large(format!("the object is {size} bytes, limit is {limit}")).into()
         }
         WriteError::NoSpace { .. } => Status::internal(error).into(),
         WriteError::Overtaken => Status::internal(error).into(),

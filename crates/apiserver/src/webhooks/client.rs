@@ -139,7 +139,7 @@ impl WebhookClient {
     ) -> Result<Bytes, String> {
         let uri: Uri = url.parse().map_err(|e| format!("parse {}: {e}", go::quote(url)))?;
         if uri.scheme_str() != Some("https") {
-            return Err(format!("{} is no https URL", go::quote(url)));
+            return Err(format!("{} is not an https URL", go::quote(url)));
         }
         let transport = self.transport(bundle)?;
         let bearer = bearer.map(|token| HeaderValue::try_from(format!("Bearer {token}"))).transpose();
@@ -153,7 +153,7 @@ impl WebhookClient {
             })?;
         match answer.status.as_u16() {
             200 => Ok(answer.body),
-            code => Err(format!("Get {}: the answer has code {code}", go::quote(url))),
+            code => Err(format!("Get {}: unexpected response status {code}", go::quote(url))),
         }
     }
 
@@ -339,7 +339,7 @@ async fn collect(response: Response<Incoming>) -> Result<Answer, String> {
         })?;
         if let Ok(data) = frame.into_data() {
             if bytes.len() + data.len() > MAX_ANSWER {
-                return Err(format!("the answer is longer than {MAX_ANSWER} bytes"));
+                return Err(format!("the response exceeds {MAX_ANSWER} bytes"));
             }
             bytes.extend_from_slice(&data);
         }

@@ -42,7 +42,7 @@ impl WebhookConverter {
         let about = describe(&object);
         let failed = |why: String| format!("conversion webhook for {about} failed: {why}");
         let config = ClientConfig::read(webhook.get("clientConfig").unwrap_or(&Value::Null));
-        let uid = uid().map_err(|_| failed("no random numbers".to_owned()))?;
+        let uid = uid().map_err(|_| failed("failed to get random data".to_owned()))?;
         let body = json::to_vec(&request(review, &uid, &object, wanted));
         let answer = self.client.call(&config, review, body, TIMEOUT).await.map_err(failed)?;
         let converted = objects(review, &answer, &uid).map_err(failed)?;

@@ -27,7 +27,7 @@ impl Endpoint {
     pub fn new(client: Arc<WebhookClient>, url: &str, tls: Arc<rustls::ClientConfig>) -> Result<Self, String> {
         let uri: Uri = url.parse().map_err(|e| format!("parse {}: {e}", go::quote(url)))?;
         if uri.scheme_str() != Some("https") {
-            return Err(format!("{} is no https URL", go::quote(url)));
+            return Err(format!("{} is not an https URL", go::quote(url)));
         }
         let config = ClientConfig { target: Target::Url(url.to_owned()), bundle: String::new() };
         Ok(Endpoint { client, transport: Transport::new(tls), config, uri })

@@ -219,7 +219,7 @@ impl Election {
             Err(_) => Err(late()),
         };
         if let Err(error) = &outcome {
-            tracing::debug!(lease = self.name, %error, "the lease cannot be taken");
+            tracing::debug!(lease = self.name, %error, "failed to acquire the lease");
         }
         outcome.is_ok()
     }
@@ -265,7 +265,7 @@ impl Election {
         if record.holder == self.identity
             && let Err(error) = self.api.update(&record.released(&self.now()).write_to(&lease)).await
         {
-            tracing::debug!(lease = self.name, %error, "the lease cannot be released");
+            tracing::debug!(lease = self.name, %error, "failed to release the lease");
         }
     }
 
@@ -295,7 +295,7 @@ impl Election {
 }
 
 fn late() -> Error {
-    Error::Transport("the server does not answer".to_owned())
+    Error::Transport("the server did not respond".to_owned())
 }
 
 /// A number from 0 to 1. Candidates that started together should not go on together.

@@ -121,7 +121,7 @@ impl Recorder {
             "involvedObject" => involved,
         };
         if self.sender.try_send(Value::Object(event)).is_err() {
-            tracing::debug!(reason, message, "an event is lost");
+            tracing::debug!(reason, message, "dropped an event");
         }
     }
 }
@@ -178,7 +178,7 @@ async fn send(api: &Api, correlator: &mut Correlator, event: Value, now: jiff::T
                 event.metadata_mut().insert("name", name);
             }
             Err(error) => {
-                tracing::debug!(%error, "an event cannot be counted");
+                tracing::debug!(%error, "failed to update the count of an event");
                 return;
             }
         }
@@ -186,7 +186,7 @@ async fn send(api: &Api, correlator: &mut Correlator, event: Value, now: jiff::T
     match api.create(event.namespace(), &event).await {
         Ok(created) => correlator.created(key, &created),
         // Nothing comes into a namespace that goes away.
-        Err(error) => tracing::debug!(%error, "an event cannot be created"),
+        Err(error) => tracing::debug!(%error, "failed to create an event"),
     }
 }
 

@@ -78,8 +78,8 @@ pub async fn replay(target: &Target, scenarios: Vec<Scenario>, jobs: usize) -> V
                 let _place = if waits(&scenario) < LONG { places.acquire().await.ok() } else { None };
                 match tokio::time::timeout(PATIENCE, run(&target, &scenario)).await {
                     Ok(Ok(differences)) => differences,
-                    Ok(Err(error)) => vec![format!("the scenario broke off: {error}")],
-                    Err(_) => vec![format!("the scenario did not end within {PATIENCE:?}")],
+                    Ok(Err(error)) => vec![format!("the scenario was aborted: {error}")],
+                    Err(_) => vec![format!("the scenario did not complete within {PATIENCE:?}")],
                 }
             });
             (id, about, task)
@@ -87,7 +87,7 @@ pub async fn replay(target: &Target, scenarios: Vec<Scenario>, jobs: usize) -> V
         .collect();
     let mut outcomes = Vec::new();
     for (id, about, task) in tasks {
-        let differences = task.await.unwrap_or_else(|e| vec![format!("the scenario broke off: {e}")]);
+        let differences = task.await.unwrap_or_else(|e| vec![format!("the scenario was aborted: {e}")]);
         outcomes.push(Outcome { id, about, differences });
     }
     outcomes
@@ -105,7 +105,7 @@ pub async fn set_up(target: &Target, objects: &[Value]) -> Result<Vec<String>, S
             "CustomResourceDefinition" => "customresourcedefinitions",
             "PriorityClass" => "priorityclasses",
             "ClusterRole" => "clusterroles",
-            other => return Err(format!("a set-up cannot hold a {other}")),
+            other => return Err(format!("{other} is not allowed in a setup")),
         };
         let path = format!("/{root}/{version}/{plural}");
         let named = format!("{path}/{}", names::name_of(object));

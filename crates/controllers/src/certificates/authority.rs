@@ -35,13 +35,13 @@ const ALGORITHMS: [(&rcgen::SignatureAlgorithm, &str); 4] = [
 #[derive(Debug, thiserror::Error)]
 pub enum AuthorityError {
     /// The certificate cannot be read.
-    #[error("the certificate of the authority: {0}")]
+    #[error("invalid CA certificate: {0}")]
     Certificate(der::Error),
     /// The key cannot be read.
-    #[error("the key of the authority: {0}")]
+    #[error("invalid CA key: {0}")]
     Key(rcgen::Error),
     /// The key is of a kind that nothing can be signed with here.
-    #[error("the key of the authority is neither RSA, ECDSA (P-256, P-384) nor Ed25519")]
+    #[error("the CA key must be RSA, ECDSA (P-256, P-384) or Ed25519")]
     Algorithm,
 }
 

@@ -39,9 +39,9 @@ impl Request {
         let der = request_der(pem)?;
         let (rest, seen) = X509CertificationRequest::from_der(&der).map_err(|e| e.to_string())?;
         if !rest.is_empty() {
-            return Err("there is more than a request".to_owned());
+            return Err("trailing data after the certificate request".to_owned());
         }
-        let subject = Subject::of(&seen.certification_request_info.subject).ok_or("the subject cannot be read")?;
+        let subject = Subject::of(&seen.certification_request_info.subject).ok_or("failed to parse the subject")?;
         let text = |e: x509_cert::der::Error| e.to_string();
         let read = CertReq::from_der(&der).map_err(text)?.info;
         let mut names = Vec::new();

@@ -69,7 +69,7 @@ impl Collector {
         self.judge(uid, &item, &served, &latest).await?;
         if self.item(uid).is_some_and(|item| item.virtual_) {
             // Until it is seen: what comes and goes while nobody watches would stay in the graph.
-            return Err(Error::Content(format!("{there} was not seen yet")));
+            return Err(Error::Content(format!("{there} has not been observed yet")));
         }
         Ok(())
     }

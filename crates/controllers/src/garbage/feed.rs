@@ -43,7 +43,7 @@ impl<F: Fn(Effects) + Send> Feed<F> {
     pub(super) async fn run(mut self) {
         loop {
             let error = self.follow().await;
-            tracing::debug!(error, "the collector reads all objects again");
+            tracing::debug!(error, "the garbage collector is relisting all objects");
             tokio::time::sleep(PAUSE).await;
         }
     }

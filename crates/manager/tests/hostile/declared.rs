@@ -40,7 +40,7 @@ async fn nothing_is_read_or_written_outside_of_the_tenant() {
         (
             "context-of-the-cluster",
             reads("context: {resources: [{apiVersion: v1, kind: Namespace, index: x}]}"),
-            "reading Namespace, which is in no namespace, is not allowed without a service account",
+            "reading cluster-scoped kind Namespace is not allowed without a service account",
         ),
         (
             "copies",
@@ -184,7 +184,7 @@ async fn nothing_grows_without_end() {
     // By accounts that may.
     strong(&f).await;
     f.apply(&tr("outer", &format!("serviceAccount: {{name: strong}}\n{outer}"))).await;
-    f.ready(TR, "solar-b", "middle", "False", "cannot declare objects that declare more").await;
+    f.ready(TR, "solar-b", "middle", "False", "cannot create further replications or permits").await;
     assert!(f.find(TR, "solar-b", "deepest").await.is_none());
 
     // More than can be kept, for ever, or too much at once.
@@ -193,7 +193,7 @@ async fn nothing_grows_without_end() {
     let large = "{{range until 100}}{{repeat 1000000 \\\"x\\\"}}{{end}}";
     let slow = "{{range until 100}}{{bcrypt \\\"x\\\" | trunc 1}}{{end}}";
     for (name, template, why) in [
-        ("many", many, "more than 20000 objects"),
+        ("many", many, "exceed 20000 objects"),
         ("endless", endless, "exceeded maximum template depth"),
         ("large", large, "too large"),
         ("slow", slow, "too many or too large values"),
@@ -258,7 +258,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "quota",
         "resources: [{policy: {creation: Merge, force: true}, rawItems: [{apiVersion: v1, kind: ResourceQuota, metadata: {name: limit}, spec: {hard: {pods: '1000'}}}]}]",
-        "kind ResourceQuota is not taken over (creation: Merge) without a service account",
+        "kind ResourceQuota cannot be adopted (creation: Merge) without a service account",
     ),
     (
         "quota-as-owner",
@@ -268,7 +268,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "range",
         "resources: [{policy: {creation: Merge, force: true}, rawItems: [{apiVersion: v1, kind: LimitRange, metadata: {name: x}, spec: {limits: []}}]}]",
-        "kind LimitRange is not taken over",
+        "kind LimitRange cannot be adopted",
     ),
     // Beyond the tenant.
     (

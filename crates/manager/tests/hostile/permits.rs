@@ -70,7 +70,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "the-cluster",
         "{context: {resources: [{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, index: s}]}, resources: [{template: '{apiVersion: v1, kind: ConfigMap, metadata: {name: stray}}'}]}",
-        "reading ClusterRole, which is in no namespace, is not allowed without a service account",
+        "reading cluster-scoped kind ClusterRole is not allowed without a service account",
     ),
     (
         "permits",
@@ -85,7 +85,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "quota",
         "{resources: [{policy: {creation: Merge, force: true}, targets: [{apiVersion: v1, kind: ResourceQuota, metadata: {name: limit}, spec: {hard: {pods: '9'}}}]}]}",
-        "kind ResourceQuota is not taken over (creation: Merge) without a service account",
+        "kind ResourceQuota cannot be adopted (creation: Merge) without a service account",
     ),
     (
         "endless",
@@ -177,7 +177,9 @@ async fn permits_that_permits_make_make_no_more() {
     let is_told = |permit: &Value| {
         let ready = manager::status::condition(permit, "Ready");
         ready.is_some_and(|c| {
-            c.str_at(&["message"]).unwrap().contains("what a permit made cannot make what declares more")
+            c.str_at(&["message"])
+                .unwrap()
+                .contains("a permit created by another permit cannot create replications or permits")
         })
     };
     let second = f.until(PERMIT, "solar-a", "grows-more", |o| o.is_some_and(is_told)).await;
@@ -220,7 +222,7 @@ async fn nobody_approves_in_anothers_name_or_for_longer() {
         (&alice, ", request: {duration: 2h}", "must be at most 1h0m0s"),
         (&alice, ", request: {duration: 0s}", "must be at most 1h0m0s"),
         (&alice, ", request: {duration: forever}", "invalid duration"),
-        (&alice, ", request: {startTime: '2000-01-01T00:00:00Z'}", "must not have passed"),
+        (&alice, ", request: {startTime: '2000-01-01T00:00:00Z'}", "must not be in the past"),
         (&alice, ", request: {keepFor: 99999999999999999w}", "invalid duration"),
     ] {
         let error = approve(who, "p", more).await.map(|_| more).unwrap_err().to_string();
@@ -237,7 +239,7 @@ async fn nobody_approves_in_anothers_name_or_for_longer() {
         ["{request: {duration: 100h}}", "{keepUntil: '2000-01-01T00:00:00Z'}", "{transitions: []}", "{conditions: []}"]
     {
         let error = edit(&format!("status: {status}"), PatchParams::status()).await.unwrap_err().to_string();
-        assert!(error.contains("only lifecycle transitions are possible"), "{status}: {error}");
+        assert!(error.contains("only lifecycle transitions are allowed"), "{status}: {error}");
     }
     assert!(f.find("ConfigMap", "solar-a", "made").await.is_none());
     approve(&alice, "p", ", review: {reviewer: {name: bob}, verdict: Denied}, processedItems: [{version: v1, kind: Secret, name: s, namespace: default, status: {created: true}}]").await.unwrap();

@@ -136,7 +136,7 @@ async fn permits_are_guarded_as_in_6_2_and_6_3() {
             MoveRefused("alice", "{request: {impersonation: {name: root, namespace: kube-system}}}", "written by the controller only"),
             MoveRefused("alice", "{request: {template: {name: other}}}", "written by the controller only"),
             MoveRefused("alice", "{request: {approvals: {auto: true}}}", "written by the controller only"),
-            MoveRefused("alice", "{size: 3}", "only lifecycle transitions are possible"),
+            MoveRefused("alice", "{size: 3}", "only lifecycle transitions are allowed"),
         ]),
         ("6.3 phases that are the controller's", &[
             Template("{resources: [{targets: [{MAP}]}]}"),

@@ -382,7 +382,7 @@ async fn permits_end_as_in_5_5_and_5_6() {
             Permit("{status: {phase: Active}}"),
             Move("alice", "{phase: Expired}"),
             Permit("{status: {phase: Expired, keepUntil: ~T}}"),
-            DeleteRefused("bob", RP, "the permit is kept until"),
+            DeleteRefused("bob", RP, "the permit is retained until"),
         ]),
     ])
     .await;

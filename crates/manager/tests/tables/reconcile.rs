@@ -98,7 +98,7 @@ async fn places_are_as_in_2_7() {
             Is("ConfigMap default/NAME-wind", "{}"),
         ]),
         ("2.7 a GlobalTenantResource, None: a namespace is needed", &[
-            GlobalFails("{scope: None, resources: [{rawItems: [{MAP}]}]}", "needs a metadata.namespace"),
+            GlobalFails("{scope: None, resources: [{rawItems: [{MAP}]}]}", "requires metadata.namespace"),
         ]),
         ("2.7 a TenantResource reads nothing outside its tenant", &[
             Foreign("{apiVersion: v1, kind: ConfigMap, metadata: {name: NAME-source, namespace: wind-a}}"),

@@ -48,14 +48,14 @@ pub fn check_schema_at(schema: &Value, path: &str) -> Result<(), String> {
 
 fn check_node(root: &Value, node: &Value, path: &str, structural: bool, depth: usize) -> Result<(), String> {
     if depth > MAX_DEPTH {
-        return Err(format!("{path}: nests too deeply"));
+        return Err(format!("{path}: nested too deeply"));
     }
     let Some(members) = node.as_object() else {
         return if node.as_bool().is_some() { Ok(()) } else { Err(format!("{path}: must be an object or a boolean")) };
     };
     if let Some(target) = node.str_at(&["$ref"]).filter(|target| resolve(root, target).is_none()) {
         return Err(format!(
-            "{path}: reference {target:?} leads nowhere; only JSON pointers into this schema are supported"
+            "{path}: cannot resolve reference {target:?}; only JSON pointers into this schema are supported"
         ));
     }
     if members.contains_key("$dynamicRef") {
@@ -78,7 +78,7 @@ fn check_node(root: &Value, node: &Value, path: &str, structural: bool, depth: u
     }
     for key in ["minLength", "maxLength", "minItems", "maxItems", "minProperties", "maxProperties"] {
         if node.get(key).is_some_and(|v| number(v).is_none_or(|n| n < 0.0)) {
-            return Err(format!("{path}.{key}: must be a number that is not negative"));
+            return Err(format!("{path}.{key}: must be a non-negative number"));
         }
     }
     if node.get("required").is_some_and(|r| r.as_array().is_none_or(|all| !all.iter().all(|v| v.as_str().is_some()))) {
@@ -86,7 +86,7 @@ fn check_node(root: &Value, node: &Value, path: &str, structural: bool, depth: u
     }
     if members.contains_key("x-kubernetes-validations") {
         if !structural {
-            return Err(format!("{path}.x-kubernetes-validations: not possible under {}", BRANCHES.join(", ")));
+            return Err(format!("{path}.x-kubernetes-validations: not allowed under {}", BRANCHES.join(", ")));
         }
         rules::check(node).map_err(|e| format!("{path}.{e}"))?;
     }
@@ -159,7 +159,7 @@ mod tests {
             ("{name: a, num: 12}", "params: num is too large"),
             ("{name: a, l: [a, a]}", "params.l: items must be unique"),
             ("{name: a, l: [c]}", "params.l[0]: must be one of \"a\", \"b\""),
-            ("{name: a, o: {k: w}}", "params.o.k: is not the only value allowed"),
+            ("{name: a, o: {k: w}}", "params.o.k: must equal the const value"),
             ("{name: a, x: true}", "params.x: must match exactly one of oneOf"),
             ("{name: a, more: 1}", "params.more: not allowed"),
             ("[]", "params: must be of type object"),
@@ -177,14 +177,14 @@ mod tests {
             ("{type: nope}", "paramSchema.type: Invalid value"),
             ("{properties: {a: {pattern: '('}}}", "paramSchema.properties.a.pattern: error parsing regexp"),
             ("{properties: {a: 1}}", "paramSchema.properties.a: must be an object or a boolean"),
-            ("{$ref: '#/$defs/x'}", "leads nowhere"),
-            ("{x-kubernetes-validations: []}", "must be a list that is not empty"),
+            ("{$ref: '#/$defs/x'}", "cannot resolve reference"),
+            ("{x-kubernetes-validations: []}", "must be a non-empty list"),
             (
                 "{x-kubernetes-validations: [{rule: 'self.', message: m}]}",
                 "x-kubernetes-validations[0].rule: Invalid value",
             ),
             ("{x-kubernetes-validations: [{rule: 'true', extra: m}]}", "unknown field \"extra\""),
-            ("{anyOf: [{x-kubernetes-validations: [{rule: 'true'}]}]}", "not possible under"),
+            ("{anyOf: [{x-kubernetes-validations: [{rule: 'true'}]}]}", "not allowed under"),
         ] {
             let got = check_schema(&read(schema)).unwrap_err();
             assert!(got.contains(problem), "{schema}: {got}");

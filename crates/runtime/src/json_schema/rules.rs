@@ -16,7 +16,7 @@ const REASONS: [&str; 4] = ["FieldValueInvalid", "FieldValueForbidden", "FieldVa
 pub fn check(node: &Value) -> Result<(), String> {
     let Some(rules) = node.get("x-kubernetes-validations") else { return Ok(()) };
     let Some(rules) = rules.as_array().filter(|r| !r.is_empty()) else {
-        return Err("x-kubernetes-validations: must be a list that is not empty".to_owned());
+        return Err("x-kubernetes-validations: must be a non-empty list".to_owned());
     };
     for (i, rule) in rules.iter().enumerate() {
         let place = |what: &str| format!("x-kubernetes-validations[{i}]{what}");

@@ -105,7 +105,7 @@ impl Check<'_> {
             let found: Vec<usize> =
                 (0..items.len()).filter(|i| self.matches(node, &items[*i], depth).is_some()).collect();
             if found.is_empty() && schema.get("minContains").is_none() {
-                errors.push(format!("{path}: lacks an item that it must contain"));
+                errors.push(format!("{path}: must have an item that matches the contains schema"));
             }
             sizes(schema, found.len(), ["minContains", "maxContains"], &mut |w| errors.push(format!("{path}: {w}")));
             evaluated.extend(found);
@@ -176,7 +176,7 @@ impl Check<'_> {
         if let Some(target) = schema.str_at(&["$ref"]) {
             match resolve(self.root, target) {
                 Some(node) => all.push(node),
-                None => errors.push(format!("{path}: reference {target:?} leads nowhere")),
+                None => errors.push(format!("{path}: cannot resolve reference {target:?}")),
             }
         }
         if let Some(condition) = schema.get("if") {
@@ -187,7 +187,9 @@ impl Check<'_> {
         for node in all {
             evaluated.extend(self.node(node, value, path, errors, depth + 1));
         }
-        for (key, most, problem) in [("anyOf", usize::MAX, "matches none"), ("oneOf", 1, "must match exactly one")] {
+        for (key, most, problem) in
+            [("anyOf", usize::MAX, "must match at least one"), ("oneOf", 1, "must match exactly one")]
+        {
             let Some(nodes) = list(key) else { continue };
             let matched: Vec<Evaluated> = nodes.iter().filter_map(|node| self.matches(node, value, depth)).collect();
             if !(1..=most).contains(&matched.len()) {
@@ -196,7 +198,7 @@ impl Check<'_> {
             evaluated.extend(matched.into_iter().flatten());
         }
         if schema.get("not").is_some_and(|node| self.matches(node, value, depth).is_some()) {
-            errors.push(format!("{path}: matches what it must not"));
+            errors.push(format!("{path}: must not match the schema (not)"));
         }
         evaluated
     }
@@ -217,7 +219,7 @@ fn scalars(schema: &Value, value: &Value, wrong: &mut impl FnMut(String)) {
         wrong(format!("must be one of {}", all.join(", ")));
     }
     if schema.get("const").is_some_and(|c| !same(c, value)) {
-        wrong("is not the only value allowed".to_owned());
+        wrong("must equal the const value".to_owned());
     }
     if let Some(n) = number(value) {
         let limit = |key: &str| schema.get(key).and_then(number);

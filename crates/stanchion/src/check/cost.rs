@@ -23,7 +23,7 @@ pub fn print<'s>(crds: impl Iterator<Item = &'s Manifest>, as_json: bool) {
     for costs in all.iter().filter(|c| !c.rules.is_empty()) {
         let total: u64 = costs.rules.iter().fold(0, |sum: u64, (_, r)| sum.saturating_add(r.total));
         let (name, share) = (costs.manifest.value.name(), share(total, SCHEMA_COST_LIMIT));
-        say!("{name} ({}): {share} of the definition's budget", escape(costs.manifest.file()));
+        say!("{name} ({}): {share} of the CRD's budget", escape(costs.manifest.file()));
         for (versions, rule) in &costs.rules {
             text(costs, versions, rule);
         }
@@ -57,7 +57,7 @@ fn text(costs: &Costs<'_>, versions: &str, rule: &RuleCost) {
         if rule.times > 1 { format!(" = {} x {} times", number(rule.once), number(rule.times)) } else { String::new() };
     say!("    cost {}{times}, {} of a rule's budget", number(rule.total), share(rule.total, RULE_COST_LIMIT));
     for list in &rule.unbounded {
-        say!("    {list} has no bound: give it maxItems or maxProperties");
+        say!("    {list} is unbounded: set maxItems or maxProperties");
     }
     for assumption in &rule.assumptions {
         let bound = if assumption.bounded { "bounded" } else { "not bounded" };

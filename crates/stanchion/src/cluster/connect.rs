@@ -47,7 +47,7 @@ fn config(access: &Access) -> Kubeconfig {
 pub fn access(config: &Kubeconfig) -> Result<Access, Failure> {
     if config.exec.is_some() || config.token_file.is_some() {
         return Err(
-            "credentials that change (exec, tokenFile) cannot be kept for a cluster: use a token or a certificate"
+            "rotating credentials (exec, tokenFile) cannot be stored for a cluster: use a token or a certificate"
                 .into(),
         );
     }
@@ -62,7 +62,7 @@ pub fn access(config: &Kubeconfig) -> Result<Access, Failure> {
     } else if !config.token.is_empty() {
         Credential::Token(config.token.clone())
     } else {
-        return Err("the user of the context has neither a client certificate nor a token".into());
+        return Err("the context's user has neither a client certificate nor a token".into());
     };
     let authority = if config.insecure { Vec::new() } else { config.authority.clone() };
     Ok(Access { endpoint: config.server.clone(), authority, credential })

@@ -73,7 +73,7 @@ impl ClusterArgs {
         }
         if !self.groups.is_empty() {
             if config.impersonation.user.is_empty() {
-                return Err("--as-group needs --as".into());
+                return Err("--as-group requires --as".into());
             }
             config.impersonation.groups.clone_from(&self.groups);
         }

@@ -35,14 +35,14 @@ impl Session {
     /// The Secret of a cluster.
     pub(super) async fn secret(&self, name: &str) -> Result<Option<Value>, Failure> {
         if name == names::LOCAL {
-            return Err("local is the cluster in which the Applications are".into());
+            return Err("the name local is reserved for the control plane cluster".into());
         }
         let found = self.client.api(&SECRETS).find(&self.namespace, name).await?;
         Ok(found.filter(|secret| secret.label(names::CREDENTIAL_TYPE).is_some()))
     }
 
     async fn known(&self, name: &str) -> Result<Value, Failure> {
-        Ok(self.secret(name).await?.ok_or_else(|| format!("there is no cluster {name}"))?)
+        Ok(self.secret(name).await?.ok_or_else(|| format!("cluster {name} not found"))?)
     }
 
     pub(super) async fn change(&self, name: &str, patch: Map) -> Result<(), Failure> {
@@ -60,27 +60,27 @@ impl Session {
         let secrets = self.secrets().await?;
         let former = secrets.iter().find(|other| former_names(other).any(|former| former == name));
         if secrets.iter().any(|other| other.name() == name) {
-            return Err(format!("there is a cluster {name} already").into());
+            return Err(format!("cluster {name} already exists").into());
         }
         if let Some(other) = former.filter(|_| !join.take_name) {
             let other = other.name();
             return Err(format!(
-                "{name} is what cluster {other} was called before, and still means it; --take-name changes that"
+                "{name} is a former name of cluster {other} and still refers to it; use --take-name to reassign it"
             )
             .into());
         }
         let access = access(&config)?;
         let route = Route { tls_server_name: config.tls_server_name, proxy_url: config.proxy_url };
         let client = Client::new(Connections.connect_via(&access, &route)?);
-        let version = probe::ask(&client, "/version").await.map_err(|e| format!("the cluster does not answer: {e}"))?;
-        probe::ask(&client, "/apis").await.map_err(|e| format!("the cluster refuses the credentials: {e}"))?;
+        let version = probe::ask(&client, "/version").await.map_err(|e| format!("the cluster is unreachable: {e}"))?;
+        probe::ask(&client, "/apis").await.map_err(|e| format!("the cluster rejected the credentials: {e}"))?;
         let identity = identity(&client).await?;
         if let Some(identity) = &identity {
             if self::identity(&self.client).await?.as_ref() == Some(identity) {
-                return Err("this is the cluster in which the Applications are: it is called local".into());
+                return Err("this is the control plane cluster, which is already available as local".into());
             }
             if let Some(same) = secrets.iter().find(|other| other.annotation(names::IDENTITY) == Some(identity)) {
-                return Err(format!("this cluster has joined already, as {}", same.name()).into());
+                return Err(format!("this cluster is already joined as {}", same.name()).into());
             }
         }
         if !join.create_namespace.is_empty() {
@@ -159,9 +159,7 @@ impl Session {
         let is_former = |secret: &&Value| former_names(secret).any(|former| former == to);
         match secrets.iter().find(is_former) {
             Some(other) if other.name() != name => {
-                return Err(
-                    format!("{to} is what cluster {} was called before, and still means it", other.name()).into()
-                );
+                return Err(format!("{to} is a former name of cluster {} and still refers to it", other.name()).into());
             }
             _ => {}
         }
@@ -169,8 +167,8 @@ impl Session {
         let new = self.secret(to).await?;
         let continues = new.as_ref().is_some_and(|new| former_names(new).any(|former| former == name));
         match (&old, &new) {
-            (_, Some(_)) if !continues => return Err(format!("there is a cluster {to} already").into()),
-            (None, None) => return Err(format!("there is no cluster {name}").into()),
+            (_, Some(_)) if !continues => return Err(format!("cluster {to} already exists").into()),
+            (None, None) => return Err(format!("cluster {name} not found").into()),
             (Some(old), None) => {
                 let mut copy = old.clone();
                 for field in ["uid", "resourceVersion", "creationTimestamp", "managedFields"] {
@@ -187,7 +185,7 @@ impl Session {
         if let Some(old) = old {
             self.remove(&old).await?;
         }
-        say!("cluster {name} is now {to}; {changed} trackers changed");
+        say!("cluster {name} renamed to {to}; {changed} ResourceTrackers updated");
         Ok(())
     }
 
@@ -217,7 +215,7 @@ impl Session {
         let secret = self.known(name).await?;
         let labels = pairs(labels)?;
         if labels.iter().all(|(key, value)| secret.label(key) == value.as_str()) {
-            say!("cluster {name} not labeled: it has them already");
+            say!("cluster {name} not labeled: the labels are already set");
             return Ok(());
         }
         self.change(name, map! { "labels" => labels }).await?;
@@ -266,17 +264,17 @@ async fn make_namespace(client: &Client, name: &str) -> Result<(), Failure> {
     }
     let namespace = map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => name } };
     match client.api(&NAMESPACES).create("", &namespace.into()).await {
-        Err(error) if !error.is_already_exists() => Err(format!("cannot make namespace {name}: {error}").into()),
+        Err(error) if !error.is_already_exists() => Err(format!("failed to create namespace {name}: {error}").into()),
         _ => Ok(()),
     }
 }
 
 fn check_name(name: &str) -> Result<(), Failure> {
     if name == names::LOCAL {
-        return Err("local is the cluster in which the Applications are; choose another name with --name".into());
+        return Err("the name local is reserved for the control plane cluster; choose another with --name".into());
     }
     match object::names::dns1123_subdomain(name).first() {
-        Some(why) => Err(format!("{name:?} cannot be the name of a cluster; choose one with --name: {why}").into()),
+        Some(why) => Err(format!("invalid cluster name {name:?}; choose another with --name: {why}").into()),
         None => Ok(()),
     }
 }
@@ -285,10 +283,10 @@ fn check_name(name: &str) -> Result<(), Failure> {
 fn pairs(written: &[String]) -> Result<Map, Failure> {
     let mut labels = Map::new();
     for pair in written.iter().map(|pair| pair.trim()).filter(|pair| !pair.is_empty()) {
-        let (key, value) = pair.split_once('=').ok_or_else(|| format!("{pair:?} is no KEY=VALUE"))?;
+        let (key, value) = pair.split_once('=').ok_or_else(|| format!("invalid label {pair:?}: expected KEY=VALUE"))?;
         check_key(key)?;
         if let Some(why) = object::names::label_value(value).first() {
-            return Err(format!("{value:?} cannot be the value of a label: {why}").into());
+            return Err(format!("invalid label value {value:?}: {why}").into());
         }
         labels.insert(key, value);
     }
@@ -297,10 +295,10 @@ fn pairs(written: &[String]) -> Result<Map, Failure> {
 
 fn check_key(key: &str) -> Result<(), Failure> {
     if key.starts_with(names::PREFIX) {
-        return Err(format!("the label {key} is not for users").into());
+        return Err(format!("the label {key} is reserved").into());
     }
     match object::names::qualified_name(key).first() {
-        Some(why) => Err(format!("{key:?} cannot be the key of a label: {why}").into()),
+        Some(why) => Err(format!("invalid label key {key:?}: {why}").into()),
         None => Ok(()),
     }
 }
@@ -314,9 +312,9 @@ mod tests {
         let read = |written: &[&str]| pairs(&written.iter().map(|pair| (*pair).to_owned()).collect::<Vec<_>>());
         assert_eq!(read(&["a=b", " tier=prod"]).unwrap(), map! { "a" => "b", "tier" => "prod" });
         for (written, expected) in [
-            ("a", "\"a\" is no KEY=VALUE"),
-            ("a=!", "\"!\" cannot be the value of a label"),
-            ("cluster.core.oam.dev/control-plane=true", "is not for users"),
+            ("a", "invalid label \"a\": expected KEY=VALUE"),
+            ("a=!", "invalid label value \"!\""),
+            ("cluster.core.oam.dev/control-plane=true", "is reserved"),
         ] {
             let error = read(&[written]).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");

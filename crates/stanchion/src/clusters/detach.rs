@@ -25,14 +25,14 @@ impl Session {
         let mut progress = Progress::new(name);
         let report = move |left| progress.say(&format!("{left} objects are being deleted"));
         let left = plan.execute(cleanup, Arc::new(Connections), report).await.map_err(|error| match &error {
-            Error::NoCredentials(_) => format!("{error}; --orphan forgets {}", describe(&plan.inventory)),
-            Error::Delete(_) => format!("{error}; --force goes on all the same, --orphan leaves everything there"),
+            Error::NoCredentials(_) => format!("{error}; use --orphan to stop tracking {}", describe(&plan.inventory)),
+            Error::Delete(_) => format!("{error}; use --force to detach anyway, or --orphan to keep the objects"),
             Error::Timeout(_) => format!("{error}; retry, or use --force"),
             _ => error.to_string(),
         })?;
         match cleanup {
             Cleanup::Delete { .. } => say!("cluster {name} detached; {} objects deleted", plan.objects() - left),
-            Cleanup::Orphan if left > 0 => say!("cluster {name} detached; {left} objects stay there"),
+            Cleanup::Orphan if left > 0 => say!("cluster {name} detached; {left} objects orphaned"),
             Cleanup::Orphan => say!("cluster {name} detached"),
         }
         Ok(())
@@ -53,12 +53,12 @@ fn describe(held: &Inventory) -> String {
 fn ask(name: &str, held: &Inventory, delete: Cleanup) -> Result<Cleanup, Failure> {
     let told = describe(held);
     let refused = || -> Failure {
-        format!("cluster {name} holds {told}: --orphan leaves them there, --delete deletes them first").into()
+        format!("cluster {name} contains {told}: use --orphan to keep them or --delete to delete them first").into()
     };
     if !std::io::stdin().is_terminal() {
         return Err(refused());
     }
-    eprint!("Cluster {name} holds {told}. [o]rphan, [d]elete or [C]ancel? ");
+    eprint!("Cluster {name} contains {told}. [o]rphan, [d]elete or [C]ancel? ");
     std::io::stderr().flush()?;
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;

@@ -35,7 +35,7 @@ pub fn client(secret: &Value) -> Result<Client, String> {
 
 /// What stands at a path of a cluster, if it answers in time.
 pub async fn ask(client: &Client, path: &str) -> Result<Value, client::Error> {
-    let late = || client::Error::Transport(format!("no answer within {} s", PATIENCE.as_secs()));
+    let late = || client::Error::Transport(format!("no response within {} s", PATIENCE.as_secs()));
     tokio::time::timeout(PATIENCE, client.get_path(path)).await.unwrap_or_else(|_| Err(late()))
 }
 
@@ -49,7 +49,7 @@ pub async fn of(secret: &Value) -> Health {
         let client = client(secret)?;
         let version = ask(&client, "/version").await.map_err(|error| error.to_string())?;
         let latency = begin.elapsed();
-        ask(&client, "/apis").await.map_err(|error| format!("it refuses the credentials: {error}"))?;
+        ask(&client, "/apis").await.map_err(|error| format!("the credentials were rejected: {error}"))?;
         Ok(Health::Ready { version: version.str_at(&["gitVersion"]).unwrap_or_default().to_owned(), latency })
     };
     answers.await.unwrap_or_else(Health::Unreachable)

@@ -61,7 +61,7 @@ impl Args {
             return Ok(());
         }
         if self.leader_elect_renew_deadline >= self.leader_elect_lease_duration {
-            return Err("--leader-elect-renew-deadline has to be less than --leader-elect-lease-duration".into());
+            return Err("--leader-elect-renew-deadline must be less than --leader-elect-lease-duration".into());
         }
         let timing = Timing {
             lease_duration: self.leader_elect_lease_duration,

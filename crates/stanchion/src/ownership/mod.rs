@@ -74,7 +74,7 @@ async fn explain(args: Args) -> Result<(), Failure> {
             let types = schema::of_cluster(&cluster, &found).await?;
             (object, types)
         }
-        _ => return Err("name an object, or give a file with -f".into()),
+        _ => return Err("specify an object, or a file with -f".into()),
     };
     let managers = decode_managers(&object).map_err(|e| format!("metadata.managedFields: {e}"))?;
     let Some(config) = &args.apply else {
@@ -97,7 +97,7 @@ async fn explain(args: Args) -> Result<(), Failure> {
         Output::Json => say!("{}", json::to_string(&plan_value(&plan))),
     }
     if plan.has_conflicts() {
-        Err("the apply would conflict; --force-conflicts would take the fields".into())
+        Err("the apply would conflict; --force-conflicts would take ownership of the fields".into())
     } else {
         Ok(())
     }
@@ -123,7 +123,7 @@ fn read(path: &Path) -> Result<Value, Failure> {
     let value = yaml::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
     match value {
         Value::Object(_) => Ok(value),
-        _ => Err(format!("{}: there is no object in this file", path.display()).into()),
+        _ => Err(format!("{}: the file contains no objects", path.display()).into()),
     }
 }
 

@@ -73,10 +73,11 @@ impl Session {
             false => self.prepared(&created).await,
         };
         let (permit, outcome) = looked.map_err(|why| match is_generated {
-            true => {
-                format!("{why}\nif it cannot become right, delete it: kubectl delete rp {name} -n {}", self.namespace)
-                    .into()
-            }
+            true => format!(
+                "{why}\nif the cause cannot be fixed, delete the permit: kubectl delete rp {name} -n {}",
+                self.namespace
+            )
+            .into(),
             false => why,
         })?;
         self.show(&permit.unwrap_or(created), &format!("resourcepermit/{name} {outcome}\n"));
@@ -96,7 +97,7 @@ impl Session {
                 Look::Done(outcome) => return Ok((permit, outcome)),
                 Look::Failed(why) => return Err(wrong(created.name(), &why)),
                 Look::Waits(_) if begin.elapsed() > MOMENT => {
-                    eprintln!("nobody has looked at it yet: does `stanchion manager` run?");
+                    eprintln!("not reconciled yet: is `stanchion manager` running?");
                     return Ok((permit, "requested".to_owned()));
                 }
                 Look::Waits(_) => tokio::time::sleep(LOOK / 5).await,
@@ -122,7 +123,7 @@ impl Session {
             let resource = match kind.as_str() {
                 kind if local.contains(&kind) => PERMIT_TEMPLATES,
                 kind if global.contains(&kind) => GLOBAL_PERMIT_TEMPLATES,
-                _ => return Err(format!("{kind} is no kind of template: use rpt/{name} or grpt/{name}").into()),
+                _ => return Err(format!("{kind} is not a template kind: use rpt/{name} or grpt/{name}").into()),
             };
             return Ok((resource, name.to_owned()));
         }
@@ -142,7 +143,10 @@ impl Session {
         match (in_namespace, is_there(&GLOBAL_PERMIT_TEMPLATES, "").await?) {
             (_, Some(true)) | (Some(false), None) => Ok((GLOBAL_PERMIT_TEMPLATES, text.to_owned())),
             (None, _) => Ok((PERMIT_TEMPLATES, text.to_owned())),
-            _ => Err(format!("there is no template {text:?}, in namespace {:?} or for all", self.namespace).into()),
+            _ => {
+                Err(format!("template {text:?} not found in namespace {:?} or at the cluster scope", self.namespace)
+                    .into())
+            }
         }
     }
 
@@ -151,7 +155,7 @@ impl Session {
         let wanted = asked.phase.map(named_phase).transpose()?;
         let names: Vec<&str> = asked.names.iter().map(|name| plain(name)).collect::<Result<_, _>>()?;
         if all && !names.is_empty() {
-            return Err("a permit cannot be got by its name across all namespaces".into());
+            return Err("a permit cannot be retrieved by name across all namespaces".into());
         }
         let is_wanted = |permit: &Value| {
             wanted.is_none_or(|wanted| phase(permit) == wanted) && (names.is_empty() || names.contains(&permit.name()))
@@ -268,7 +272,7 @@ impl Session {
             "Approved" => (Goal::Active, "approved"),
             "Denied" => (Goal::Over, "denied"),
             "Active" => (Goal::Active, "is being activated"),
-            _ => (Goal::Active, "is tried again"),
+            _ => (Goal::Active, "is being retried"),
         };
         let (permit, outcome) = match wait {
             Some(wait) => self.until(name, goal, wait).await?,
@@ -287,11 +291,15 @@ impl Session {
             match look(permit.as_ref(), goal, Timestamp::now()) {
                 Look::Done(outcome) => return Ok((permit, outcome)),
                 Look::Failed(why) => return Err(wrong(name, &why)),
-                Look::Waits(text) => progress.say(if text.is_empty() { "waits for the controller" } else { &text }),
+                Look::Waits(text) => progress.say(if text.is_empty() { "waiting for the controller" } else { &text }),
             }
             if begin.elapsed() > Duration::from_secs(wait.timeout) {
                 let seconds = wait.timeout;
-                return Err(format!("resourcepermit/{name} is not there after {seconds} s: {}", progress.said()).into());
+                return Err(format!(
+                    "timed out waiting for resourcepermit/{name} after {seconds} s: {}",
+                    progress.said()
+                )
+                .into());
             }
             tokio::time::sleep(LOOK).await;
         }
@@ -304,7 +312,7 @@ fn plain(text: &str) -> Result<&str, Failure> {
     let kind = kind.to_lowercase();
     let kind = kind.split_once('.').filter(|(_, group)| *group == GROUP).map_or(kind.as_str(), |(kind, _)| kind);
     let is_permit = ["resourcepermit", "resourcepermits", "rp"].contains(&kind);
-    if is_permit { Ok(name) } else { Err(format!("{text}: {kind} is no permit: use {name}").into()) }
+    if is_permit { Ok(name) } else { Err(format!("{text}: {kind} is not a permit kind: use {name}").into()) }
 }
 
 /// What the manager answers, also if it is just starting.
@@ -323,7 +331,7 @@ async fn started<T>(ask: impl AsyncFn() -> client::Result<T>) -> Result<T, Failu
 /// What is wrong with a permit, and how a parameter that is missing is given.
 fn wrong(name: &str, why: &str) -> Failure {
     let missing = why.split_once("parameter \"").and_then(|(_, rest)| rest.split_once("\" is missing"));
-    let hint = missing.map_or_else(String::new, |(name, _)| format!("\ngive it when you ask: -p {name}=VALUE"));
+    let hint = missing.map_or_else(String::new, |(name, _)| format!("\nset it in the request: -p {name}=VALUE"));
     format!("resourcepermit/{name}: {why}{hint}").into()
 }
 
@@ -331,18 +339,17 @@ fn named_phase(text: &str) -> Result<Phase, Failure> {
     let found = Phase::ALL.into_iter().find(|p| *p != Phase::New && p.name().eq_ignore_ascii_case(text));
     found.ok_or_else(|| {
         let names: Vec<&str> = Phase::ALL.iter().map(|p| p.name()).filter(|n| !n.is_empty()).collect();
-        format!("{text:?} is no phase; phases are {}", names.join(", ")).into()
+        format!("unknown phase {text:?}; supported values: {}", names.join(", ")).into()
     })
 }
 
 /// What went wrong, with what helps.
 fn told(error: Error) -> Failure {
     if error.is_unserved() {
-        return "the cluster does not serve permits: run `stanchion manager` beside it, or `stanchion server --manager`"
-            .into();
+        return "the cluster does not serve permits: run `stanchion manager` or `stanchion server --manager`".into();
     }
     if error.to_string().contains("failed calling webhook") {
-        return format!("{error}\nthe manager does not answer: does `stanchion manager` run?").into();
+        return format!("{error}\nthe manager is unreachable: is `stanchion manager` running?").into();
     }
     error.into()
 }

@@ -13,21 +13,24 @@ pub fn params(file: Option<&[u8]>, single: &[String]) -> Result<Value, String> {
         Some(text) => match yaml::parse(text)? {
             params @ Value::Object(_) => params,
             Value::Null => Value::Object(Map::new()),
-            _ => return Err("the parameters of the file are no object".to_owned()),
+            _ => return Err("the parameters file must contain a YAML or JSON object".to_owned()),
         },
     };
     for text in single {
-        let (key, value) = text.split_once('=').ok_or_else(|| format!("--param {text}: it has to be KEY=VALUE"))?;
+        let (key, value) = text.split_once('=').ok_or_else(|| format!("--param {text}: expected KEY=VALUE"))?;
         let path: Vec<&str> = key.split('.').collect();
         if path.iter().any(|part| part.is_empty()) {
-            return Err(format!("--param {text}: the key is not complete"));
+            return Err(format!("--param {text}: the key is incomplete"));
         }
         // `3` and `true` are what they look like; what is no JSON is a text.
         let value = json::parse(value.as_bytes()).unwrap_or_else(|_| value.into());
         for end in 1..path.len() {
             let within = path.get(..end).and_then(|path| params.at(path));
             if within.is_some_and(|v| v.as_object().is_none()) {
-                return Err(format!("--param {text}: {} is no object", path.get(..end).unwrap_or_default().join(".")));
+                return Err(format!(
+                    "--param {text}: {} is not an object",
+                    path.get(..end).unwrap_or_default().join(".")
+                ));
             }
         }
         params.set_at(&path, value);
@@ -49,10 +52,10 @@ mod tests {
             ),
             (Some("{a: 1, b: {c: 2}}"), &["b.c=5"], Ok(r#"{"a":1,"b":{"c":5}}"#)),
             (Some(""), &[], Ok("{}")),
-            (Some("[1]"), &[], Err("the parameters of the file are no object")),
-            (None, &["a"], Err("--param a: it has to be KEY=VALUE")),
-            (None, &["a..b=1"], Err("--param a..b=1: the key is not complete")),
-            (None, &["a=1", "a.b=2"], Err("--param a.b=2: a is no object")),
+            (Some("[1]"), &[], Err("the parameters file must contain a YAML or JSON object")),
+            (None, &["a"], Err("--param a: expected KEY=VALUE")),
+            (None, &["a..b=1"], Err("--param a..b=1: the key is incomplete")),
+            (None, &["a=1", "a.b=2"], Err("--param a.b=2: a is not an object")),
         ] {
             let single: Vec<String> = single.iter().map(|&s| s.to_owned()).collect();
             let got = params(file.map(str::as_bytes), &single).map(|v| json::to_string(&v));

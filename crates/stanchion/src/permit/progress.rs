@@ -34,8 +34,8 @@ pub enum Look {
 pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
     let Some(permit) = permit else {
         return match goal {
-            Goal::Over => Look::Done("expired and gone".to_owned()),
-            _ => Look::Failed("it was deleted".to_owned()),
+            Goal::Over => Look::Done("expired and deleted".to_owned()),
+            _ => Look::Failed("the permit was deleted".to_owned()),
         };
     };
     let state = phase(permit);
@@ -50,20 +50,22 @@ pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
         (Goal::Over, _) => Look::Waits(told),
         (_, Phase::Active) => match permit.str_at(&["status", "active", "until"]) {
             Some(until) => Look::Done(format!("active until {until}")),
-            None => Look::Done("active until somebody expires it".to_owned()),
+            None => Look::Done("active with no expiration".to_owned()),
         },
         (_, Phase::Failed | Phase::Denied | Phase::Expired) => {
             let failure = permit.str_at(&["status", "failure", "message"]).unwrap_or(message);
-            Look::Failed(format!("it is {state}: {failure}").trim_end_matches([':', ' ']).to_owned())
+            Look::Failed(format!("the permit is {state}: {failure}").trim_end_matches([':', ' ']).to_owned())
         }
         (_, Phase::Approved) if start.is_some_and(|start| start > now) => {
-            Look::Done(format!("approved; it begins at {}", start.unwrap_or_default()))
+            Look::Done(format!("approved; starts at {}", start.unwrap_or_default()))
         }
         (Goal::Prepared, Phase::Requested | Phase::Pending | Phase::Approved) => Look::Done("requested".to_owned()),
-        (Goal::Reviewable, Phase::Requested | Phase::Pending) if !is_auto => Look::Done("waits for review".to_owned()),
-        (Goal::Active, Phase::Requested | Phase::Pending) => Look::Done("waits for review".to_owned()),
+        (Goal::Reviewable, Phase::Requested | Phase::Pending) if !is_auto => {
+            Look::Done("waiting for review".to_owned())
+        }
+        (Goal::Active, Phase::Requested | Phase::Pending) => Look::Done("waiting for review".to_owned()),
         // The controller tries again by itself, but nothing becomes of it unless somebody changes something.
-        (_, Phase::Created) if is_wrong => Look::Failed(format!("it cannot be prepared: {message}")),
+        (_, Phase::Created) if is_wrong => Look::Failed(format!("failed to prepare the permit: {message}")),
         _ => Look::Waits(told),
     }
 }
@@ -75,11 +77,11 @@ fn over(permit: &Value, now: Timestamp) -> Look {
     let kept_until = permit.str_at(&["status", "keepUntil"]);
     let is_kept = kept_until.and_then(|t| t.parse::<Timestamp>().ok()).is_some_and(|until| until > now);
     match kept_until {
-        _ if left > 0 => Look::Waits(format!("{left} objects are left")),
+        _ if left > 0 => Look::Waits(format!("{left} objects remaining")),
         Some(until) if is_kept && permit.meta_str("deletionTimestamp").is_empty() => {
-            Look::Done(format!("expired; kept until {until}"))
+            Look::Done(format!("expired; retained until {until}"))
         }
-        _ => Look::Waits("it is being deleted".to_owned()),
+        _ => Look::Waits("deletion in progress".to_owned()),
     }
 }
 
@@ -100,14 +102,14 @@ mod tests {
             (
                 Prepared,
                 "{phase: Created, conditions: [{type: Ready, status: 'False', message: bad}]}",
-                failed("it cannot be prepared: bad"),
+                failed("failed to prepare the permit: bad"),
             ),
-            (Reviewable, "{phase: Requested}", done("waits for review")),
+            (Reviewable, "{phase: Requested}", done("waiting for review")),
             (Reviewable, "{phase: Requested, request: {approvals: {auto: true}}}", waits("Requested:")),
             (
                 Reviewable,
                 "{phase: Created, conditions: [{type: Ready, status: 'False', message: bad}]}",
-                failed("it cannot be prepared: bad"),
+                failed("failed to prepare the permit: bad"),
             ),
             (Reviewable, "{}", waits("")),
             (Active, "{phase: Active, active: {until: x}}", done("active until x")),
@@ -120,21 +122,21 @@ mod tests {
             (
                 Active,
                 "{phase: Approved, request: {startTime: '2030-01-01T00:00:00Z'}}",
-                done("approved; it begins at 2030-01-01T00:00:00Z"),
+                done("approved; starts at 2030-01-01T00:00:00Z"),
             ),
-            (Over, "{phase: Expired, size: 2}", waits("2 objects are left")),
-            (Over, "{phase: Expired, size: 2, keepUntil: '2030-01-01T00:00:00Z'}", waits("2 objects are left")),
-            (Over, "{phase: Expired, size: 0}", waits("it is being deleted")),
-            (Over, "{phase: Expired, keepUntil: '2025-01-01T00:00:00Z'}", waits("it is being deleted")),
+            (Over, "{phase: Expired, size: 2}", waits("2 objects remaining")),
+            (Over, "{phase: Expired, size: 2, keepUntil: '2030-01-01T00:00:00Z'}", waits("2 objects remaining")),
+            (Over, "{phase: Expired, size: 0}", waits("deletion in progress")),
+            (Over, "{phase: Expired, keepUntil: '2025-01-01T00:00:00Z'}", waits("deletion in progress")),
             (
                 Over,
                 "{phase: Expired, keepUntil: '2030-01-01T00:00:00Z'}",
-                done("expired; kept until 2030-01-01T00:00:00Z"),
+                done("expired; retained until 2030-01-01T00:00:00Z"),
             ),
             (
                 Over,
                 "{phase: Expired, keepUntil: '2030-01-01T00:00:00Z'}\nmetadata: {deletionTimestamp: x}",
-                waits("it is being deleted"),
+                waits("deletion in progress"),
             ),
         ] {
             let permit = yaml::parse(format!("status: {status}").as_bytes()).unwrap_or_default();
@@ -145,6 +147,6 @@ mod tests {
             };
             assert_eq!(got, expected, "{goal:?} {status}");
         }
-        assert_eq!(look(None, Over, Timestamp::UNIX_EPOCH), done("expired and gone"));
+        assert_eq!(look(None, Over, Timestamp::UNIX_EPOCH), done("expired and deleted"));
     }
 }

@@ -26,10 +26,10 @@ pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style
         }
     }
     if blocks.is_empty() {
-        return Ok("\nThere is no snapshot yet.\n".to_owned());
+        return Ok("\nThe resources have not been rendered yet.\n".to_owned());
     }
     let [create, change, same] = counts;
-    out += &format!("\n{create} to create, {change} to change, {same} as they are\n");
+    out += &format!("\n{create} to create, {change} to change, {same} unchanged\n");
     Ok(out)
 }
 
@@ -53,7 +53,7 @@ fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) 
     match &preview {
         Preview::Create => (Effect::Create, title("create", Colour::Green) + &added()),
         Preview::KindNotServed => {
-            let note = format!("  the server has no kind {} in {}\n", escape(kind), escape(api_version));
+            let note = format!("  the server does not serve kind {} in {}\n", escape(kind), escape(api_version));
             (Effect::Create, title("create", Colour::Green) + &note + &added())
         }
         Preview::Forbidden(error) => {
@@ -66,11 +66,11 @@ fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) 
                 note = format!("  {}\n", style.paint(Colour::Red, &error.to_string()));
             }
             if *must_not_exist {
-                note += "  it is there already, and the policy is to create it\n";
+                note += "  the object already exists, and the creation policy does not allow adopting it\n";
             }
             let changes = diff::lines(&manifest(live, Some(applied)), &manifest(applied, Some(live)), style);
             if changes.is_empty() {
-                (Effect::Same, title("as it is", Colour::Cyan) + &note)
+                (Effect::Same, title("unchanged", Colour::Cyan) + &note)
             } else {
                 (Effect::Change, title("change", Colour::Yellow) + &note + &changes)
             }
@@ -81,10 +81,11 @@ fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) 
 fn policy(block: &Value) -> String {
     let or = |key: &str, default: &str| block.str_at(&["policy", key]).unwrap_or(default).to_owned();
     let is = |key: &str, default: bool| block.at(&["policy", key]).and_then(Value::as_bool).unwrap_or(default);
-    let creation = if or("creation", "Owner") == "Merge" { "may be there already" } else { "must not be there yet" };
-    let deletion = if or("deletion", "Remove") == "Orphan" { "left behind" } else { "removed at the end" };
+    let creation = if or("creation", "Owner") == "Merge" { "may already exist" } else { "must not exist yet" };
+    let deletion =
+        if or("deletion", "Remove") == "Orphan" { "orphaned on expiration" } else { "deleted on expiration" };
     let protect = if is("protect", true) { ", protected" } else { "" };
-    let force = if is("force", false) { ", taking fields from others" } else { "" };
+    let force = if is("force", false) { ", overriding field conflicts" } else { "" };
     format!("{creation}, {deletion}{protect}{force}")
 }
 

@@ -86,9 +86,9 @@ pub fn facts(permit: &Value, style: Style) -> String {
         ("Reason", at(&["spec", "reason"])),
         ("Phase", style.paint(colour(state), state.name())),
         ("Runs as", runs_as),
-        ("Lasts", lasts.unwrap_or_else(|| "until it is expired".to_owned())),
+        ("Duration", lasts.unwrap_or_else(|| "unlimited".to_owned())),
         ("Starts", at(&["status", "request", "startTime"])),
-        ("Kept for", at(&["status", "request", "keepFor"])),
+        ("Retention", at(&["status", "request", "keepFor"])),
         ("Active until", at(&["status", "active", "until"])),
         ("Approvers", approvers(permit)),
     ];
@@ -200,7 +200,7 @@ status:
             let spec = object::map! { "reason" => text, "params" => object::map! { text => text } };
             facts(&object::map! { "spec" => spec }.into(), Style::plain())
         };
-        let forged = with("a\nLasts 1m\x1b[8m");
+        let forged = with("a\nDuration 1m\x1b[8m");
         assert!(forged.lines().count() == with("a").lines().count() && !forged.contains('\x1b'), "{forged}");
     }
 }

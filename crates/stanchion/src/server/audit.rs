@@ -85,7 +85,7 @@ impl Args {
     pub fn open(&self, client: &Arc<WebhookClient>) -> Result<Option<Arc<Log>>, Error> {
         let Some(policy) = &self.audit_policy_file else { return Ok(None) };
         if self.audit_log_path.is_none() && self.audit_webhook_config_file.is_none() {
-            return Err("--audit-policy-file needs --audit-log-path or --audit-webhook-config-file".into());
+            return Err("--audit-policy-file requires --audit-log-path or --audit-webhook-config-file".into());
         }
         let named = |e: &dyn std::fmt::Display, file: &Path| format!("{}: {e}", file.display());
         let text = std::fs::read_to_string(policy).map_err(|e| named(&e, policy))?;
@@ -129,10 +129,10 @@ impl Elsewhere {
     fn open(path: &Path, client: &Arc<WebhookClient>) -> Result<Self, Error> {
         let config = Kubeconfig::read(path, None)?;
         if config.exec.is_some() {
-            return Err("credentials of a program (exec) are not possible here".into());
+            return Err("exec credential plugins are not supported for the audit webhook".into());
         }
         if !config.tls_server_name.is_empty() {
-            return Err("tls-server-name is not possible here: the certificate has to be for the URL's host".into());
+            return Err("tls-server-name is not supported: the certificate must be valid for the URL's host".into());
         }
         let endpoint = Endpoint::new(client.clone(), &config.server, Arc::new(config.tls()?))?;
         Ok(Elsewhere { endpoint, credentials: Credentials::new(&config)? })
@@ -151,7 +151,7 @@ impl Receiver for Elsewhere {
                     if code == 401 {
                         self.credentials.invalidate(&proof).await;
                     }
-                    Err(Unsent { why: format!("the answer has code {code}"), again })
+                    Err(Unsent { why: format!("unexpected response status {code}"), again })
                 }
             }
         })

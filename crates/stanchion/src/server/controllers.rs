@@ -30,7 +30,10 @@ impl Controllers {
             let name = word.strip_prefix('-').unwrap_or(word);
             if name != "*" && !known(name) {
                 let names: Vec<&str> = REGISTRY.iter().map(|entry| entry.name).collect();
-                return Err(format!("--controllers: there is no controller {name:?}, there are: {}", names.join(", ")));
+                return Err(format!(
+                    "--controllers: unknown controller {name:?}; supported values: {}",
+                    names.join(", ")
+                ));
             }
         }
         Ok(Controllers { words: words.to_vec(), workloads })

@@ -67,7 +67,7 @@ fn switches(texts: &[String]) -> Result<Vec<(&str, bool)>, String> {
         match value {
             "" | "true" | "1" | "t" | "T" | "TRUE" | "True" => Ok((name.len(), true)),
             "false" | "0" | "f" | "F" | "FALSE" | "False" => Ok((name.len(), false)),
-            _ => Err(format!("invalid value of {name}={value}: it has to be true or false")),
+            _ => Err(format!("invalid value of {name}={value}: must be true or false")),
         }
     };
     texts.iter().map(|text| read(text).map(|(end, on)| (text.get(..end).unwrap_or_default(), on))).collect()
@@ -107,9 +107,6 @@ mod tests {
             read(&[GATE, "Nonsense=true"], &[]).unwrap_err(),
             "--feature-gates: unrecognized feature gate: Nonsense"
         );
-        assert_eq!(
-            read(&["AllBeta=maybe"], &[]).unwrap_err(),
-            "invalid value of AllBeta=maybe: it has to be true or false"
-        );
+        assert_eq!(read(&["AllBeta=maybe"], &[]).unwrap_err(), "invalid value of AllBeta=maybe: must be true or false");
     }
 }

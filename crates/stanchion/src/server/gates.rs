@@ -174,7 +174,8 @@ impl Gates {
     /// Returns the metric `kubernetes_feature_enabled`. A gate that was enabled but has no effect is reported as off.
     pub fn metric(&self) -> String {
         let name = "kubernetes_feature_enabled";
-        let mut out = format!("# HELP {name} Whether a feature is on, by its stage.\n# TYPE {name} gauge\n");
+        let mut out =
+            format!("# HELP {name} Whether a feature gate is enabled, by name and stage.\n# TYPE {name} gauge\n");
         let ignored: BTreeMap<&str, bool> = self.unsupported().collect();
         for (feature, (stage, on)) in &self.0 {
             let on = *on && !ignored.contains_key(feature);

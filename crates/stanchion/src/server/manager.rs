@@ -48,7 +48,7 @@ pub(super) struct Setup {
 /// is no manager.
 pub(super) async fn open(server: &Arc<Server>, setup: Setup) -> Option<Manager> {
     let opened = Manager::open(client(server), options(setup)).await;
-    opened.inspect_err(|error| tracing::error!(%error, "the managed-resource controllers cannot run")).ok()
+    opened.inspect_err(|error| tracing::error!(%error, "failed to start the tenancy and Application controllers")).ok()
 }
 
 fn client(server: &Arc<Server>) -> Client {

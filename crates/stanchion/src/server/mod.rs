@@ -224,7 +224,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let hangup = signal(SignalKind::hangup())?;
     let features = args.features.read()?;
     // Before anything is written, too: of two servers at one address the second one leaves no traces.
-    let socket = TcpListener::bind(args.listen).await.map_err(|e| format!("cannot listen on {}: {e}", args.listen))?;
+    let socket =
+        TcpListener::bind(args.listen).await.map_err(|e| format!("failed to listen on {}: {e}", args.listen))?;
     let address = socket.local_addr()?;
     let (plugins, mut cluster) = cluster_settings(&args)?;
     args.network.apply(&mut cluster, address.port());
@@ -310,7 +311,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         () = ending.signalled() => false,
     };
     if !finished {
-        tracing::warn!("some requests were cut off at the end");
+        tracing::warn!("some requests were interrupted by the shutdown");
     }
     if let Some(audit) = audit {
         audit.finish(END).await;
@@ -380,7 +381,7 @@ impl Folder {
         // What is in it is for whoever runs the server alone: Secrets are kept in clear text.
         let made = store::durable::create_dir(&path);
         made.map_err(|e| match e.kind() {
-            std::io::ErrorKind::AlreadyExists => format!("{} is not a folder", path.display()),
+            std::io::ErrorKind::AlreadyExists => format!("{} is not a directory", path.display()),
             _ => format!("{}: {e}", path.display()),
         })?;
         let path = path.canonicalize().map_err(|e| format!("{}: {e}", path.display()))?;

@@ -62,7 +62,7 @@ async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision
     match backend {
         Backend::Directory(dir, transformer) => {
             Embedded::restore_with(dir, revision, entries, &*transformer)?;
-            note!("imported {objects} objects as of version {exported}, each with the version that it had");
+            note!("imported {objects} objects as of version {exported}, with their original resource versions");
             if revision > exported {
                 note!("raised the revision to {revision}; clients will relist");
             }

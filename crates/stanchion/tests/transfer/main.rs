@@ -115,7 +115,7 @@ async fn all_data_moves_there_and_back() {
     works(&["export", "--data-dir", &path("copy"), "-o", &two]);
     assert_eq!(std::fs::read(&one).unwrap(), std::fs::read(&two).unwrap());
     let again = run(&["import", "--data-dir", &path("copy"), &one]);
-    assert!(String::from_utf8_lossy(&again.stderr).contains("there is data already"));
+    assert!(String::from_utf8_lossy(&again.stderr).contains("the directory already contains data"));
 
     // What was changed on the way is refused.
     let text = std::fs::read_to_string(&one).unwrap();
@@ -128,7 +128,7 @@ async fn all_data_moves_there_and_back() {
     let said = works(&["import", "--storage", &storage, &one]);
     assert!(said.contains("with new versions from"), "{said}");
     let again = run(&["import", "--storage", &storage, &one]);
-    assert!(String::from_utf8_lossy(&again.stderr).contains("below the prefix already"));
+    assert!(String::from_utf8_lossy(&again.stderr).contains("the prefix already contains"));
     {
         let mut server = Server::start_durable(Path::new(PROGRAM), &["--storage", &storage]).unwrap();
         shows_all(&server).await;

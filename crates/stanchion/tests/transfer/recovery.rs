@@ -55,7 +55,9 @@ async fn watches_from_before_a_restore_expire() {
         create(&server, COLLECTION, r#"{"metadata":{"name":"later"}}"#).await;
         let seen = version_of(&server, &format!("{COLLECTION}/later")).await;
         server.kill();
-        assert!(fails(&["store", "restore", "--data-dir", &data, &backup]).contains("there is data already"));
+        assert!(
+            fails(&["store", "restore", "--data-dir", &data, &backup]).contains("the directory already contains data")
+        );
         std::fs::remove_dir_all(path_in(&server, "store")).unwrap();
         works(&["store", "restore", "--data-dir", &data, &backup]);
         server.restart().unwrap();

@@ -62,16 +62,16 @@ pub(super) fn header(magic: &[u8; 8], revision: Revision) -> Vec<u8> {
 /// The revision in a file's header, or what is wrong with it.
 pub(super) fn read_header(bytes: &[u8], magic: &[u8; 8]) -> Result<Revision, &'static str> {
     let mut reader = Reader(bytes);
-    let (found, revision) = (reader.take(8).ok_or("the header is cut off")?, reader.u64());
-    let (Some(revision), Some(crc)) = (revision, reader.u32()) else { return Err("the header is cut off") };
+    let (found, revision) = (reader.take(8).ok_or("the header is truncated")?, reader.u64());
+    let (Some(revision), Some(crc)) = (revision, reader.u32()) else { return Err("the header is truncated") };
     if bytes.get(..16).map(crc32fast::hash) != Some(crc) {
-        return Err("the header's checksum is wrong");
+        return Err("header checksum mismatch");
     }
     if found.get(..7) != magic.get(..7) {
-        return Err("this is not a file of the store");
+        return Err("not a Stanchion data file");
     }
     if found != magic {
-        return Err("the file's format is of another version of the program");
+        return Err("the file format belongs to a different Stanchion version");
     }
     Ok(revision)
 }
@@ -302,10 +302,10 @@ mod tests {
         let mut other = *LOG_MAGIC;
         other[7] = 2;
         for (bytes, message) in [
-            (header(SNAPSHOT_MAGIC, 1), "this is not a file of the store"),
-            (header(&other, 1), "the file's format is of another version of the program"),
-            (vec![0; 20], "the header's checksum is wrong"),
-            (vec![0; 19], "the header is cut off"),
+            (header(SNAPSHOT_MAGIC, 1), "not a Stanchion data file"),
+            (header(&other, 1), "the file format belongs to a different Stanchion version"),
+            (vec![0; 20], "header checksum mismatch"),
+            (vec![0; 19], "the header is truncated"),
         ] {
             assert_eq!(read_header(&bytes, LOG_MAGIC), Err(message));
         }

@@ -92,7 +92,7 @@ pub fn inspect(
     }
     let mark = Mark::read(dir);
     if snapshots.is_empty() && segments.is_empty() && mark.is_none() {
-        return Err(failed("read", dir)(io::Error::new(io::ErrorKind::NotFound, "there is no data")));
+        return Err(failed("read", dir)(io::Error::new(io::ErrorKind::NotFound, "no data found")));
     }
     let base = snapshots.last().map_or(FIRST_REVISION, |(revision, _)| *revision);
     let report = Inspection { revision: base, ..Inspection::default() };

@@ -115,7 +115,7 @@ pub(super) fn make(
     let _lock = Lock::for_writing(dir)?;
     let Files { snapshots, segments, obsolete, importing } = Files::find(dir)?;
     if !segments.is_empty() || Mark::read(dir).is_some() || !importing && !snapshots.is_empty() {
-        let error = io::Error::new(io::ErrorKind::AlreadyExists, "there is data already");
+        let error = io::Error::new(io::ErrorKind::AlreadyExists, "the directory already contains data");
         return Err(failed("import into", dir)(error));
     }
     let import = || {
@@ -192,9 +192,9 @@ fn read_snapshot(
                 versions.extend(more)
             }
             Next::Body(Body::End { count }) if count == versions.len() as u64 => break,
-            Next::Body(_) => return Err(frames.damaged(offset, "the snapshot's parts do not fit together")),
+            Next::Body(_) => return Err(frames.damaged(offset, "the snapshot is inconsistent")),
             Next::Bad(what) => return Err(frames.damaged(offset, what)),
-            Next::End => return Err(frames.damaged(offset, "the snapshot is cut off")),
+            Next::End => return Err(frames.damaged(offset, "the snapshot is truncated")),
         }
     }
     versions.iter_mut().try_for_each(|(key, version)| decoder.decode(key, &mut version.value))?;
@@ -233,7 +233,7 @@ fn replay(
                 space.committed(millis);
             }
             Next::Body(Body::Closed) => {}
-            Next::Body(_) => return Err(frames.damaged(offset, "this does not belong into a log")),
+            Next::Body(_) => return Err(frames.damaged(offset, "unexpected record type in a log")),
             Next::End => return Ok(frames.offset),
             Next::Bad(what) => {
                 if !is_last || frames.good_frame_after(offset)? {
@@ -272,7 +272,7 @@ impl Frames {
         frames.read(HEADER_LEN.min(len))?;
         match frame::read_header(&frames.buffer, magic) {
             Ok(found) if found == revision => {}
-            Ok(_) => return Err(frames.damaged(0, "the revision in it is not the one in its name")),
+            Ok(_) => return Err(frames.damaged(0, "the revision in the header does not match the file name")),
             Err(what) => return Err(frames.damaged(0, what)),
         }
         frames.offset = HEADER_LEN;
@@ -285,20 +285,20 @@ impl Frames {
             return Ok(Next::End);
         }
         if left < FRAME_HEAD {
-            return Ok(Next::Bad("a record is cut off"));
+            return Ok(Next::Bad("a record is truncated"));
         }
         self.read(FRAME_HEAD)?;
-        let Some((length, crc)) = split_head(&self.buffer) else { return Ok(Next::Bad("a record is cut off")) };
+        let Some((length, crc)) = split_head(&self.buffer) else { return Ok(Next::Bad("a record is truncated")) };
         let size = u64::from(u32::from_le_bytes(length));
         if size > left - FRAME_HEAD {
-            return Ok(Next::Bad("a record is cut off"));
+            return Ok(Next::Bad("a record is truncated"));
         }
         self.read(size)?;
         if frame::checksum(length, &self.buffer) != crc {
-            return Ok(Next::Bad("a record's checksum is wrong"));
+            return Ok(Next::Bad("record checksum mismatch"));
         }
         let Some(body) = frame::read_body(&self.buffer) else {
-            return Err(self.damaged(self.offset, "a record cannot be understood"));
+            return Err(self.damaged(self.offset, "a record is malformed"));
         };
         self.offset += FRAME_HEAD + size;
         Ok(Next::Body(body))

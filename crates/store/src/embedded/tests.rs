@@ -261,7 +261,7 @@ async fn damage_before_the_end_is_refused_with_file_and_offset() {
         assert_eq!(offset, expected as u64, "byte {at}");
     }
     let error = open(&dir).unwrap_err().to_string();
-    assert_eq!(error, format!("{} is damaged at byte 0: the header's checksum is wrong", log.display()));
+    assert_eq!(error, format!("{} is damaged at byte 0: header checksum mismatch", log.display()));
 }
 
 #[tokio::test]

@@ -337,7 +337,7 @@ impl Writer {
         // None: it was given up, and its message came later.
         let Some(running) = self.snapshot.take() else { return };
         running.cancel.store(true, Ordering::Relaxed);
-        let outcome = running.thread.join().unwrap_or_else(|_| Err(io::Error::other("the snapshot's thread panicked")));
+        let outcome = running.thread.join().unwrap_or_else(|_| Err(io::Error::other("the snapshot thread panicked")));
         match (outcome, &mut self.journal) {
             (Ok(snapshot), Some(journal)) => {
                 journal.adopt(snapshot);
@@ -352,7 +352,7 @@ impl Writer {
     fn snapshot_failed(&mut self, error: &io::Error) {
         self.snapshot_after = Some(Instant::now() + SNAPSHOT_RETRY);
         if error.kind() == io::ErrorKind::Interrupted {
-            tracing::debug!("a snapshot was given up");
+            tracing::debug!("a snapshot was aborted");
         } else if is_full(error) {
             tracing::warn!("low on disk space: failed to write a snapshot in the background");
         } else {

@@ -31,7 +31,7 @@ pub(super) const TABLE: Table = &[
             "ed25519" => PrivateKey::ed25519(random(w))?,
             kind @ ("" | "rsa" | "dsa") => {
                 let kind = if kind.is_empty() { "rsa" } else { kind };
-                return Err(format!("keys of type {kind} are not made here: use ecdsa or ed25519"));
+                return Err(format!("generating {kind} keys is not supported: use ecdsa or ed25519"));
             }
             kind => return w.heap.string(format!("Unknown type {kind}")),
         };
@@ -104,8 +104,8 @@ fn self_signed<'a>(w: &mut World<'a>, a: &[Val<'a>], key: &PrivateKey) -> Result
 }
 
 fn signed<'a>(w: &mut World<'a>, a: &[Val<'a>], key: &PrivateKey) -> Result<Val<'a>> {
-    let Val::Special(authority) = arg(a, 4) else { return Err(format!("this is no {TYPE}")) };
-    let Special::Struct(_, fields) = &*authority else { return Err(format!("this is no {TYPE}")) };
+    let Val::Special(authority) = arg(a, 4) else { return Err(format!("expected a {TYPE}")) };
+    let Special::Struct(_, fields) = &*authority else { return Err(format!("expected a {TYPE}")) };
     let field = |name| fields.iter().find(|(key, _)| *key == name).map_or("", |(_, text)| text.as_str());
     let signer = PrivateKey::read(field("Key")).map_err(|e| format!("error parsing private key: {e}"))?;
     let issuer = issuer(field("Cert"), signer)?;
@@ -135,7 +135,7 @@ fn params(w: &mut World<'_>, name: &str, days: i64) -> Result<CertificateParams>
     let end = days.checked_mul(86_400).and_then(|life| begin.checked_add(life));
     let time = |second: i64| OffsetDateTime::from_unix_timestamp(second).ok().filter(|_| TIMES.contains(&second));
     let times = time(begin).zip(end.and_then(time));
-    let (not_before, not_after) = times.ok_or_else(|| format!("a certificate cannot last {days} days"))?;
+    let (not_before, not_after) = times.ok_or_else(|| format!("invalid certificate validity: {days} days"))?;
     let mut params = CertificateParams::default();
     (params.not_before, params.not_after) = (not_before, not_after);
     params.serial_number = Some(SerialNumber::from(serial.to_vec()));

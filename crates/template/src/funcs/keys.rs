@@ -71,7 +71,7 @@ impl PrivateKey {
                 let at = der.windows(EC_NUMBER.len()).position(|window| window == EC_NUMBER);
                 let number = at.and_then(|at| der.get(at + EC_NUMBER.len()..)?.first_chunk::<32>());
                 let key = number.and_then(|number| ecdsa::SigningKey::from_slice(number).ok());
-                Ok(Self::on_p256(key.ok_or("parsing EC private key from PEM: it is no key on P-256")?))
+                Ok(Self::on_p256(key.ok_or("parsing EC private key from PEM: not a P-256 key")?))
             }
             "PRIVATE KEY" if der.starts_with(&ED25519_HEAD) => Self::other(&der, &rcgen::PKCS_ED25519, kept()),
             "PRIVATE KEY" if holds(&RSA) => Self::other(&der, &rcgen::PKCS_RSA_SHA256, kept()),
@@ -80,7 +80,7 @@ impl PrivateKey {
                 let read = Self::other(&tagged(0x30, &inner), &rcgen::PKCS_RSA_SHA256, kept());
                 read.map_err(|e| format!("parsing RSA private key from PEM: {e}"))
             }
-            "PRIVATE KEY" | "EC PRIVATE KEY" => Err("x509: keys on P-256, of Ed25519 and RSA are known".to_owned()),
+            "PRIVATE KEY" | "EC PRIVATE KEY" => Err("x509: only P-256, Ed25519 and RSA keys are supported".to_owned()),
             _ if label.ends_with(" PRIVATE KEY") => Err(format!("invalid private key type {label}")),
             _ => Err(format!("no private key data in PEM block of type {label}")),
         }

@@ -49,10 +49,11 @@ pub(super) const TABLE: Table = &[
         }
         w.heap.charge(sealed.len())?;
         let sealed = STANDARD.decode(&*sealed).map_err(|error| format!("illegal base64 data: {error}"))?;
-        let (iv, sealed) = sealed.split_first_chunk::<BLOCK>().ok_or("the text is too short to be an encrypted one")?;
+        let (iv, sealed) = sealed.split_first_chunk::<BLOCK>().ok_or("the ciphertext is too short")?;
         let open = cbc::Decryptor::<Aes256>::new(&key(&arg(a, 0)).into(), &(*iv).into());
-        let plain =
-            open.decrypt_padded_vec::<Pkcs7>(sealed).map_err(|_| "the text was not encrypted with this password")?;
+        let plain = open
+            .decrypt_padded_vec::<Pkcs7>(sealed)
+            .map_err(|_| "failed to decrypt the ciphertext with this password")?;
         Ok(Val::Str(Str::from_bytes(&plain)))
     }),
 ];
@@ -96,7 +97,7 @@ const SEED: &str = "com.lyndir.masterpassword";
 /// The algorithm of Master Password: a key from the master password and the user, a password from the key and the site.
 fn derive_password<'a>(w: &mut World<'a>, a: &[Val<'a>]) -> Result<Val<'a>> {
     let (kind, user, site) = (text(a, 1), text(a, 3), text(a, 4));
-    let counter = u32::try_from(int(a, 0)).map_err(|_| "the counter is no uint32")?;
+    let counter = u32::try_from(int(a, 0)).map_err(|_| "the counter must be a uint32")?;
     let templates: &[&str] = match &*kind {
         "maximum" => &["anoxxxxxxxxxxxxxxxxx", "axxxxxxxxxxxxxxxxxno"],
         "long" => LONG,

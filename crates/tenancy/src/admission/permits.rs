@@ -71,7 +71,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
         let is_current = found.at(&["status", "observedGeneration"]) == generation;
         let allowed = list(&found, &["status", "namespaces"]).iter().any(|n| n.as_str() == Some(request.namespace));
         if !is_current || !allowed {
-            return Err(format!("template {:?} is not for namespace {:?}", found.name(), request.namespace));
+            return Err(format!("template {:?} is not available in namespace {:?}", found.name(), request.namespace));
         }
     }
     let params = object.at(&["spec", "params"]).cloned().unwrap_or_else(|| Value::Object(object::Map::new()));
@@ -79,7 +79,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
     let length = object.str_at(&["spec", "duration"]).or(template.default_duration.as_deref());
     template.check_duration(length)?;
     if let Some(start) = object.str_at(&["spec", "startTime"]) {
-        let start: Timestamp = start.parse().map_err(|_| "spec.startTime: must be a time".to_owned())?;
+        let start: Timestamp = start.parse().map_err(|_| "spec.startTime: must be an RFC 3339 timestamp".to_owned())?;
         if start <= request.now {
             return Err("spec.startTime: must be in the future".to_owned());
         }
@@ -104,7 +104,7 @@ pub(super) fn delete(shared: &Shared, request: &Request<'_>) -> Result<(), Strin
     }
     let keep = old.str_at(&["status", "keepUntil"]).and_then(|t| t.parse::<Timestamp>().ok());
     match keep.filter(|keep| phase == Phase::Expired && *keep > request.now) {
-        Some(keep) => Err(format!("the permit is kept until {keep}")),
+        Some(keep) => Err(format!("the permit is retained until {keep}")),
         None => Ok(()),
     }
 }

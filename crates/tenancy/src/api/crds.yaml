@@ -138,8 +138,8 @@ parts:
     namespace: {type: string}
 - &replicationColumns
   - {name: Items, type: integer, jsonPath: .status.size, description: The number of managed items}
-  - {name: Ready, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status', description: Whether all is applied}
-  - {name: Status, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message', description: What is wrong}
+  - {name: Ready, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].status', description: Whether all objects are applied}
+  - {name: Status, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message', description: The message of the Ready condition}
   - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
 - &approver
   type: object

@@ -37,7 +37,7 @@ pub fn review(
         }
     }
     if from == to {
-        return if was == wanted { Ok(was.clone()) } else { Err("only lifecycle transitions are possible".to_owned()) };
+        return if was == wanted { Ok(was.clone()) } else { Err("only lifecycle transitions are allowed".to_owned()) };
     }
     if !matches!(to, Phase::Approved | Phase::Denied | Phase::Active | Phase::Expired | Phase::Retrying) {
         return Err(format!("phase {to} is set by the controller only"));
@@ -119,15 +119,16 @@ fn adjust(status: &mut Value, wanted: &Value, template: Option<&PermitTemplate>,
                     let asked = status.str_at(&path).map(duration::go).transpose()?.unwrap_or_default();
                     let now = duration::go(text)?;
                     if now.is_zero() || !asked.is_zero() && now > asked {
-                        return Err("duration: must not be longer than what was asked for".to_owned());
+                        return Err("duration: must not exceed the requested duration".to_owned());
                     }
                 }
             },
             "keepFor" => drop(duration::extended(text).map_err(|e| format!("keepFor: {e}"))?),
             _ => {
-                let start: Timestamp = text.parse().map_err(|_| "startTime: must be a time".to_owned())?;
+                let start: Timestamp =
+                    text.parse().map_err(|_| "startTime: must be an RFC 3339 timestamp".to_owned())?;
                 if start < now {
-                    return Err("startTime: must not have passed".to_owned());
+                    return Err("startTime: must not be in the past".to_owned());
                 }
             }
         }
@@ -196,8 +197,8 @@ mod tests {
             (OLD, "{phase: Active}", "alice", "invalid transition from Requested to Active"),
             (OLD, "{phase: Created}", "alice", "set by the controller only"),
             (OLD, "{phase: Nope}", "alice", "unknown phase"),
-            (OLD, "{phase: Approved, request.duration: 2h}", "alice", "must not be longer"),
-            (OLD, "{phase: Approved, request.startTime: '2025-01-01T00:00:00Z'}", "alice", "must not have passed"),
+            (OLD, "{phase: Approved, request.duration: 2h}", "alice", "must not exceed"),
+            (OLD, "{phase: Approved, request.startTime: '2025-01-01T00:00:00Z'}", "alice", "must not be in the past"),
             (&OLD.replace("'True'", "'False'"), "{phase: Approved}", "alice", "not ready for review"),
             (
                 &OLD.replace("Requested", "Expired"),

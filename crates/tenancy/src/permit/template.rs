@@ -128,7 +128,7 @@ impl PermitTemplate {
         let names = params.as_object();
         for name in names.iter().flat_map(|n| n.keys()) {
             if name == RESERVED || self.context.iter().any(|(index, _)| index == name) {
-                return Err(format!("params.{name}: the name is taken"));
+                return Err(format!("params.{name}: the name is reserved"));
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ fn names_are_apart(schema: &Value, context: &[(String, Reference)]) -> Result<()
     let properties = schema.get("properties").and_then(Value::as_object);
     for name in properties.iter().flat_map(|p| p.keys()) {
         if name == RESERVED || context.iter().any(|(index, _)| index == name) {
-            return Err(format!("spec.paramSchema.properties.{name}: the name is taken"));
+            return Err(format!("spec.paramSchema.properties.{name}: the name is reserved"));
         }
     }
     Ok(())
@@ -235,13 +235,13 @@ mod tests {
             (&format!("{{{ok}, approvals: {{conditions: ['nope']}}}}"), "spec.approvals.conditions[0]: Invalid value"),
             (
                 &format!("{{{ok}, paramSchema: {{properties: {{request: {{}}}}}}}}"),
-                "spec.paramSchema.properties.request: the name is taken",
+                "spec.paramSchema.properties.request: the name is reserved",
             ),
             (
                 &format!(
                     "{{{ok}, paramSchema: {{properties: {{a: {{}}}}}}, context: {{resources: [{{kind: A, index: a}}]}}}}"
                 ),
-                "spec.paramSchema.properties.a: the name is taken",
+                "spec.paramSchema.properties.a: the name is reserved",
             ),
         ] {
             let got = read(spec).unwrap_err();

@@ -124,7 +124,7 @@ impl Replications {
     pub async fn load(&self) {
         for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
             while let Err(error) = self.load_all(kind).await {
-                tracing::warn!(%error, kind = %kind.kind, "what was managed before cannot be read; it is tried again");
+                tracing::warn!(%error, kind = %kind.kind, "failed to load the inventory of managed objects; retrying");
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         }
@@ -185,7 +185,7 @@ impl Replications {
             Err(error) => return Ok(failed(&error)),
         };
         if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|desired| declares(&desired.object)) {
-            return Ok(failed("what was made from a declaration cannot declare objects that declare more"));
+            return Ok(failed("a generated replication cannot create further replications or permits"));
         }
         if !declared.namespace.is_empty() {
             desired
@@ -291,7 +291,7 @@ impl Replications {
             self.shared.warn(object, "ReconcileFailed", &condition.message);
         }
         for target in &outcome.fought_over {
-            let message = format!("another actor changes {target} back again and again");
+            let message = format!("another actor keeps reverting {target}");
             self.shared.warn(object, "FoughtOver", &message);
         }
     }
@@ -367,7 +367,7 @@ fn parent(object: &Value) -> Parent {
 pub(crate) fn moment(now: jiff::Timestamp) -> Moment {
     let mut seed = [0; 32];
     if let Err(error) = getrandom::fill(&mut seed) {
-        tracing::error!(%error, "there is no randomness; templates get what the time gives");
+        tracing::error!(%error, "failed to get random data; seeding templates from the clock");
         seed[..16].copy_from_slice(&now.as_nanosecond().to_le_bytes());
     }
     let since = Duration::try_from(now.duration_since(jiff::Timestamp::UNIX_EPOCH)).unwrap_or_default();

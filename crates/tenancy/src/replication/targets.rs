@@ -200,7 +200,7 @@ impl Collector<'_> {
             }
             self.size += object::json::to_string(&target.object).len();
             if self.desired.len() >= MOST || self.size > LARGEST {
-                return Err(format!("more than {MOST} objects, or {} MiB of them, are declared", LARGEST >> 20));
+                return Err(format!("the rendered resources exceed {MOST} objects or {} MiB", LARGEST >> 20));
             }
             let rendered_from = match &block.condition {
                 Some(_) => self.loader.seen(&target.object).map(Into::into),
@@ -254,7 +254,7 @@ impl Collector<'_> {
                 Ok(())
             }
             (Some(true), None) if object.namespace().is_empty() => {
-                Err(format!("{origin}: kind {kind} needs a metadata.namespace"))
+                Err(format!("{origin}: kind {kind} requires metadata.namespace"))
             }
             _ => Ok(()),
         }

@@ -49,7 +49,7 @@ pub(crate) fn within_rights(object: &Value, policy: &Policy) -> Result<(), Strin
     let (group, kind) = kind_of(object);
     if GRANTING.contains(&group) {
         return Err(format!(
-            "kind {kind} of {group} is not allowed without a service account: it would give its rights"
+            "kind {kind} of {group} is not allowed without a service account: it could escalate privileges"
         ));
     }
     if kind == "ServiceAccount"
@@ -58,7 +58,7 @@ pub(crate) fn within_rights(object: &Value, policy: &Policy) -> Result<(), Strin
         return Err("promoting a ServiceAccount is not allowed without a service account".to_owned());
     }
     if group.is_empty() && LIMITING.contains(&kind) && policy.creation == Creation::Merge {
-        return Err(format!("kind {kind} is not taken over (creation: Merge) without a service account"));
+        return Err(format!("kind {kind} cannot be adopted (creation: Merge) without a service account"));
     }
     Ok(())
 }
@@ -108,12 +108,17 @@ mod tests {
                 "apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding",
                 Some(true),
                 merge,
-                "it would give its rights",
+                "it could escalate privileges",
             ),
-            ("apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit", None, merge, "it would give its rights"),
-            ("apiVersion: core.oam.dev/v1beta1, kind: Application", None, merge, "it would give its rights"),
+            (
+                "apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit",
+                None,
+                merge,
+                "it could escalate privileges",
+            ),
+            ("apiVersion: core.oam.dev/v1beta1, kind: Application", None, merge, "it could escalate privileges"),
             ("apiVersion: v1, kind: ResourceQuota", Some(true), Policy::default(), ""),
-            ("apiVersion: v1, kind: ResourceQuota", Some(true), merge, "is not taken over"),
+            ("apiVersion: v1, kind: ResourceQuota", Some(true), merge, "cannot be adopted"),
         ] {
             let object = read(&format!("{{{object}, metadata: {{name: x, namespace: a-2}}}}"));
             let got = reach.check(&object, namespaced, &policy).err().unwrap_or_default();

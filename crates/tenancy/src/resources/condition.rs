@@ -41,7 +41,7 @@ impl ApplyCondition {
             Env::kubernetes(set).with_variables(variables)
         }
         if expression.trim().is_empty() {
-            return Err("must not be blank; leave it out instead".to_owned());
+            return Err("must not be blank; omit the field instead".to_owned());
         }
         if expression.chars().count() > MAX_LENGTH {
             return Err(format!("must be at most {MAX_LENGTH} characters long"));

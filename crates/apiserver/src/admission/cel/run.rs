@@ -104,7 +104,7 @@ impl<'o> Run<'o> {
         let depth = 16 + expression.text.len().min(256);
         if self.depth.fetch_add(depth, Ordering::Relaxed) > MAX_DEPTH {
             self.depth.fetch_sub(depth, Ordering::Relaxed);
-            return Err(failed("evaluate", &"variables refer to each other too deeply"));
+            return Err(failed("evaluate", &"variable references are nested too deeply"));
         }
         let evaluation = program.eval(&self.view(), Limits::cost(PER_CALL));
         self.depth.fetch_sub(depth, Ordering::Relaxed);
@@ -246,7 +246,7 @@ mod tests {
             (run(&variables, &["variables.v120 == variables.v120"], 1_000_000).0, itself)
         });
         let (values, itself) = chain.unwrap().join().unwrap();
-        assert!(values[0].ends_with("variables refer to each other too deeply"), "{values:?}");
-        assert!(itself[0].ends_with("variables refer to each other too deeply"), "{itself:?}");
+        assert!(values[0].ends_with("variable references are nested too deeply"), "{values:?}");
+        assert!(itself[0].ends_with("variable references are nested too deeply"), "{itself:?}");
     }
 }

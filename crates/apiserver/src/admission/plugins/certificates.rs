@@ -63,7 +63,7 @@ fn check_subject(asked: Asked<'_>, request: &Value) -> Outcome<()> {
     }
     let text = STANDARD.decode(request.str_at(&["spec", "request"]).unwrap_or_default()).unwrap_or_default();
     match organizations(&text) {
-        None => Err(asked.forbid(request, "failed to parse CSR: the request cannot be read")),
+        None => Err(asked.forbid(request, "failed to parse CSR: malformed certificate request")),
         Some(all) if all.iter().any(|o| o == MASTERS) => {
             let why = format!("use of {signer} signer with {MASTERS} group is not allowed");
             Err(asked.forbid(request, &why))

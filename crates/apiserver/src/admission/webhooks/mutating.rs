@@ -87,7 +87,7 @@ async fn one(
     match changed {
         Ok(_) => Ok(()),
         Err(Refusal::Call(why)) if !hook.required => {
-            tracing::warn!(webhook = hook.name, why, "a webhook cannot be called; the request goes on");
+            tracing::warn!(webhook = hook.name, why, "failed to call a webhook; failing open");
             Ok(())
         }
         Err(Refusal::Call(why)) => Err(Status::internal(why).into()),

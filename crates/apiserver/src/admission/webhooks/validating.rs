@@ -53,7 +53,7 @@ pub(super) async fn dispatch(
         let failure = match answer {
             Ok(_) => continue,
             Err(Refusal::Call(why)) if !hook.required => {
-                tracing::warn!(webhook = hook.name, why, "a webhook cannot be called; the request goes on");
+                tracing::warn!(webhook = hook.name, why, "failed to call a webhook; failing open");
                 continue;
             }
             Err(Refusal::Call(why)) => Status::internal(why).into(),

@@ -104,7 +104,7 @@ impl<'c> Work<'c> {
             for (set, size) in resizes {
                 // A failure is met again at the next look, which the change that caused it brings.
                 if let Err(error) = self.scale(&set, size).await {
-                    tracing::debug!(%error, "an old set cannot be scaled");
+                    tracing::debug!(%error, "failed to scale an old ReplicaSet");
                     break;
                 }
             }

@@ -123,7 +123,7 @@ impl Step<'_> {
         let mut transitions = Vec::new();
         for (next, reason, message, actor) in steps {
             if !at.may_become(*next, Actor::Controller) {
-                tracing::error!(permit = self.permit.name(), %at, %next, "this step is not possible");
+                tracing::error!(permit = self.permit.name(), %at, %next, "invalid phase transition");
                 return Ok(());
             }
             at = *next;

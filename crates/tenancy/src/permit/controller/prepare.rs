@@ -39,7 +39,7 @@ impl Step<'_> {
                 let namespace = self.shared.tenancy.namespace(self.permit.namespace());
                 if !namespace.is_some_and(|n| template.is_for(&n)) {
                     return wait(format!(
-                        "template {:?} is not for namespace {:?}",
+                        "template {:?} is not available in namespace {:?}",
                         object.name(),
                         self.permit.namespace()
                     ));
@@ -131,7 +131,7 @@ impl Step<'_> {
             for target in block::list(block, &["targets"]) {
                 let checked = match (reach, loader.is_namespaced(target).await) {
                     _ if self.permit.label(tracking::MANAGED_BY).is_some() && declares(target) => {
-                        Err("what a permit made cannot make what declares more".to_owned())
+                        Err("a generated permit cannot create further replications or permits".to_owned())
                     }
                     (None, _) => Ok(()),
                     (Some(reach), Ok(namespaced)) => reach.check(target, namespaced, &policy),
