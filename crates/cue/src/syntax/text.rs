@@ -48,11 +48,11 @@ impl<'s> Lexer<'s> {
         let mut end = self.at;
         if is_multiline {
             let content = self.source[from..end].trim_end_matches([' ', '\t']);
-            if !content.ends_with('\n') {
-                return reject(end, "the closing quotes of a multi-line string must be on their own line");
-            }
             quoting.indent = &self.source.as_bytes()[from + content.len()..end];
-            end = from + content.len() - 1;
+            // Like CUE 0.14, accept text before the closing quotes. The last line then keeps its trailing white space.
+            if content.ends_with('\n') {
+                end = from + content.len() - 1;
+            }
         }
         ranges.push(from..end);
         self.at += quotes.len() + hashes.len();
