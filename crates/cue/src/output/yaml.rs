@@ -1,5 +1,8 @@
-//! YAML text as CUE writes it. The text ends up in ConfigMaps, so it has to match byte for byte, and it differs from
-//! Kubernetes' style: fields keep their order, lists are indented, lines are not folded, and more strings are quoted.
+//! YAML text as CUE writes it. The text ends up in ConfigMaps and Pod templates, so it has to match byte for byte.
+//!
+//! The writer in `object::yaml` cannot produce it. Its input, `object::Value`, sorts fields and has neither bytes nor
+//! exact decimals. It also reproduces a different Go library, which does not indent lists and quotes other strings, and
+//! it does not charge its output to an evaluation's budget.
 
 use crate::eval::{Atom, Evaluator, Outcome, Term};
 use crate::number::Number;
