@@ -16,7 +16,8 @@
 //! ```
 //!
 //! Some forms that only older versions of CUE accept also work: `+` and `*` on lists, the infix operators `div`, `mod`,
-//! `quo` and `rem`, unused imports, and bounds that leave a single number (`>=1 & <=1`).
+//! `quo` and `rem`, unused imports, bounds that leave a single number (`>=1 & <=1`), and text before the closing quotes
+//! of a multi-line string. `json.Marshal` and `yaml.Marshal` order fields as CUE 0.14 does, which KubeVela uses.
 //!
 //! The crate performs no I/O and reads no clock.
 

@@ -142,13 +142,22 @@ impl Resolver<'_> {
                     if let Label::Dynamic(label) | Label::Pattern(label) = &mut field.label {
                         self.expression(label)?;
                     }
+                    if let (Label::Named(_), ExprKind::Struct(inner)) = (&field.label, &mut field.value.kind) {
+                        inner.comprehension = literal.comprehension.map(|scopes| scopes + 1);
+                    }
                     match &field.key_alias {
                         Some(name) => self.within(name, Target::Key, &mut field.value)?,
                         None => self.expression(&mut field.value)?,
                     }
                 }
                 Declaration::Let(_, value) | Declaration::Embedding(value) => self.expression(value)?,
-                Declaration::Comprehension(comprehension) => self.comprehension(comprehension)?,
+                Declaration::Comprehension(comprehension) => {
+                    if let ExprKind::Struct(body) = &mut comprehension.body.kind {
+                        let scopes = comprehension.clauses.iter().filter(|clause| !matches!(clause, Clause::If(_)));
+                        body.comprehension = Some(scopes.count());
+                    }
+                    self.comprehension(comprehension)?;
+                }
                 Declaration::Ellipsis => {}
             }
         }

@@ -6,7 +6,7 @@
 use super::equality::Strictness;
 use super::fault::{Message, Site, Summary};
 use super::schedule::Work;
-use super::{Class, Conjunct, Env, Evaluator, Fault, Node, Origin, Outcome, Place, Term};
+use super::{Class, Conjunct, Env, Evaluator, Fault, Node, Origin, Outcome, Place, Shape, Term};
 use crate::syntax::ast::{Alternative, ExprKind};
 use crate::{Kinds, Presence};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -164,6 +164,8 @@ impl<'a> Evaluator<'a> {
             [] => return Err(self.no_alternative(node, &failures)),
             [only] => node.branch.set(Some(only.node)),
             _ => {
+                // A blocked branch may still fail, which only matters if another could take its place.
+                branches.iter().find_map(|branch| blockage(branch.node)).map_or(Ok(()), Err)?;
                 let disjunct = |branch: &Branch<'a>| Disjunct {
                     node: branch.node,
                     is_default: branch.marks.is_default(surviving),
@@ -250,6 +252,11 @@ impl<'a> Evaluator<'a> {
         match self.valid(node) {
             // The scalar is verified when the branch is used.
             Err(fault) if fault.class == Class::Cycle && is_scalar(alternative) => return Ok(()),
+            Err(fault)
+                if fault.class == Class::Blocked && node.shape.get() == Shape::Struct && !node.is_undecided() =>
+            {
+                node
+            }
             result => result?,
         };
         let present = || node.fields.iter().filter(|field| field.exists());
@@ -273,7 +280,7 @@ impl<'a> Evaluator<'a> {
         // CUE also drops a branch for an incomplete expression in a direct child, up to the first optional field.
         let leading = node.declared_fields().take_while(|field| field.presence.get() != Some(Presence::Optional));
         let mut faults = leading.chain(node.items()).filter_map(|child| child.fault.get());
-        faults.find(|fault| matches!(fault.class, Class::Incomplete | Class::Blocked)).map_or(Ok(()), Err)
+        faults.find(|fault| fault.class == Class::Incomplete).map_or(Ok(()), Err)
     }
 
     fn insert_branch(&self, branches: &mut Vec<Branch<'a>>, new: Branch<'a>) -> Outcome<'a, ()> {
@@ -301,6 +308,7 @@ impl<'a> Evaluator<'a> {
         let taken = |node| choices(node).map(|choice| (choice.disjunction.source(), choice.index));
         let covers = |a, b| taken(a).all(|own| taken(b).inspect(|_| self.count(1)).any(|other| own == other));
         (!a.is_undecided() || (is_simple(a) && is_simple(b)) || (covers(a, b) && covers(b, a)))
+            && blockage(a).or_else(|| blockage(b)).is_none()
             && self.same(a, b, Strictness::Schema)
     }
 
@@ -326,6 +334,12 @@ impl<'a> Evaluator<'a> {
         let first = candidates.next()?.node;
         candidates.all(|other| self.same(first, other.node, Strictness::Fields)).then_some(first)
     }
+}
+
+/// Returns the fault that blocks a branch or one of its direct children.
+fn blockage<'a>(branch: &'a Node<'a>) -> Option<&'a Fault<'a>> {
+    let nodes = [branch].into_iter().chain(branch.fields.iter()).chain(branch.items());
+    nodes.filter_map(|node| node.fault.get()).find(|fault| fault.class == Class::Blocked)
 }
 
 /// Returns whether a term is a scalar literal or a basic type.

@@ -1,8 +1,10 @@
 //! Computing the value of an expression.
 
+use super::dependency::Wait;
+use super::fault::Message;
 use super::node::State;
 use super::term::Frame;
-use super::{Atom, Class, Evaluator, Fault, Operand, Outcome, Place, Term};
+use super::{Atom, Class, Evaluator, Fault, Operand, Outcome, Place, Shape, Term};
 use crate::syntax::ast::{Expr, ExprKind, Operator, Target};
 use crate::{Kinds, Selector};
 
@@ -110,6 +112,11 @@ impl<'a> Evaluator<'a> {
             {
                 return self.validate(chosen);
             }
+            // A struct exists even while some of its tasks wait, unless they fail later.
+            if let Some(wait) = chosen.fault.get().and_then(Wait::of).filter(|_| chosen.shape.get() == Shape::Struct) {
+                self.ignore(wait.running);
+                return self.validate(chosen);
+            }
             match self.concrete(operand)? {
                 Operand::Node(node) if node.state.get() != State::Expanding => self.validate(node),
                 _ => Ok(()),
@@ -117,6 +124,7 @@ impl<'a> Evaluator<'a> {
         });
         match result {
             Err(fault) if matches!(fault.class, Class::Cycle | Class::Blocked | Class::Budget) => Err(fault),
+            Err(fault) if matches!(fault.message, Message::Refuted) => Err(fault),
             result => Ok(result.is_ok()),
         }
     }

@@ -1,5 +1,6 @@
 //! Errors during evaluation. Most are discarded by a guard or a disjunction, so the common ones are formatted lazily.
 
+use super::dependency::Wait;
 use super::{Atom, Binding, Env, Evaluator, Node};
 use crate::{Error, ErrorKind, Kinds, Position, Selector};
 use std::fmt;
@@ -23,7 +24,7 @@ pub enum Class {
     Unsettled,
     /// A value is needed while it is being computed.
     Cycle,
-    /// A task that was started early needs the result of the task that started it.
+    /// A task needs the result of one that is running further down the stack.
     Blocked,
     Conflict,
     Budget,
@@ -36,6 +37,9 @@ pub enum Message<'a> {
     User(&'a str),
     Field(&'static str, Selector<'a>),
     Mismatch(Summary<'a>, Summary<'a>),
+    Blocked(&'a Wait<'a>),
+    /// An assumption was wrong. A comparison with `_|_` does not hide this.
+    Refuted,
     NotConcrete(&'a Node<'a>),
     NoAlternative(&'a [&'a Fault<'a>]),
 }
@@ -142,6 +146,8 @@ impl<'a> Evaluator<'a> {
     pub fn message(&self, fault: &'a Fault<'a>, depth: usize) -> String {
         let mut message = match fault.message {
             Message::Text(text) | Message::User(text) => text.to_owned(),
+            Message::Blocked(_) => "cycle between comprehensions".to_owned(),
+            Message::Refuted => "cycle: a field changed after a condition or expression used it".to_owned(),
             Message::Field(problem, label) => format!("{problem}: {label}"),
             Message::Mismatch(a, b) if a.kinds() == b.kinds() => format!("conflicting values {a} and {b}"),
             Message::Mismatch(a, b) => {

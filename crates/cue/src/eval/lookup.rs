@@ -1,8 +1,8 @@
 //! Finding the node that an expression refers to.
 
+use super::dependency::Effect;
 use super::fault::Message;
 use super::node::State;
-use super::schedule::Effect;
 use super::term::Frame;
 use super::{Atom, Binding, Class, Env, Evaluator, Node, Operand, Origin, Outcome, Place, Shape, Term};
 use crate::syntax::ast::{Declaration, Expr, ExprKind, Label, Target};
@@ -12,9 +12,14 @@ impl<'a> Evaluator<'a> {
     /// Returns the node for an expression whose value is about to be used.
     pub(super) fn target(&self, frame: &Frame<'a>, expr: &'a Expr) -> Outcome<'a, &'a Node<'a>> {
         let node = self.locate(frame, expr)?;
-        if self.may_have_to_wait() {
-            let (place, is_decided) = (frame.place(expr), self.resolved(node).atom.get().is_some());
-            if !is_decided && self.pending_effect(node, None, place)? == Effect::Postponed {
+        let resolved = self.resolved(node);
+        let is_tested = self.testing.get().is_some_and(|tester| tester.is(frame.node));
+        if resolved.atom.get().is_none() && !(is_tested && resolved.shape.get() >= Shape::Struct) {
+            // What is added to a struct often leaves the set of its fields unchanged.
+            let limit = if resolved.is_struct() { Effect::Possible } else { Effect::Declared };
+            let (suppliers, place) = (self.supply(resolved, None)?, frame.place(expr));
+            self.note_defaulting(&suppliers);
+            if resolved.atom.get().is_none() && self.pending_effect(&suppliers, limit, place)? == Effect::Postponed {
                 return Err(self.failure(Class::Cycle, place, format_args!("cycle between comprehensions")));
             }
         }
@@ -92,7 +97,12 @@ impl<'a> Evaluator<'a> {
 
     fn select(&self, base: &'a Node<'a>, label: Selector<'a>, place: Place<'a>) -> Outcome<'a, &'a Node<'a>> {
         let node = self.preferred(base)?;
-        if let Some(fault) = node.fault.get().filter(|fault| !fault.is_transient() || fault.class == Class::Blocked) {
+        let node = if node.choice.is_some() && base.choice.is_none() { self.provisional_branch(base)? } else { node };
+        if let Some(fault) = node
+            .fault
+            .get()
+            .filter(|fault| !fault.is_transient() || (fault.class == Class::Blocked && node.is_undecided()))
+        {
             return Err(fault);
         }
         if base.label.is_none() && self.testing.get().zip(base.parent).is_some_and(|(tester, owner)| tester.is(owner)) {
@@ -107,11 +117,29 @@ impl<'a> Evaluator<'a> {
         self.lookup(node, label, place)
     }
 
+    /// Returns the preferred branch of a disjunction, and keeps it up to date if more conjuncts may arrive.
+    fn provisional_branch(&self, base: &'a Node<'a>) -> Outcome<'a, &'a Node<'a>> {
+        let suppliers = self.supply(base, None)?;
+        let branch = self.preferred(base)?;
+        for (task, _) in self.pending_tasks(&suppliers).filter(|(task, _)| !task.node.is(base)) {
+            self.ignore(task);
+            let provisional = &self.details(base).provisional;
+            if !std::ptr::eq(base, branch) && provisional.last().is_none_or(|last| !std::ptr::eq(last, branch)) {
+                provisional.push(self.bump, branch);
+            }
+        }
+        Ok(branch)
+    }
+
     fn lookup(&self, node: &'a Node<'a>, label: Selector<'a>, place: Place<'a>) -> Outcome<'a, &'a Node<'a>> {
         if !node.is_expanded() {
             self.expand(node);
-            self.settle(node, Some(label))?;
+            self.settle(node, &[label])?;
         }
+        if let Some(child) = self.child(node, label).filter(|child| child.exists()) {
+            return Ok(child);
+        }
+        let suppliers = self.supply(node, Some(label))?;
         let child = self.child(node, label);
         if let Some(child) = child.filter(|child| child.exists()) {
             return Ok(child);
@@ -122,7 +150,10 @@ impl<'a> Evaluator<'a> {
             Selector::Field(name) => child.is_none() && !self.allows_new_field(node, name),
             _ => false,
         };
-        let effect = self.pending_effect(node, Some(label), place)?;
+        if presence.is_some() {
+            self.note_defaulting(&suppliers);
+        }
+        let effect = self.pending_effect(&suppliers, Effect::Declared, place)?;
         if let Some(child) = child.filter(|_| effect == Effect::Declared && node.state.get() == State::Expanding) {
             child.is_assumed_absent.set(self.testing.get().is_some_and(|tester| tester.is(node)));
         }
@@ -172,7 +203,7 @@ impl<'a> Evaluator<'a> {
             && node.branch.get().is_some_and(|branch| !branch.kinds.get().intersects(Kinds::LIST | Kinds::STRUCT));
         let node = if is_tentative { node } else { self.preferred(node)? };
         if !is_tentative && node.atom.get().is_none() {
-            self.settle(node, None)?;
+            self.settle(node, &[])?;
         }
         match (node.atom.get(), node.fault.get()) {
             // In `a: b + 1, b: a - 1, a: 2`, the scalar breaks the cycle. The sum is verified afterwards.

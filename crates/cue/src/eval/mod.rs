@@ -10,19 +10,22 @@
 //! | module | responsibility |
 //! |---|---|
 //! | `unify`, `constraint` | add one conjunct to a node |
-//! | `schedule` | order the conjuncts that depend on other nodes |
+//! | `schedule`, `dependency`, `assumption` | order the conjuncts that depend on other nodes |
 //! | `lookup`, `reference` | find a target, copy its conjuncts, detect cycles |
 //! | `closedness`, `disjunction` | finish a node |
 //! | `expression`, `operator`, `comprehension`, `call` | compute values |
 //! | `validate`, `equality`, `print` | walk whole trees |
+//! | `order`, `precedence` | sort fields for marshalling |
 //!
 //! Everything is allocated in one arena and freed together, so the memory in use is always known.
 
+mod assumption;
 mod budget;
 mod call;
 mod closedness;
 mod comprehension;
 mod constraint;
+mod dependency;
 mod disjunction;
 mod equality;
 mod expression;
@@ -30,6 +33,8 @@ mod fault;
 mod lookup;
 mod node;
 mod operator;
+mod order;
+mod precedence;
 mod print;
 mod reference;
 mod schedule;
@@ -69,7 +74,7 @@ pub struct Evaluator<'a> {
     pub bump: &'a Bump,
     functions: fn(FunctionId) -> &'static Function,
     meter: budget::Meter<'a>,
-    scheduler: schedule::Scheduler,
+    scheduler: schedule::Scheduler<'a>,
     /// The fields of nodes that have too many for a linear search.
     field_index: RefCell<HashMap<(*const Node<'a>, Selector<'a>), &'a Node<'a>>>,
     packages: RefCell<HashMap<*const Unit, &'a Node<'a>>>,

@@ -1,8 +1,10 @@
 //! The tree of values.
 
+use super::assumption::Decision;
 use super::closedness::Group;
 use super::disjunction::{Choice, Disjunct, Disjunction};
 use super::fault::Site;
+use super::order::Part;
 use super::schedule::Task;
 use super::seq::Seq;
 use super::term::Frame;
@@ -45,6 +47,8 @@ pub struct Node<'a> {
     pub validation: Cell<Validation>,
     /// The groups of the structs that were added.
     pub groups: Seq<'a, &'a Group<'a>>,
+    /// The last of the structs that were added.
+    pub parts: Cell<Option<&'a Part<'a>>>,
     /// The targets of the references that were added.
     pub targets: Seq<'a, (&'a Node<'a>, Option<&'a Group<'a>>)>,
     /// For a branch of a disjunction, the alternatives that it takes.
@@ -71,6 +75,11 @@ pub struct Details<'a> {
     pub pinned: Seq<'a, &'a Choice<'a>>,
     /// The valid branches, if there are several.
     pub disjuncts: Cell<&'a [Disjunct<'a>]>,
+    /// The branches whose fields were read while more conjuncts could arrive.
+    pub provisional: Seq<'a, &'a Node<'a>>,
+    /// The decisions to verify when the node's tasks have run.
+    pub assumptions: Seq<'a, (&'a Task<'a>, Decision<'a>)>,
+    pub is_verifying: Cell<bool>,
     /// The nodes that this one subscribes to.
     pub sources: Seq<'a, &'a Node<'a>>,
     /// The nodes that copied the conjuncts of this one while more could still arrive.
@@ -137,6 +146,7 @@ impl<'a> Node<'a> {
             is_assumed_absent: Cell::new(false),
             validation: Cell::new(Validation::Pending),
             groups: Seq::default(),
+            parts: Cell::new(None),
             targets: Seq::default(),
             choice,
             branch: Cell::new(None),
@@ -237,6 +247,10 @@ impl<'a> Node<'a> {
 
     pub fn is_expanded(&self) -> bool {
         matches!(self.state.get(), State::Expanded)
+    }
+
+    pub fn has_new_conjuncts(&self) -> bool {
+        (self.processed.get() as usize) < self.conjuncts.len()
     }
 
     /// Returns whether the node's children can still receive conjuncts.

@@ -5,6 +5,7 @@
 //! as deep as some other conjunct provides structure; beyond that it is a structural cycle.
 
 use super::closedness::{Regrouping, Role, same_group};
+use super::order::original;
 use super::schedule::Work;
 use super::{Evaluator, Node, Origin, Outcome, Place, Term};
 
@@ -90,6 +91,7 @@ impl<'a> Evaluator<'a> {
             self.details(node).sources.push(self.bump, target);
             self.details(target).subscribers.push(self.bump, (node, Origin { trail: whole, is_recursive, ..origin }));
         }
+        let referrer = origin.entry.filter(|_| !std::ptr::eq(original(node), target));
         self.pin_choices(node, target);
         for conjunct in target.conjuncts.iter().take(count) {
             self.charge(1)?;
@@ -102,7 +104,8 @@ impl<'a> Evaluator<'a> {
             };
             let group = regrouping.translate(self, conjunct.origin.group);
             let is_recursive = is_recursive || conjunct.origin.is_recursive;
-            self.add(place, conjunct.term, Origin { group, trail, is_recursive, ..origin })?;
+            let entry = referrer.or(conjunct.origin.entry);
+            self.add(place, conjunct.term, Origin { group, trail, entry, is_recursive, ..origin })?;
         }
         Ok(())
     }

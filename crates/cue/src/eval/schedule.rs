@@ -1,34 +1,44 @@
 //! The order of evaluation.
 //!
 //! The tasks of a node run in source order. When one reads a field of the same node, the other tasks that may add to
-//! that field run *early*. An early task that needs the result of a task below it on the stack is *blocked*, and runs
-//! again later. A conjunct that still arrives after its field has been read reopens the field.
+//! that field run first. A conjunct that still arrives after its field has been expanded reopens the field.
 
+use super::assumption::Decision;
+use super::dependency::{Effect, Wait};
+use super::fault::Message;
 use super::node::{State, Validation};
+use super::seq::Seq;
 use super::term::Frame;
 use super::{Class, Conjunct, Env, Evaluator, Fault, Node, Origin, Outcome, Place, Term};
 use crate::Selector;
-use crate::syntax::ast::{Comprehension, Declaration, Expr, ExprKind, Field, Label};
+use crate::syntax::ast::{Comprehension, Expr, ExprKind, Field};
 use std::cell::Cell;
-use std::collections::BTreeSet;
+
+/// The number of single dependencies that a task waives to break its cycles, before it stops blocking others at all.
+const MAX_WAIVERS: usize = 16;
 
 #[derive(Default)]
-pub struct Scheduler {
-    /// The number of running tasks.
-    level: Cell<u32>,
-    /// The level of the innermost early task, and its effect on the field that it was started for.
-    early: Cell<Option<(u32, Effect)>>,
+pub struct Scheduler<'a> {
+    /// The innermost running task.
+    pub current: Cell<Option<&'a Task<'a>>>,
+    /// An unfinished task that the current one depends on, but could not wait for.
+    pub ignored: Cell<Option<&'a Task<'a>>>,
     /// Advances whenever stalled nodes are worth another attempt.
     epoch: Cell<u32>,
-    /// Whether any task has met a cycle.
-    has_postponed: Cell<bool>,
 }
 
 /// A part of a node's value that depends on other nodes.
 pub struct Task<'a> {
-    work: Work<'a>,
+    pub node: &'a Node<'a>,
+    pub work: Work<'a>,
     pub origin: Origin<'a>,
-    status: Cell<Status<'a>>,
+    pub status: Cell<Status<'a>>,
+    /// Whether other tasks wait for this one.
+    pub blocks: Cell<bool>,
+    /// The source offsets of the expressions that do not wait for it.
+    pub waivers: Seq<'a, usize>,
+    /// Whether the task tests a declared field that it also sets. CUE accepts this way of providing a default.
+    pub is_defaulting: Cell<bool>,
 }
 
 #[derive(Clone, Copy)]
@@ -43,27 +53,12 @@ pub enum Work<'a> {
 }
 
 #[derive(Clone, Copy)]
-enum Status<'a> {
+pub enum Status<'a> {
     Waiting,
-    /// Running at the given level.
-    Running(u32),
+    Running,
     /// Failed when the node's progress had the given value.
     Failed(&'a Fault<'a>, u32),
     Done,
-}
-
-/// Whether a task adds to a field.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Effect {
-    None,
-    /// Through an embedding, a pattern or a dynamic label.
-    Possible,
-    /// By name.
-    Declared,
-    /// Depending on the value that is asking for the field.
-    Circular,
-    /// By a task that met a cycle and will run again.
-    Postponed,
 }
 
 impl Task<'_> {
@@ -76,13 +71,19 @@ impl Task<'_> {
         matches!(self.work, Work::Comprehension(..) | Work::DynamicField(..))
     }
 
-    fn is_ready(&self, node: &Node<'_>) -> bool {
-        let is_due = match self.status.get() {
-            Status::Waiting => !matches!(self.work, Work::Recursion(_)) || node.is_grounded.get(),
-            Status::Failed(_, progress) => progress != node.progress.get(),
-            Status::Running(_) | Status::Done => false,
+    /// Returns whether the task can run, and has either not been tried or been unblocked.
+    pub fn is_due(&self) -> bool {
+        !matches!(self.status.get(), Status::Failed(fault, _) if fault.class != Class::Blocked) && self.is_ready()
+    }
+
+    fn is_ready(&self) -> bool {
+        let may_succeed = match self.status.get() {
+            Status::Waiting => !matches!(self.work, Work::Recursion(_)) || self.node.is_grounded.get(),
+            Status::Failed(fault, _) if fault.class == Class::Blocked => is_unblocked(fault),
+            Status::Failed(_, progress) => progress != self.node.progress.get(),
+            Status::Running | Status::Done => false,
         };
-        is_due && !(self.is_late() && node.is_undecided())
+        may_succeed && !(self.is_late() && self.node.is_undecided())
     }
 }
 
@@ -92,12 +93,13 @@ impl<'a> Evaluator<'a> {
     pub fn expand(&self, node: &'a Node<'a>) {
         match node.state.get() {
             State::Expanded | State::Expanding => {}
-            State::Stalled(epoch) if epoch == self.scheduler.epoch.get() => {}
+            State::Stalled(epoch)
+                if epoch == self.scheduler.epoch.get() && !node.fault.get().is_some_and(is_unblocked) => {}
             State::Fresh | State::Stalled(_) => self.expand_now(node),
         }
     }
 
-    fn expand_now(&self, node: &'a Node<'a>) {
+    pub(super) fn expand_now(&self, node: &'a Node<'a>) {
         node.state.set(State::Expanding);
         node.fault.set(node.fatal_fault());
         node.branch.set(None);
@@ -107,9 +109,12 @@ impl<'a> Evaluator<'a> {
         }
         node.state.set(match node.fault.get() {
             Some(fault) if fault.is_transient() => State::Stalled(self.scheduler.epoch.get()),
-            None if (node.processed.get() as usize) < node.conjuncts.len() => State::Fresh,
+            None if node.has_new_conjuncts() => State::Fresh,
             _ => State::Expanded,
         });
+        if node.each(|details| &details.assumptions).next().is_some() {
+            self.verify_assumptions(node);
+        }
     }
 
     fn complete(&self, node: &'a Node<'a>) -> Outcome<'a, ()> {
@@ -119,7 +124,7 @@ impl<'a> Evaluator<'a> {
             let before = node.progress.get();
             self.run_tasks(node, 0)?;
             self.add_new_conjuncts(node)?;
-            if node.progress.get() == before {
+            if node.progress.get() == before && !node.tasks.iter().any(Task::is_due) {
                 break;
             }
         }
@@ -154,6 +159,8 @@ impl<'a> Evaluator<'a> {
     pub(super) fn add_conjunct(&self, node: &'a Node<'a>, conjunct: Conjunct<'a>) -> Outcome<'a, ()> {
         node.conjuncts.push(self.bump, conjunct);
         reopen(node);
+        node.each(|details| &details.provisional)
+            .try_for_each(|branch| self.nested(|| self.add_conjunct(branch, conjunct)))?;
         for (subscriber, origin) in node.each(|details| &details.subscribers) {
             // A struct that embeds its own field feeds itself. Only the conjunct's trail shows when that repeats.
             let feeds_itself = node.containers().any(|container| container.is(subscriber));
@@ -166,7 +173,16 @@ impl<'a> Evaluator<'a> {
     }
 
     pub(super) fn defer(&self, node: &'a Node<'a>, origin: Origin<'a>, work: Work<'a>) -> Outcome<'a, ()> {
-        node.tasks.push(self.bump, self.alloc(Task { work, origin, status: Cell::new(Status::Waiting) }));
+        let task = Task {
+            node,
+            work,
+            origin,
+            status: Cell::new(Status::Waiting),
+            blocks: Cell::new(true),
+            waivers: Seq::default(),
+            is_defaulting: Cell::new(false),
+        };
+        node.tasks.push(self.bump, self.alloc(task));
         self.charge(1)
     }
 
@@ -175,10 +191,7 @@ impl<'a> Evaluator<'a> {
         for include_late in [false, true] {
             for task in node.tasks.iter_from(start) {
                 self.count(1);
-                if include_late && matches!(task.status.get(), Status::Failed(Fault { class: Class::Blocked, .. }, _)) {
-                    task.status.set(Status::Waiting);
-                }
-                if (include_late || !task.is_late()) && task.is_ready(node) {
+                if (include_late || !task.is_late()) && task.is_ready() {
                     self.run(node, task)?;
                 }
             }
@@ -191,18 +204,11 @@ impl<'a> Evaluator<'a> {
 
     /// Runs a task. Only fatal faults are returned.
     fn run(&self, node: &'a Node<'a>, task: &'a Task<'a>) -> Outcome<'a, ()> {
-        let level = self.scheduler.level.get();
-        task.status.set(Status::Running(level));
-        self.scheduler.level.set(level + 1);
-        let result = self.nested(|| self.perform(node, task));
-        self.scheduler.level.set(level);
-        match result {
+        task.status.set(Status::Running);
+        match self.perform_unblocked(node, task) {
             Ok(()) => self.mark_done(node, task),
             Err(fault) => {
                 task.status.set(Status::Failed(fault, node.progress.get()));
-                if fault.class == Class::Cycle {
-                    self.scheduler.has_postponed.set(true);
-                }
                 if fault.is_fatal() {
                     node.fail(fault);
                     return Err(fault);
@@ -212,7 +218,48 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    fn mark_done(&self, node: &'a Node<'a>, task: &'a Task<'a>) {
+    /// Performs a task, and breaks the cycles in which it waits for itself.
+    fn perform_unblocked(&self, node: &'a Node<'a>, task: &'a Task<'a>) -> Outcome<'a, ()> {
+        let record = |fault: &&Fault<'a>| {
+            if fault.class <= Class::Unsettled {
+                self.record_decision(task, Decision::Incomplete);
+            }
+        };
+        let mut waivers = 0;
+        loop {
+            let fault = match self.within(task, || self.perform(node, task).inspect_err(record)).0 {
+                Err(fault) if fault.class == Class::Blocked => fault,
+                result => return result,
+            };
+            match Wait::of(fault) {
+                Some(wait) if !std::ptr::eq(wait.running, task) => {
+                    return Err(self.alloc(Fault { message: Message::Blocked(self.alloc(wait)), ..*fault }));
+                }
+                Some(wait) if waivers < MAX_WAIVERS => self.waive(wait.weakest),
+                _ if task.blocks.get() => task.blocks.set(false),
+                _ => {
+                    return Err(self.failure(Class::Cycle, node.place(), format_args!("cycle between comprehensions")));
+                }
+            }
+            waivers += 1;
+        }
+    }
+
+    /// Calls `run` with `task` as the current task. Also returns a dependency that it has ignored.
+    pub(super) fn within(
+        &self,
+        task: &'a Task<'a>,
+        run: impl FnOnce() -> Outcome<'a, ()>,
+    ) -> (Outcome<'a, ()>, Option<&'a Task<'a>>) {
+        let (current, ignored) = (self.scheduler.current.replace(Some(task)), self.scheduler.ignored.take());
+        let testing = self.testing.take();
+        let result = self.nested(run);
+        self.testing.set(testing);
+        self.scheduler.current.set(current);
+        (result, self.scheduler.ignored.replace(ignored))
+    }
+
+    pub(super) fn mark_done(&self, node: &'a Node<'a>, task: &'a Task<'a>) {
         task.status.set(Status::Done);
         advance(&node.progress);
         advance(&self.scheduler.epoch);
@@ -226,24 +273,21 @@ impl<'a> Evaluator<'a> {
             Work::Recursion(target) => self.copy_conjuncts(node.place(), target, origin, true),
             Work::Pattern(field, filter, env) => self.add_pattern(&frame(env), field, filter),
             Work::DynamicField(field, label, env) => {
-                self.add_declared_field(&frame(env), field, self.dynamic_label(&frame(env), label)?)
+                let label = self.dynamic_label(&frame(env), label)?;
+                self.record_decision(task, Decision::Label(label));
+                self.add_declared_field(&frame(env), field, label)
             }
             Work::Expr(expr, env) => {
-                let (frame, place) = (&frame(env), frame(env).place(expr));
-                match &expr.kind {
-                    ExprKind::List(list) => self.add_list(frame, place, list),
-                    _ if expr.is_reference() => {
-                        self.add_reference(place, self.locate(frame, expr)?, origin, expr.names_definition())
-                    }
-                    _ => self.add(place, self.compute(frame, expr)?, origin),
-                }
+                self.add_evaluated(&frame(env), expr).map(|()| self.record_decision(task, Decision::Value))
             }
             Work::Comprehension(comprehension, env) => {
                 let Some(body) = comprehension.body.as_struct() else { return Ok(()) };
                 let mut iterations = Vec::new();
                 self.iterate(&frame(env), &comprehension.clauses, &mut |iteration| iterations.push(*iteration))?;
+                self.record_decision(task, Decision::Iterations(iterations.len()));
                 for (index, iteration) in iterations.iter().enumerate() {
                     let start = node.tasks.len();
+                    self.record_part(node, Term::Expr(&comprehension.body, iteration.env), origin);
                     self.add_declarations(iteration, body)?;
                     if index + 1 == iterations.len() {
                         self.mark_done(node, task);
@@ -255,134 +299,42 @@ impl<'a> Evaluator<'a> {
         }
     }
 
-    /// Runs the tasks of an expanding node that may add to the field `label`, or all of them.
-    pub(super) fn settle(&self, node: &'a Node<'a>, label: Option<Selector<'a>>) -> Outcome<'a, ()> {
+    /// Adds an expression that depends on other nodes.
+    pub(super) fn add_evaluated(&self, frame: &Frame<'a>, expr: &'a Expr) -> Outcome<'a, ()> {
+        let place = frame.place(expr);
+        let origin = Origin { entry: frame.origin.entry.or(Some(expr)), ..frame.origin };
+        match &expr.kind {
+            ExprKind::List(list) => self.add_list(frame, place, list),
+            _ if expr.is_reference() => {
+                self.add_reference(place, self.locate(frame, expr)?, origin, expr.names_definition())
+            }
+            _ => self.add(place, self.compute(frame, expr)?, origin),
+        }
+    }
+
+    /// Runs the tasks of an expanding node that may add to the value at `path`, whose outermost label comes last.
+    pub(super) fn settle(&self, node: &'a Node<'a>, path: &[Selector<'a>]) -> Outcome<'a, ()> {
         if node.state.get() != State::Expanding {
             return Ok(());
         }
         self.add_new_conjuncts(node)?;
         self.charge(node.tasks.len())?;
-        for task in node.tasks.iter().filter(|task| task.is_ready(node)) {
-            let effect = self.task_effect(task, label.as_slice());
-            if effect != Effect::None {
-                let outer = self.scheduler.early.replace(Some((self.scheduler.level.get(), effect)));
-                let result = self.run(node, task);
-                self.scheduler.early.set(outer);
-                advance(&self.scheduler.epoch);
-                result?;
-            }
-        }
-        Ok(())
+        let mut needed =
+            node.tasks.iter().filter(|task| task.is_ready() && self.task_effect(task, path) != Effect::None);
+        needed.try_for_each(|task| self.run(node, task))
     }
+}
 
-    /// Returns the effect of unfinished tasks on the missing field `label` of `node`, or else on the node itself.
-    /// Fails if the current task has to wait for one of them.
-    pub(super) fn pending_effect(
-        &self,
-        node: &'a Node<'a>,
-        label: Option<Selector<'a>>,
-        place: Place<'a>,
-    ) -> Outcome<'a, Effect> {
-        let lineage = |node: &'a Node<'a>| [node].into_iter().chain(node.containers());
-        let sources = |node: &'a Node<'a>| node.each(|details| &details.sources);
-        self.count(node.depth as usize / 8);
-        if !lineage(node).any(Node::may_grow) {
-            return Ok(Effect::None);
-        }
-        let (mut queue, mut seen, mut strongest) = (vec![(node, Vec::from_iter(label))], BTreeSet::new(), Effect::None);
-        while let Some((start, mut path)) = queue.pop() {
-            for container in lineage(start) {
-                self.charge(1 + container.tasks.len() / 4)?;
-                for task in container.tasks.iter().filter(|_| !container.is_expanded() && !path.is_empty()) {
-                    strongest = strongest.max(self.unfinished_effect(container, task, &path, place)?);
-                }
-                let new = sources(container).filter(|&source| seen.insert(std::ptr::from_ref(source)));
-                queue.extend(new.map(|source| (source, path.clone())));
-                path.extend(container.label);
-            }
-        }
-        Ok(strongest)
-    }
-
-    fn unfinished_effect(
-        &self,
-        owner: &'a Node<'a>,
-        task: &Task<'a>,
-        path: &[Selector<'a>],
-        place: Place<'a>,
-    ) -> Outcome<'a, Effect> {
-        let effect = if task.is_done() { Effect::None } else { self.task_effect(task, path) };
-        let blocks = self.scheduler.early.get().is_some_and(|(level, needed)| match task.status.get() {
-            Status::Running(own) => own < level && effect >= needed,
-            Status::Failed(fault, _) => fault.class == Class::Blocked && effect >= needed,
-            _ => false,
-        });
-        if blocks {
-            return Err(self.failure(Class::Blocked, place, format_args!("cycle between comprehensions")));
-        }
-        let decides =
-            effect == Effect::Declared || (effect == Effect::Possible && path.len() == 1 && !owner.is_struct());
-        Ok(match task.status.get() {
-            // Only the struct's own guards may take a field for absent while they decide about it.
-            Status::Running(_) if decides && !place.node.is(owner) => Effect::Circular,
-            Status::Failed(Fault { class: Class::Cycle, .. }, _) if decides => Effect::Postponed,
-            _ => effect,
-        })
-    }
-
-    /// Returns whether a field that is present may have to wait for a task before it is read.
-    pub(super) fn may_have_to_wait(&self) -> bool {
-        self.scheduler.early.get().is_some() || self.scheduler.has_postponed.get()
-    }
-
-    /// Returns the effect of a task on the field at `path`, whose outermost label comes last.
-    fn task_effect(&self, task: &Task<'a>, path: &[Selector<'a>]) -> Effect {
-        match task.work {
-            Work::Comprehension(comprehension, _) => self.effect(&comprehension.body, path),
-            Work::Pattern(field, ..) | Work::DynamicField(field, ..) => self.field_effect(field, path),
-            Work::Expr(expr, _) | Work::Term(Term::Expr(expr, _)) => self.effect(expr, path),
-            Work::Term(_) | Work::Recursion(_) => Effect::Possible,
-        }
-    }
-
-    fn effect(&self, value: &Expr, path: &[Selector<'a>]) -> Effect {
-        match &value.kind {
-            _ if path.is_empty() => Effect::Declared,
-            ExprKind::Struct(literal) => {
-                self.count(literal.declarations.len());
-                let effects = literal.declarations.iter().map(|declaration| match declaration {
-                    Declaration::Field(field) => self.field_effect(field, path),
-                    Declaration::Embedding(body) | Declaration::Comprehension(Comprehension { body, .. }) => {
-                        self.effect(body, path)
-                    }
-                    Declaration::Let(..) | Declaration::Ellipsis => Effect::None,
-                });
-                crate::with_stack(|| effects.max().unwrap_or(Effect::None))
-            }
-            ExprKind::Literal(_) | ExprKind::Type(_) | ExprKind::Interpolation { .. } | ExprKind::Bound(..) => {
-                Effect::None
-            }
-            _ => Effect::Possible,
-        }
-    }
-
-    fn field_effect(&self, field: &Field, path: &[Selector<'a>]) -> Effect {
-        let Some((label, inner)) = path.split_last() else { return Effect::Declared };
-        match (&field.label, label) {
-            (Label::Named(name), _) if name.selector() == *label => self.effect(&field.value, inner),
-            (Label::Dynamic(_) | Label::Pattern(_), Selector::Field(_)) => {
-                self.effect(&field.value, inner).min(Effect::Possible)
-            }
-            _ => Effect::None,
-        }
-    }
+fn is_unblocked(fault: &Fault<'_>) -> bool {
+    fault.class == Class::Blocked && Wait::of(fault).is_none()
 }
 
 fn advance(counter: &Cell<u32>) {
     counter.set(counter.get().wrapping_add(1));
 }
 
-fn reopen<'a>(node: &'a Node<'a>) {
+/// Makes a node that has been expanded expand again when it is next needed.
+pub fn reopen<'a>(node: &'a Node<'a>) {
     if matches!(node.state.get(), State::Expanded | State::Stalled(_)) {
         node.state.set(State::Fresh);
         for node in [node].into_iter().chain(node.containers()) {

@@ -62,6 +62,8 @@ pub struct Conjunct<'a> {
 pub struct Origin<'a> {
     pub group: Option<&'a Group<'a>>,
     pub trail: Option<&'a Trail<'a>>,
+    /// The first reference or call on the way, which positions the term's fields in marshalled text.
+    pub entry: Option<&'a Expr>,
     /// The key of the node's disjunction that the term is an alternative of, or 0.
     pub disjunction: u64,
     /// Whether the term was reached through a recursive reference.

@@ -19,6 +19,7 @@ impl<'a> Evaluator<'a> {
             Term::Atom(atom) => self.add_atom(place, atom),
             Term::Node(target) => self.nested(|| self.add_reference(place, target, origin, false)),
             Term::Struct(fields) => {
+                self.record_part(node, term, origin);
                 self.add_shape(place, Shape::Struct, origin)?;
                 fields.iter().try_for_each(|&(name, value)| {
                     self.add_field(place, Selector::Field(name), Presence::Regular, origin.conjunct(value))
@@ -50,7 +51,10 @@ impl<'a> Evaluator<'a> {
         match &expr.kind {
             ExprKind::Literal(literal) => self.add_atom(place, literal.into()),
             ExprKind::Type(kinds) => self.narrow(place, Summary::Kinds(*kinds)),
-            ExprKind::Struct(literal) => self.nested(|| self.add_struct(frame, place, literal)),
+            ExprKind::Struct(literal) => {
+                self.record_part(node, Term::Expr(expr, frame.env), frame.origin);
+                self.nested(|| self.add_struct(frame, place, literal))
+            }
             ExprKind::List(list) if list.items.iter().all(|item| matches!(item, Item::Value(_))) => {
                 self.add_list(frame, place, list)
             }

@@ -55,11 +55,17 @@ impl<'a> Evaluator<'a> {
     /// Returns the exported form of a value: a tree of [`Term::Atom`], [`Term::List`] and [`Term::Struct`].
     pub fn data(&self, operand: Operand<'a>) -> Outcome<'a, Term<'a>> {
         let Operand::Node(node) = operand else { return Ok(operand.into()) };
+        if node.atom.get().is_none() {
+            self.check_supplied(node)?;
+        }
         self.validate(node)?;
         self.validated_data(node)
     }
 
     fn validated_data(&self, node: &'a Node<'a>) -> Outcome<'a, Term<'a>> {
+        if node.atom.get().is_none() && node.may_grow() {
+            self.check_supplied(node)?;
+        }
         let node = self.valid(self.preferred(node)?)?;
         if let Operand::Atom(atom) = self.concrete(Operand::Node(node))? {
             self.charge(1 + atom.cost())?;

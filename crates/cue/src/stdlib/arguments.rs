@@ -127,6 +127,10 @@ impl<'a> Call<'a, '_> {
         self.evaluator.data(argument.operand(self))
     }
 
+    pub(super) fn ordered_data(&self, argument: impl Argument<'a>) -> Outcome<'a, Term<'a>> {
+        self.evaluator.ordered_data(argument.operand(self))
+    }
+
     /// Returns the unification of `terms`.
     pub(super) fn unify<const N: usize>(&self, terms: [Term<'a>; N]) -> &'a Node<'a> {
         self.evaluator.temporary(Some(self.place.node), terms.map(|term| self.origin.conjunct(term)))

@@ -23,9 +23,9 @@ pub(super) const PACKAGE: Package = Package {
             let text = valid_text(c)?;
             c.ok(reformat(c.evaluator, text, Some((c.string(1)?, c.string(2)?)))? + &text[text.trim_end().len()..])
         }),
-        Function::new("json.Marshal", 1, |c| c.ok(encode(c.evaluator, c.data(0)?)?)),
+        Function::new("json.Marshal", 1, |c| c.ok(encode(c.evaluator, c.ordered_data(0)?)?)),
         Function::new("json.MarshalStream", 1, |c| {
-            let lines = c.items(0)?.into_iter().map(|item| Ok(encode(c.evaluator, c.data(item)?)? + "\n"));
+            let lines = c.items(0)?.into_iter().map(|item| Ok(encode(c.evaluator, c.ordered_data(item)?)? + "\n"));
             c.ok(lines.collect::<Outcome<'_, String>>()?)
         }),
         Function::new("json.Unmarshal", 1, |c| decode(c, c.bytes(0)?)),

@@ -12,10 +12,10 @@ use std::collections::{HashMap, HashSet};
 pub(super) const PACKAGE: Package = Package {
     path: "encoding/yaml",
     functions: &[
-        Function::new("yaml.Marshal", 1, |c| c.ok(encode(c.evaluator, c.data(0)?)?)),
+        Function::new("yaml.Marshal", 1, |c| c.ok(encode(c.evaluator, c.ordered_data(0)?)?)),
         Function::new("yaml.MarshalStream", 1, |c| {
             let documents = c.items(0)?.into_iter().map(|item| {
-                let text = encode(c.evaluator, c.data(item)?)?;
+                let text = encode(c.evaluator, c.ordered_data(item)?)?;
                 c.evaluator.charge_memory(text.len()).map(|()| text)
             });
             c.ok(documents.collect::<Outcome<'_, Vec<_>>>()?.join("---\n"))

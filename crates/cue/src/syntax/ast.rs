@@ -120,6 +120,9 @@ pub struct Struct {
     pub declarations: Vec<Declaration>,
     /// Whether the struct embeds a value, directly or in a comprehension.
     pub embeds: bool,
+    /// For the body of a field comprehension and the literals of its named fields, the number of scopes between the
+    /// literal and the struct that has the comprehension.
+    pub comprehension: Option<usize>,
 }
 
 impl Struct {
@@ -129,7 +132,7 @@ impl Struct {
             Declaration::Comprehension(comprehension) => comprehension.body.as_struct().is_some_and(|body| body.embeds),
             _ => false,
         });
-        Struct { declarations, embeds }
+        Struct { declarations, embeds, comprehension: None }
     }
 }
 

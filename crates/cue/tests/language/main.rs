@@ -1,7 +1,9 @@
 //! Tests of the evaluator through its public interface.
 
 mod budget;
+mod guards;
 mod host;
+mod kubevela;
 mod properties;
 mod recorded;
 
