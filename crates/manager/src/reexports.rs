@@ -1,6 +1,6 @@
 //! Released paths of items that are defined in `runtime`, `tenancy` and `application`. New code imports those crates.
 
-pub use ::tenancy::replication::{self, targets as collect};
+pub use ::tenancy::replication::targets as collect;
 pub use ::tenancy::resources::{block, identity, load, render};
 pub use ::tenancy::{api as kinds, tenant::roles};
 pub use runtime::metrics::{self, Metrics};
@@ -12,6 +12,12 @@ pub mod condition {
     pub use tenancy::resources::condition::*;
 }
 
+/// TenantResources and GlobalTenantResources.
+pub mod replication {
+    pub use tenancy::replication::*;
+    pub use tenancy::resources::identity::Account;
+}
+
 /// ResourcePermits.
 pub mod permit {
     pub use runtime::json_schema::{self as params, form, rules};
@@ -21,7 +27,7 @@ pub mod permit {
 /// The index of namespaces by tenant.
 pub mod tenancy {
     pub use runtime::status::is_deleted;
-    pub use tenancy::tenant::index::*;
+    pub use tenancy::index::*;
 }
 
 /// Applications.

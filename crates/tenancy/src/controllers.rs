@@ -5,17 +5,18 @@ use crate::api::{
     CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS,
     TENANT_OWNERS, TENANT_RESOURCES, TENANTS, labels,
 };
+use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::controller as permit_controller;
 use crate::permit::controller::Permits;
 use crate::permit::template_controller::PermitTemplates;
 use crate::quota::{self, projection::GlobalQuotas};
+use crate::replication;
 use crate::replication::controller::Replications;
-use crate::replication::pending::PendingScopes;
-use crate::replication::{self, controller as replication_controller};
+use crate::resources::identity::Account;
 use crate::resources::identity::Defaults;
-use crate::shared::{BY_ACCOUNT, Shared};
+use crate::shared::pending::PendingScopes;
+use crate::shared::{BY_ACCOUNT, REPLICATION_PREFIX, Shared};
 use crate::tenant::controller::{Tenants, watch_classes};
-use crate::tenant::index::{TENANT_LABEL, Tenancy};
 use crate::tenant::provisioner::Provisioner;
 use crate::tenant::summaries::Summaries;
 use crate::tenant::volumes::Volumes;
@@ -169,7 +170,7 @@ impl Controllers {
 async fn heal(shared: Arc<Shared>, permits: Queue) {
     loop {
         let drift = shared.keeper.drifted().await;
-        if let Some(key) = drift.parent.strip_prefix(replication_controller::PREFIX) {
+        if let Some(key) = drift.parent.strip_prefix(REPLICATION_PREFIX) {
             shared.metrics.drifted(Replications::NAME, key);
             shared.enqueue(key);
         } else if let Some(key) = drift.parent.strip_prefix(permit_controller::PREFIX) {
@@ -181,7 +182,7 @@ async fn heal(shared: Arc<Shared>, permits: Queue) {
 
 /// The users that a parent recorded as those who work for it.
 fn recorded_accounts(parent: &Value) -> Vec<String> {
-    let replication = replication_controller::recorded_account(parent);
+    let replication = Account::of_replication(parent);
     replication
         .or_else(|| permit_controller::recorded_account(parent))
         .map(|account| account.user())

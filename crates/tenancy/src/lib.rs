@@ -5,10 +5,15 @@
 //! * `quota`: limits that several namespaces share;
 //! * [`resources`]: the `resources` blocks that replications and permits share;
 //! * [`admission`]: defaults, validation and the protection of managed objects.
+//!
+//! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `shared`, `status`,
+//! `quota`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
 
 pub mod admission;
 pub mod api;
 mod controllers;
+mod generated;
+pub mod index;
 mod metrics;
 pub mod ops;
 pub mod permit;
@@ -16,6 +21,7 @@ mod quota;
 pub mod replication;
 pub mod resources;
 mod shared;
+mod status;
 pub mod tenant;
 
 pub use controllers::{Controllers, Options};

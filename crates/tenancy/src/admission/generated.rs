@@ -3,8 +3,8 @@
 use super::protection::is_part_of_the_cluster;
 use crate::api::GROUP;
 use crate::api::labels::{CONTROLLER, MANAGED_BY, ROLE_BINDING};
+use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
-use crate::tenant::index::{TENANT_LABEL, is_terminating};
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;

@@ -20,8 +20,8 @@ pub(crate) use protection::{BY_PENDING, BY_PROTECTED, pending, protected, reduce
 
 use crate::api::subject::is_superuser;
 use crate::api::{GROUP, PERMITS, TENANTS, discovery};
+use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
-use crate::tenant::index::TENANT_LABEL;
 use client::resources::NAMESPACES;
 use client::{Cache, Resource};
 use object::Value;

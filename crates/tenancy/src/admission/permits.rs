@@ -1,12 +1,12 @@
 //! Permits, before they are written.
 
+use crate::index::is_terminating;
 use crate::permit::record::phase;
 use crate::permit::review::review;
 use crate::permit::template::PermitTemplate;
 use crate::permit::{Phase, approval};
 use crate::resources::block::list;
 use crate::shared::Shared;
-use crate::tenant::index::is_terminating;
 use jiff::Timestamp;
 use object::Value;
 use runtime::admission::Request;

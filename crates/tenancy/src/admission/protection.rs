@@ -2,12 +2,11 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
+use crate::index::is_terminating;
 use crate::permit::controller::recorded_account;
 use crate::permit::record::phase;
 use crate::permit::{Phase, controller as permit_controller};
-use crate::replication::controller as replication_controller;
-use crate::shared::Shared;
-use crate::tenant::index::is_terminating;
+use crate::shared::{REPLICATION_PREFIX, Shared};
 use keeper::{Item, ObjectKey};
 use object::Value;
 use runtime::admission::Request;
@@ -163,7 +162,7 @@ fn most_privileged<T>(mut parents: Vec<T>, is_restricted: impl Fn(&T) -> bool) -
 
 /// The kind and the place of a parent that the keeper knows by this key.
 fn described(key: &str) -> (&'static str, &str) {
-    match (key.strip_prefix(replication_controller::PREFIX), key.strip_prefix(permit_controller::PREFIX)) {
+    match (key.strip_prefix(REPLICATION_PREFIX), key.strip_prefix(permit_controller::PREFIX)) {
         (Some(name), _) if name.contains('/') => ("TenantResource", name),
         (Some(name), _) => ("GlobalTenantResource", name),
         (None, Some(name)) => ("ResourcePermit", name),

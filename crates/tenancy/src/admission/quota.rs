@@ -3,11 +3,11 @@
 use super::{is, namespaces};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
 use crate::api::subject::is_superuser;
+use crate::index::TENANT_LABEL;
 use crate::quota::ledger::{self, Claim, Reservation};
 use crate::quota::usage::{Amounts, excess, get, object_id};
 use crate::quota::{Budget, Source, candidates, covers};
 use crate::shared::Shared;
-use crate::tenant::index::TENANT_LABEL;
 use client::resources::NAMESPACES;
 use kinds::read::Read;
 use object::{Value, map};

@@ -8,7 +8,7 @@ use super::specs::TRUSTED_STATUSES;
 use crate::api::GROUP;
 use crate::api::labels::{CONTROLLER, CORDONED, MANAGED_BY, ROLE_BINDING};
 use crate::api::subject::RBAC;
-use crate::tenant::index::TENANT_LABEL;
+use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::PROBE;
 use kinds::read::list_mut;
 use object::go::quote;

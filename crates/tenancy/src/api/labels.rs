@@ -36,6 +36,8 @@ pub const NODE_SELECTOR: &str = "scheduler.alpha.kubernetes.io/node-selector";
 pub const COUNT_QUOTA: &str = "quota.resources.capsule.clastix.io/";
 /// Prefix of the Tenant annotations that report the usage of [`COUNT_QUOTA`].
 pub const COUNT_USED: &str = "used.resources.capsule.clastix.io/";
+/// The finalizer of Tenants, replications and permits.
+pub const FINALIZER: &str = "controller.projectcapsule.dev/finalize";
 /// The two metadata maps.
 pub const METADATA: [&str; 2] = ["labels", "annotations"];
 

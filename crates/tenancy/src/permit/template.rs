@@ -1,8 +1,8 @@
 //! ResourcePermitTemplate and GlobalResourcePermitTemplate: what their objects say.
 
-use crate::replication::Account;
 use crate::resources::block::{self, Reference, list};
 use crate::resources::condition::{ApplyCondition, ApprovalCondition, Mode};
+use crate::resources::identity::Account;
 use object::selector::Labels;
 use object::{Value, duration};
 use runtime::json_schema::check_schema;

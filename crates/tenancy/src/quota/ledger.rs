@@ -8,25 +8,20 @@ use super::usage::{Amounts, Usage, add, amounts, excess, get, to_map};
 use super::{Budget, Source};
 use crate::api::subject::split_account;
 use crate::api::{GROUP, LEDGERS, labels};
+use crate::generated::reference;
 use crate::shared::Shared;
-use crate::tenant::generated::reference;
 use client::resources::NAMESPACES;
 use client::{Error, Queue};
 use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use object::{Value, map};
 use runtime::status::{generation, rfc3339};
-use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The lifetime of a reservation whose object never appears. API servers abandon a write after 34 seconds.
 const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
 const ATTEMPTS: usize = 20;
-
-/// Locks that keep the writers of one process from conflicting on a ledger.
-#[derive(Default)]
-pub struct Locks([tokio::sync::Mutex<()>; 32]);
 
 /// A write that increases usage.
 pub struct Claim {
@@ -51,7 +46,7 @@ pub enum Reservation {
 
 /// Checks that a write fits the budget and, unless `dry_run` is set, reserves its share.
 pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, Error> {
-    let _guard = lock(shared, budget).await;
+    let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
     for _ in 0..ATTEMPTS {
         let mut ledger = Ledger::read(shared, budget).await?;
         if !ledger.is_current || !fits(budget, &ledger.allocated(&claim.id), &claim.delta) {
@@ -75,7 +70,7 @@ pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_ru
 
 /// Measures a budget and updates its ledger. Also returns when to do so again if reservations remain.
 pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Option<Duration>), Error> {
-    let _guard = lock(shared, budget).await;
+    let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
     for _ in 0..ATTEMPTS {
         let mut ledger = Ledger::read(shared, budget).await?;
         let usage = ledger.measure(shared, budget).await?;
@@ -217,13 +212,6 @@ pub fn namespace(shared: &Shared) -> &str {
 
 fn fits(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> bool {
     delta.iter().all(|(name, amount)| amount.plus(get(current, name)) <= get(&budget.hard, name))
-}
-
-async fn lock<'a>(shared: &'a Shared, budget: &Budget<'_>) -> tokio::sync::MutexGuard<'a, ()> {
-    let mut hasher = DefaultHasher::new();
-    budget.owner.name().hash(&mut hasher);
-    let locks = &shared.ledger_locks.0;
-    locks[hasher.finish() as usize % locks.len()].lock().await
 }
 
 fn contended(budget: &Budget<'_>) -> Error {

@@ -9,7 +9,7 @@ pub mod usage;
 
 use crate::api::matching::selects;
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
-use crate::tenant::index::{TENANT_LABEL, Tenancy, is_terminating};
+use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use client::Resource;
 use kinds::read::Read;
 use object::{Value, map};

@@ -3,9 +3,9 @@
 use super::usage::{Amounts, Usage, add, excess, get, to_map};
 use super::{Budget, Source, covers, digest, ledger};
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
+use crate::generated::{Generated, QUOTA_ANNOTATIONS};
 use crate::shared::Shared;
-use crate::tenant::generated::{Generated, QUOTA_ANNOTATIONS};
-use crate::tenant::summaries::{ready_status, write_status};
+use crate::status::{ready_status, write_status};
 use client::resources::RESOURCE_QUOTAS;
 use client::{Cache, Error, Patch, PatchParams, Queue};
 use kinds::read::Read;

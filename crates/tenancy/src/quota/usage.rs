@@ -2,8 +2,8 @@
 
 use super::{Budget, Source};
 use crate::api::discovery;
+use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
-use crate::tenant::index::TENANT_LABEL;
 use client::resources::{
     CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICATION_CONTROLLERS, RESOURCE_QUOTAS, SECRETS,
     SERVICES,

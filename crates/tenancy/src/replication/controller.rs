@@ -1,14 +1,15 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
 use super::targets::{Collected, collect};
-use super::{Account, Replication, Scope};
+use super::{Replication, Scope};
+use crate::api::labels::FINALIZER;
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::resources::boundary::declares;
-use crate::resources::identity::acting_as;
+use crate::resources::identity::{Account, acting_as};
 use crate::resources::render::Moment;
 use crate::resources::{boundary, inventory};
-use crate::shared::Shared;
+use crate::shared::{REPLICATION_PREFIX, Shared};
 use client::{Api, BoxFuture, Error, ListParams, Patch, PatchParams, Resource};
 use keeper::{Desired, Extent, Family, Identity, Item, Journal, Keeper, Naming, Outcome, Parent, Run, tracking};
 use kinds::read::Read;
@@ -20,10 +21,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What the keys of these parents begin with in the keeper.
-pub(crate) const PREFIX: &str = "replication/";
-/// The finalizer of everything that has something to clean up.
-pub(crate) const FINALIZER: &str = "controller.projectcapsule.dev/finalize";
 /// How many objects, each with a large inventory, are read at a time.
 const PAGE: u32 = 50;
 /// The finalizer of older versions.
@@ -58,11 +55,11 @@ impl Replications {
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let api = self.api(namespace);
         let Some(object) = api.find(namespace, name).await? else {
-            self.forget(&format!("{PREFIX}{key}"));
+            self.forget(&format!("{REPLICATION_PREFIX}{key}"));
             return Ok(None);
         };
         let record = Record::new(&api, &object);
-        self.shared.keeper.set_restricted(&format!("{PREFIX}{key}"), boundary::is_restricted(&object));
+        self.shared.keeper.set_restricted(&format!("{REPLICATION_PREFIX}{key}"), boundary::is_restricted(&object));
         if is_deleted(&object) {
             return self.clean_up(&record).await;
         }
@@ -168,7 +165,7 @@ impl Replications {
         record: &Record<'_>,
         only: Option<&BTreeSet<String>>,
     ) -> Result<Work, Error> {
-        let inventory = inventory::read(&self.shared, object).await?;
+        let inventory = inventory::read(&self.shared.client, &self.shared.tenancy, object).await?;
         let is_empty = inventory.is_empty();
         let failed = |message: &str| Work { status: self.failure(object, message), retry_after: None, is_empty };
         if let Some(problem) = self.dependency(declared) {
@@ -188,9 +185,9 @@ impl Replications {
             return Ok(failed("a generated replication cannot create further replications or permits"));
         }
         if !declared.namespace.is_empty() {
-            desired
-                .iter_mut()
-                .for_each(|desired| spare(&shared.keeper, desired, |key| is_global(key) || !key.starts_with(PREFIX)));
+            desired.iter_mut().for_each(|desired| {
+                spare(&shared.keeper, desired, |key| is_global(key) || !key.starts_with(REPLICATION_PREFIX))
+            });
         }
         let parent = parent(object);
         let verify = object.annotation(REQUESTED_AT).is_some();
@@ -215,7 +212,7 @@ impl Replications {
     /// Lets go of everything, and then of the object.
     async fn clean_up(&self, record: &Record<'_>) -> Result<Option<Duration>, Error> {
         let object = record.object;
-        let mut inventory = inventory::read(&self.shared, object).await?;
+        let mut inventory = inventory::read(&self.shared.client, &self.shared.tenancy, object).await?;
         inventory::honor_orphans(object.sub("spec"), &mut inventory);
         let parent = parent(object);
         if inventory.is_empty() {
@@ -224,7 +221,7 @@ impl Replications {
             return Ok(None);
         }
         // The account that applied the objects is tried first.
-        let account = recorded_account(object).filter(|account| !self.shared.is_controller(&account.user()));
+        let account = Account::of_replication(object).filter(|account| !self.shared.is_controller(&account.user()));
         self.shared.acts_as(&parent.key, account.as_ref());
         let client = acting_as(&self.shared.client, account.as_ref());
         let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
@@ -307,14 +304,7 @@ pub(crate) fn spare(keeper: &Keeper, desired: &mut Desired, is_above: impl Fn(&s
 
 /// Whether a key of the keeper is a GlobalTenantResource's.
 pub(crate) fn is_global(key: &str) -> bool {
-    key.strip_prefix(PREFIX).is_some_and(|name| !name.contains('/'))
-}
-
-/// The account that worked for an object, as its status says.
-pub(crate) fn recorded_account(object: &Value) -> Option<Account> {
-    let text = |key| object.str_at(&["status", "serviceAccount", key]).filter(|t| !t.is_empty());
-    let (namespace, name) = text("namespace").zip(text("name"))?;
-    Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
+    key.strip_prefix(REPLICATION_PREFIX).is_some_and(|name| !name.contains('/'))
 }
 
 /// The condition that follows from a run.
@@ -351,7 +341,7 @@ fn parent(object: &Value) -> Parent {
         "name" => name, "uid" => object.meta_str("uid"),
     };
     Parent {
-        key: format!("{PREFIX}{}", client::cache::key(object)).into(),
+        key: format!("{REPLICATION_PREFIX}{}", client::cache::key(object)).into(),
         family: Family::Replications,
         naming: Naming::Replication {
             namespace: if is_global { "Cluster" } else { namespace }.into(),

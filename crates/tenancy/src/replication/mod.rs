@@ -1,10 +1,10 @@
 //! TenantResource and GlobalTenantResource: what their objects say.
 
 pub(crate) mod controller;
-pub(crate) mod pending;
 pub mod targets;
 
 use crate::resources::block::{Block, list};
+use crate::resources::identity::Account;
 use object::selector::Labels;
 use object::{Value, duration};
 use std::time::Duration;
@@ -18,22 +18,6 @@ pub enum Scope {
     Tenant,
     /// Once.
     None,
-}
-
-/// A service account.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Account {
-    /// Its namespace.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-}
-
-impl Account {
-    /// Its name as a user.
-    pub fn user(&self) -> String {
-        format!("system:serviceaccount:{}:{}", self.namespace, self.name)
-    }
 }
 
 /// What a TenantResource or GlobalTenantResource declares.

@@ -1,12 +1,12 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
 use super::{Replication, Scope};
+use crate::index::Tenancy;
 use crate::resources::block::Block;
 use crate::resources::boundary;
 use crate::resources::load::Loader;
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
-use crate::tenant::index::Tenancy;
-use crate::tenant::rules::template_data;
+use crate::shared::rules::template_data;
 use client::{Client, Clock};
 use keeper::Desired;
 use object::selector::Labels;

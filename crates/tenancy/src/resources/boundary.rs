@@ -3,7 +3,7 @@
 //! and so is what would carry the manager's rights on to others.
 
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMITS, TENANT_RESOURCES, labels};
-use crate::tenant::index::Tenancy;
+use crate::index::Tenancy;
 use keeper::{Creation, Policy};
 use object::Value;
 

@@ -1,8 +1,30 @@
 //! Who does the work for a parent.
 
-use crate::replication::Account;
 use client::Client;
 use object::Value;
+
+/// A reference to a ServiceAccount.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Account {
+    /// The namespace.
+    pub namespace: String,
+    /// The name.
+    pub name: String,
+}
+
+impl Account {
+    /// Returns the username.
+    pub fn user(&self) -> String {
+        format!("system:serviceaccount:{}:{}", self.namespace, self.name)
+    }
+
+    /// Returns the ServiceAccount in the status of a TenantResource or GlobalTenantResource.
+    pub(crate) fn of_replication(object: &Value) -> Option<Self> {
+        let text = |key| object.str_at(&["status", "serviceAccount", key]).filter(|t| !t.is_empty());
+        let (namespace, name) = text("namespace").zip(text("name"))?;
+        Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
+    }
+}
 
 /// The service accounts that stand in where an object names none: `spec.impersonation` of the configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,8 @@
 //! Reads the inventory in a parent's status.
 
-use crate::shared::Shared;
-use crate::tenant::index::is_terminating;
-use client::Error;
+use crate::index::{Tenancy, is_terminating};
 use client::resources::NAMESPACES;
+use client::{Client, Error};
 use keeper::{Deletion, Item, Policy};
 use kinds::read::Read;
 use object::Value;
@@ -11,16 +10,15 @@ use std::collections::BTreeSet;
 
 /// Returns a parent's items, except those in a namespace that is terminating or gone. These count as deleted, because the
 /// execution account loses its permissions there.
-pub async fn read(shared: &Shared, parent: &Value) -> Result<Vec<Item>, Error> {
+pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<Vec<Item>, Error> {
     let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
     let mut suspects: BTreeSet<_> = items.iter().map(|item| item.identity.namespace.clone()).collect();
     suspects.retain(|name| {
-        object::names::dns1123_label(name).is_empty()
-            && shared.tenancy.namespace(name).is_none_or(|n| is_terminating(&n))
+        object::names::dns1123_label(name).is_empty() && tenancy.namespace(name).is_none_or(|n| is_terminating(&n))
     });
     for name in suspects {
         // The cache may be behind.
-        if shared.client.api(&NAMESPACES).find("", &name).await?.is_none_or(|namespace| is_terminating(&namespace)) {
+        if client.api(&NAMESPACES).find("", &name).await?.is_none_or(|namespace| is_terminating(&namespace)) {
             items.retain(|item| item.identity.namespace != name);
         }
     }

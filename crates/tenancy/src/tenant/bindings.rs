@@ -1,12 +1,12 @@
 //! The RoleBindings in a tenant's namespaces. They have the same names as Capsule's, so a migration recreates none.
 
-use super::generated::Generated;
-use super::index::TENANT_LABEL;
 use super::owners::{Owners, Promotions};
 use crate::api::TENANTS;
 use crate::api::labels::{METADATA, ROLE_BINDING, TENANT_LABELS};
 use crate::api::matching::selects;
 use crate::api::subject::{RBAC, Subject};
+use crate::generated::Generated;
+use crate::index::TENANT_LABEL;
 use kinds::read::Read;
 use object::{Value, map};
 use std::collections::BTreeMap;

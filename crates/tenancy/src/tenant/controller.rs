@@ -1,13 +1,13 @@
 //! The Tenant controller.
 
-use super::generated::{Generated, delete_unchanged, ignore_gone};
-use super::index::{TENANT_LABEL, is_owned_by, is_terminating};
-use super::summaries::{ready_status, write_status};
-use super::{bindings, is_declared_anew, metadata, owners, rule_status, rules};
+use super::{bindings, is_declared_anew, metadata, owners, rule_status};
+use crate::api::labels::FINALIZER;
 use crate::api::{GLOBAL_QUOTAS, RULE_STATUSES, TENANTS, discovery, labels, unenforced};
+use crate::generated::{Generated, delete_unchanged, ignore_gone};
+use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::quota::{self, projection};
-use crate::replication::controller::FINALIZER;
-use crate::shared::Shared;
+use crate::shared::{Shared, rules};
+use crate::status::{ready_status, write_status};
 use client::resources::{LIMIT_RANGES, NAMESPACES, RESOURCE_QUOTAS, ROLE_BINDINGS};
 use client::{Cache, Error, ListParams, Patch, PatchParams, Queue, Resource};
 use kinds::read::Read;

@@ -1,7 +1,7 @@
 //! Whose work waits for whose. Of one tenant only so much is worked on at a time, however much it declares, however slow or
 //! wrong that is: the other workers are there for the others.
 
-use super::index::TENANT_LABEL;
+use crate::index::TENANT_LABEL;
 use client::{Cache, Lane, Queue};
 use std::sync::Arc;
 

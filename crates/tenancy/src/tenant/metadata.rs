@@ -2,9 +2,9 @@
 //!
 //! A set of metadata is a value of the form `{labels, annotations}`.
 
-use super::index::TENANT_LABEL;
 use crate::api::labels::{self, METADATA};
 use crate::api::matching::{glob, selects};
+use crate::index::TENANT_LABEL;
 use crate::resources::render::Names;
 use kinds::read::Read;
 use object::{Map, Value, map};

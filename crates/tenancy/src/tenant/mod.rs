@@ -1,17 +1,13 @@
 //! Tenants: their owners, namespaces, rules and generated objects.
 
 mod bindings;
-pub(crate) mod classes;
 pub(crate) mod controller;
 pub(crate) mod fairness;
-pub(crate) mod generated;
-pub mod index;
 pub(crate) mod metadata;
 pub(crate) mod owners;
 pub(crate) mod provisioner;
 pub mod roles;
 mod rule_status;
-pub(crate) mod rules;
 pub(crate) mod summaries;
 pub(crate) mod volumes;
 

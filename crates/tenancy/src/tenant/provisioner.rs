@@ -115,7 +115,7 @@ impl Provisioner {
         let mut metadata = map! { "name" => name, "labels" => map! { CREATED_BY => roles::CREATOR } };
         if let Some(webhooks) = self.webhooks.get("", WEBHOOKS_NAME) {
             // Uninstalling the webhooks then revokes the permission, even if no manager runs.
-            metadata.insert("ownerReferences", vec![super::generated::reference(&WEBHOOKS, &webhooks)]);
+            metadata.insert("ownerReferences", vec![crate::generated::reference(&WEBHOOKS, &webhooks)]);
         }
         let binding = map! {
             "apiVersion" => CLUSTER_ROLE_BINDINGS.api_version(), "kind" => "ClusterRoleBinding", "metadata" => metadata,
@@ -134,7 +134,7 @@ impl Provisioner {
         }
         for old in self.shared.cluster_role_bindings.list() {
             if old.label(CREATED_BY) == Some(roles::CREATOR) && old.name() != name {
-                super::generated::ignore_gone(api.delete("", old.name(), &DeleteParams::background()).await)?;
+                crate::generated::ignore_gone(api.delete("", old.name(), &DeleteParams::background()).await)?;
             }
         }
         Ok(())

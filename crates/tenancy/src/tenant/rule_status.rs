@@ -2,12 +2,12 @@
 //!
 //! `status.rules` records the rules that were last applied, so metadata that is no longer managed can be removed.
 
-use super::generated::{Generated, ignore_gone};
 use super::metadata::{self, api_groups, entries, of_options, of_rules};
-use super::summaries::{ready_status, write_status};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
 use crate::api::{RULE_STATUSES, TENANTS, discovery};
+use crate::generated::{Generated, ignore_gone};
 use crate::shared::Shared;
+use crate::status::{ready_status, write_status};
 use client::resources::{ENDPOINT_SLICES, PODS, SERVICES};
 use client::{Error, ListParams, PatchParams, Resource};
 use kinds::read::{Read, list_mut};

@@ -1,7 +1,7 @@
 //! Labels each bound PersistentVolume with the tenant of its claim, so that no other tenant can claim it later.
 
-use super::generated::ignore_gone;
-use super::index::TENANT_LABEL;
+use crate::generated::ignore_gone;
+use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
 use client::cache::Selection;
 use client::resources::PERSISTENT_VOLUMES;

@@ -2,7 +2,7 @@
 
 use super::{Check, Write, deny};
 use crate::api::matching::describe_allowed;
-use crate::tenant::classes::{Class, DEVICE, GATEWAY, INGRESS, PRIORITY, RUNTIME, STORAGE};
+use crate::shared::classes::{Class, DEVICE, GATEWAY, INGRESS, PRIORITY, RUNTIME, STORAGE};
 use kinds::read::Read;
 use object::Value;
 use std::sync::Arc;

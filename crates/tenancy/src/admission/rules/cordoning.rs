@@ -2,8 +2,8 @@
 
 use crate::admission::namespaces::is_exempt;
 use crate::api::labels::CORDONED;
+use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
-use crate::tenant::index::{TENANT_LABEL, is_terminating};
 use crate::tenant::owners::{is_owner, is_tenant_user};
 use kinds::read::Read;
 use runtime::admission::Request;

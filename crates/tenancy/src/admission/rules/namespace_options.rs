@@ -5,7 +5,7 @@ use super::{Check, Write, deny};
 use crate::api::labels::NAME;
 use crate::api::matching::regex;
 use crate::api::subject::is_superuser;
-use crate::tenant::index::TENANT_LABEL;
+use crate::index::TENANT_LABEL;
 use crate::tenant::metadata::{apply_to_namespace, entries, of_namespace};
 use crate::tenant::owners::{is_owner, is_tenant_user};
 use kinds::read::Read;

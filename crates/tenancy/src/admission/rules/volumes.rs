@@ -1,7 +1,7 @@
 //! A PersistentVolumeClaim may name or select only the volumes of its own tenant.
 
 use super::{Check, Write, deny};
-use crate::tenant::index::TENANT_LABEL;
+use crate::index::TENANT_LABEL;
 use client::resources::PERSISTENT_VOLUMES;
 use kinds::read::Read;
 use object::{Value, map};

@@ -1,10 +1,10 @@
 //! Validation of GlobalResourceQuotas, and of the `rules[].quota` entries that generate them.
 
 use super::{check_selector, each, require};
+use crate::index::is_owned_by;
 use crate::quota::of_rules;
 use crate::quota::usage::{amounts, get};
 use crate::shared::Shared;
-use crate::tenant::index::is_owned_by;
 use kinds::read::Read;
 use object::Value;
 use std::collections::HashMap;

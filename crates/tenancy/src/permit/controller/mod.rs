@@ -4,15 +4,16 @@ mod prepare;
 
 use super::record::{self, Transition, phase, system, with_transitions};
 use super::{Actor, Phase, approval};
+use crate::api::labels::FINALIZER;
 use crate::api::{PERMIT_TEMPLATES, PERMITS};
-use crate::replication::Account;
-use crate::replication::controller::{FINALIZER, Record, is_global, items, spare};
+use crate::index::is_terminating;
+use crate::replication::controller::{Record, is_global, items, spare};
 use crate::resources::block;
 use crate::resources::condition::{ApplyCondition, Mode};
+use crate::resources::identity::Account;
 use crate::resources::identity::acting_as;
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
-use crate::tenant::index::is_terminating;
 use client::events::{EventType, Marks};
 use client::{DeleteParams, Error};
 use jiff::{SignedDuration, Timestamp};
@@ -382,7 +383,7 @@ impl Step<'_> {
     }
 
     async fn run(&self, mut desired: Vec<Desired>, extent: Extent) -> Result<Outcome, Error> {
-        let inventory = inventory::read(self.shared, self.permit).await?;
+        let inventory = inventory::read(&self.shared.client, &self.shared.tenancy, self.permit).await?;
         let account = recorded_account(self.permit);
         let parent = parent(self.permit);
         self.shared.keeper.set_restricted(&parent.key, boundary::is_restricted(self.permit));

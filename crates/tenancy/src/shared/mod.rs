@@ -1,20 +1,24 @@
 //! State shared by the controllers and admission.
 
+pub(crate) mod classes;
+mod locks;
+pub(crate) mod pending;
+pub(crate) mod rules;
+
 use crate::api::configuration::{self, Configuration};
 use crate::api::subject::{any_includes, is_superuser};
-use crate::quota::ledger::Locks;
-use crate::replication::pending::PendingScopes;
-use crate::replication::{Account, controller as replication_controller};
-use crate::resources::identity::Defaults;
-use crate::tenant::classes::Classes;
-use crate::tenant::index::Tenancy;
-use crate::tenant::rules::RuleCache;
+use crate::index::Tenancy;
+use crate::resources::identity::{Account, Defaults};
+use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
 use kinds::read::Read;
+use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
+use pending::PendingScopes;
+use rules::RuleCache;
 use runtime::admission::Request;
 use runtime::metrics::Metrics;
 use std::collections::HashMap;
@@ -23,6 +27,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The index of parents by the users that work for them.
 pub(crate) const BY_ACCOUNT: &str = "account";
+/// Prefix of the keys of replications in the keeper.
+pub(crate) const REPLICATION_PREFIX: &str = "replication/";
 /// The longest message of an event, in characters: that of the newer kind of events.
 const LONGEST_EVENT: usize = 1024;
 
@@ -144,12 +150,11 @@ impl Shared {
 
     /// The account that works for a TenantResource or GlobalTenantResource.
     pub fn account_of(&self, parent: &Value) -> Option<Account> {
-        if let Some(account) =
-            self.accounts.lock().get(&format!("{}{}", replication_controller::PREFIX, client::cache::key(parent)))
+        if let Some(account) = self.accounts.lock().get(&format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)))
         {
             return Some(account.clone());
         }
-        replication_controller::recorded_account(parent)
+        Account::of_replication(parent)
     }
 
     /// Whether whoever writes is an administrator: by the configuration, or of the cluster.

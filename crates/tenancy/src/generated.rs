@@ -1,8 +1,8 @@
 //! Objects that are generated from a Tenant or a GlobalResourceQuota: creation, drift correction and pruning.
 
-use super::index::{Tenancy, is_terminating};
 use crate::api::labels::{self, CONTROLLER, MANAGED_BY, METADATA, TENANT_LABELS};
 use crate::api::{MANAGER, TENANTS};
+use crate::index::{Tenancy, is_terminating};
 use client::cache::{Selection, key};
 use client::{Api, Cache, Client, DeleteParams, Error, Queue, Resource, WriteParams};
 use kinds::read::Read;

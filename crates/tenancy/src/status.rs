@@ -1,0 +1,46 @@
+//! Status updates for Tenants, quotas and the configuration.
+
+use crate::api::CONFIGURATIONS;
+use crate::generated::ignore_gone;
+use crate::shared::Shared;
+use client::{Api, Error, Patch, PatchParams};
+use kinds::read::Read;
+use object::{Map, Value, map};
+use runtime::status::{self, Condition};
+
+/// The condition that lists settings without effect. It is absent if there are none.
+const ENFORCED: &str = "Enforced";
+
+/// Returns `observedGeneration` and `conditions` of an object after a reconciliation.
+pub fn ready_status(shared: &Shared, object: &Value, errors: &[Error], unenforced: &[String]) -> Map {
+    let mut messages: Vec<String> = errors.iter().map(Error::to_string).collect();
+    messages.sort();
+    messages.dedup();
+    let mut conditions =
+        vec![if errors.is_empty() { Condition::ready() } else { Condition::failed(messages.join("; ")) }];
+    let mut old = object.sub("status").list("conditions").to_vec();
+    if unenforced.is_empty() {
+        old.retain(|condition| condition.text("type") != ENFORCED);
+    } else {
+        conditions.push(Condition {
+            kind: ENFORCED,
+            status: Some(false),
+            reason: "NotEnforced",
+            message: unenforced.join("; "),
+        });
+    }
+    let generation = status::generation(object);
+    let conditions = status::with_conditions(Some(&old.into()), &conditions, generation, shared.now());
+    map! { "observedGeneration" => generation, "conditions" => conditions }
+}
+
+/// Replaces the status of an object if it differs. Empty lists are omitted, except `namespaces` and a configuration's `tenants`.
+pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<(), Error> {
+    let required = if api.resource().kind == CONFIGURATIONS.kind { "tenants" } else { "namespaces" };
+    status.retain(|key, value| key == required || value.as_array().is_none_or(|list| !list.is_empty()));
+    if *object.members("status") == status {
+        return Ok(());
+    }
+    let patch = Patch::Json(vec![map! { "op" => "add", "path" => "/status", "value" => status }].into());
+    ignore_gone(api.patch(object.namespace(), object.name(), &patch, &PatchParams::status()).await)
+}
