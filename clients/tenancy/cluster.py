@@ -222,7 +222,9 @@ class Cluster(contextlib.ExitStack):
         eventually(lambda: self.condition(obj["kind"], key), "reconciled")
 
     def can(self, actor: str, verb: str, resource: str, namespace: str = "") -> bool:
-        review = new("SelfSubjectAccessReview", "", spec={"resourceAttributes": {"verb": verb, "resource": resource, "namespace": namespace}})
+        plural, _, group = resource.partition(".")
+        attributes = {"verb": verb, "group": group, "resource": plural, "namespace": namespace}
+        review = new("SelfSubjectAccessReview", "", spec={"resourceAttributes": attributes})
         return bool(self.create(review, actor).body["status"]["allowed"])
 
     def tenant(self, name: str, namespaces: int = 1, **spec: Any) -> None:

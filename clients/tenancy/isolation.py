@@ -150,3 +150,49 @@ def test_namespace_permissions_exist_only_with_admission(_: Cluster) -> None:
         assert c.delete("ServiceAccount", "default/default", "operator").ok
         assert c.delete("ValidatingWebhookConfiguration", "stanchion-manager").ok
         eventually(lambda: c.can("red", "patch", "namespaces"), False)
+
+
+def check_outage(c: Cluster) -> None:
+    c.tenant("outage")
+    pipeline, creator = (f"system:serviceaccount:default:{name}" for name in ("pipeline", "creator"))
+    for name, verb, actor in [("all", "*", pipeline), ("create", "create", creator), ("update", "update", "updater")]:
+        rules = [{"apiGroups": [""], "resources": ["namespaces"], "verbs": [verb]}]
+        c.apply(new("ClusterRole", f"outage-{name}", rules=rules), binding(f"outage-{name}", f"outage-{name}", user(actor)))
+    eventually(lambda: c.can("updater", "update", "namespaces"))
+    c.stop("manager")
+    label = {"metadata": {"labels": {"a": "b"}}}
+    for response in [
+        c.create(new("Namespace", "unrelated"), pipeline),
+        c.create(new("Namespace", "created"), creator),
+        c.patch("Namespace", "unrelated", label, pipeline),
+        c.delete("Namespace", "created", pipeline),
+    ]:
+        assert response.ok, response
+    owners = c.get("Namespace", "outage-1")["metadata"]["ownerReferences"]
+    for response in [
+        c.patch("Namespace", "outage-1", label, pipeline),
+        c.delete("Namespace", "outage-1", pipeline),
+        c.create(new("Namespace", "joined", {TENANT: "outage"}), pipeline),
+        c.patch("Namespace", "unrelated", {"metadata": {"ownerReferences": owners}}, pipeline),
+        *(c.create(new("Namespace", "stray"), actor) for actor in ("outage", "updater")),
+        *(c.patch("Namespace", "default", label, actor) for actor in ("outage", "updater")),
+    ]:
+        assert "failed calling webhook" in response.message, response
+    # Capsule writes the role without the marker permission.
+    role = c.get("ClusterRole", "capsule-namespace-provisioner")
+    assert c.send("PUT", path(role), role | {"rules": role["rules"][:1]}).ok
+    eventually(lambda: c.can("outage", "use", "tenancy.stanchion.dev"), False)
+    assert "failed calling webhook" in c.patch("Namespace", "default", label, "outage").message
+
+
+def test_an_outage_blocks_only_tenant_users_and_tenant_namespaces(c: Cluster) -> None:
+    if "manager" in c.processes:
+        try:
+            check_outage(c)
+        finally:
+            c.stop("manager")
+            c.start_manager()
+    else:
+        with Cluster() as own:
+            own.start_server().start_manager()
+            check_outage(own)

@@ -1,7 +1,7 @@
 //! The webhooks that send writes to [`Admission`](super::Admission).
 //!
-//! Writes that concern a tenant or a protected object fail closed. Other writes fail open, so that administrators can operate
-//! the cluster while no manager runs.
+//! Writes that concern a tenant or a protected object fail closed. Other writes fail open, so that the rest of the
+//! cluster works while no manager runs.
 
 use super::protection::{CLUSTER, CLUSTER_PREFIXES, MARKER, PROTECTED_BY};
 use super::specs::TRUSTED_STATUSES;
@@ -10,6 +10,7 @@ use crate::api::labels::{CONTROLLER, CORDONED, MANAGED_BY, ROLE_BINDING};
 use crate::api::subject::RBAC;
 use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::PROBE;
+use crate::tenant::roles::MARKER_PERMISSION;
 use kinds::read::list_mut;
 use object::go::quote;
 use object::{Value, map};
@@ -18,7 +19,6 @@ use runtime::admission::{condition, not_the_manager, rule, webhook};
 const WRITES: &[&str] = &["CREATE", "UPDATE"];
 const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
 const SUPERUSER: &str = "'system:masters' in request.userInfo.groups";
-const CLUSTER_ADMIN: &str = "authorizer.group('*').resource('*').check('*').allowed()";
 const NOT_EPHEMERAL: &str = "!(request.resource.resource == 'events' && request.resource.group in ['', 'events.k8s.io']) \
     && request.resource.group != 'authorization.k8s.io'";
 
@@ -28,9 +28,9 @@ pub fn mutating(user: &str) -> Vec<Value> {
     let hooks = [
         Hook::new("defaults", GROUP, &["tenantresources", "globaltenantresources", "tenants"], WRITES).unless_cluster(),
         Hook::new("permits", GROUP, &["resourcepermits", "resourcepermits/status"], WRITES).with(not_the_manager(user)),
-        namespaces("namespaces").when("concerns-tenants", concerns_tenants()),
+        namespaces("namespaces").for_tenant_users_or(&in_a_tenant()),
         tenant_objects("metadata", &["*"], user),
-        namespaces("other-namespaces").when("by-a-cluster-admin", by_cluster_admin()).fail_open(),
+        namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
     ];
     hooks.map(|hook| hook.0).into()
 }
@@ -50,12 +50,7 @@ pub fn validating(user: &str) -> Vec<Value> {
     let statuses = TRUSTED_STATUSES.map(|resource| format!("{resource}/status"));
     let namespaces = |name| Hook::new(name, "", &["namespaces", "namespaces/status", "namespaces/finalize"], ALL);
     let is_probe = format!("object != null && object.metadata.name == {}", quote(PROBE));
-    let is_checked = format!(
-        "request.userInfo.username != {} && {} && !({SUPERUSER}) && ({})",
-        quote(user),
-        not_cluster(),
-        concerns_tenants()
-    );
+    let is_checked = format!("request.userInfo.username != {} && {} && !({SUPERUSER})", quote(user), not_cluster());
     // The bodies of these subresources do not carry the labels of their object.
     let unlabelled = |name| Hook::new(name, "*", &["*/scale", "pods/eviction", "pods/binding"], WRITES).for_users(user);
     let accounts = |name| Hook::new(name, "", &["serviceaccounts"], &["DELETE"]).for_users(user);
@@ -65,7 +60,9 @@ pub fn validating(user: &str) -> Vec<Value> {
         Hook::new("statuses", GROUP, &statuses.each_ref().map(String::as_str), &["UPDATE"])
             .for_users(user)
             .when("not-a-superuser", format!("!({SUPERUSER})")),
-        namespaces("namespaces").when("concerns-tenants", format!("{is_probe} || {is_checked}")),
+        namespaces("namespaces")
+            .when("is-checked", format!("{is_probe} || {is_checked}"))
+            .for_tenant_users_or(&format!("{is_probe} || {}", in_a_tenant())),
         accounts("accounts").in_namespaces(TENANT_LABEL),
         Hook::new("protection", "*", &["*/*"], ALL).for_users(user).when("is-marked", is_marked()),
         unlabelled("subresources").in_namespaces(TENANT_LABEL),
@@ -80,7 +77,7 @@ pub fn validating(user: &str) -> Vec<Value> {
             .with(not_the_manager(user))
             .when("is-generated", has_label(ROLE_BINDING))
             .fail_open(),
-        namespaces("other-namespaces").for_users(user).when("by-a-cluster-admin", by_cluster_admin()).fail_open(),
+        namespaces("other-namespaces").for_users(user).when("outside-tenants", outside_tenants()).fail_open(),
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
     ];
@@ -136,6 +133,19 @@ impl Hook {
         self.with(not_the_manager(manager)).unless_cluster()
     }
 
+    /// Limits the webhook to requests that match `always`, and to users other than cluster administrators who hold the
+    /// provisioner role. In case the role was overwritten and lacks its marker, `patch` without `update` also identifies it.
+    ///
+    /// This takes three conditions because the cost limit of an expression allows two authorization checks.
+    fn for_tenant_users_or(self, always: &str) -> Self {
+        let [group, resource, verb] = MARKER_PERMISSION;
+        let (marker, everything) = (is_allowed(group, resource, verb), is_allowed("*", "*", "*"));
+        let [patch, update] = ["patch", "update"].map(|verb| is_allowed("", "namespaces", verb));
+        self.when("not-a-cluster-admin", format!("{always} || !({SUPERUSER} || {everything})"))
+            .when("provisioner-or-can-patch", format!("{always} || {marker} || {patch}"))
+            .when("provisioner-or-cannot-update", format!("{always} || {marker} || !{update}"))
+    }
+
     fn fail_open(self) -> Self {
         self.set("failurePolicy", "Ignore".into()).set("timeoutSeconds", 3_i64.into())
     }
@@ -155,12 +165,20 @@ fn not_cluster() -> String {
     format!("!(request.userInfo.username in [{}]) && {}", CLUSTER.map(quote).join(", "), prefixes.join(" && "))
 }
 
-fn concerns_tenants() -> String {
-    format!("{} || !({SUPERUSER} || {CLUSTER_ADMIN})", has_label(TENANT_LABEL))
+fn is_allowed(group: &str, resource: &str, verb: &str) -> String {
+    format!("authorizer.group('{group}').resource('{resource}').check('{verb}').allowed()")
 }
 
-fn by_cluster_admin() -> String {
-    format!("!({SUPERUSER}) && !({})", concerns_tenants())
+/// Matches a Namespace that has or is given a tenant's label or owner reference.
+fn in_a_tenant() -> String {
+    let is_owned =
+        format!("o.metadata.ownerReferences.exists(r, r.kind == 'Tenant' && r.apiVersion.startsWith('{GROUP}/'))");
+    let label = has_label(TENANT_LABEL);
+    format!("{label} || [object, oldObject].exists(o, o != null && has(o.metadata.ownerReferences) && {is_owned})")
+}
+
+fn outside_tenants() -> String {
+    format!("!({SUPERUSER} || {})", in_a_tenant())
 }
 
 fn any_object(test: &str) -> String {

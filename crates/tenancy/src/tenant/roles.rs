@@ -10,6 +10,10 @@ use object::{Value, map};
 /// The value of the `created-by` label on the roles and the binding.
 pub(crate) const CREATOR: &str = "rbac-controller";
 
+/// The API group, resource and verb of a permission that grants nothing. The provisioner role includes it, so that the API
+/// server recognizes tenant users without calling the manager.
+pub(crate) const MARKER_PERMISSION: [&str; 3] = ["stanchion.dev", "tenancy", "use"];
+
 /// Creates the default ClusterRoles. The controller binds the provisioner role once it has verified that admission is active.
 pub async fn grant(client: &Client) {
     if let Err(error) = apply(client, &Configuration::default()).await {
@@ -37,12 +41,15 @@ pub async fn revoke(client: &Client) -> Result<(), Error> {
 
 /// Applies the ClusterRoles under their configured names.
 pub(crate) async fn apply(client: &Client, configuration: &Configuration) -> Result<(), Error> {
-    for (name, verbs) in
-        [(configuration.provisioner(), vec!["create", "patch"]), (configuration.deleter(), vec!["delete"])]
-    {
-        let rule: Value = map! { "apiGroups" => vec![""], "resources" => vec!["namespaces"], "verbs" => verbs }.into();
+    let rule = |group: &str, resource: &str, verbs: &[&str]| -> Value {
+        map! { "apiGroups" => vec![group], "resources" => vec![resource], "verbs" => verbs.to_vec() }.into()
+    };
+    let [group, resource, verb] = MARKER_PERMISSION;
+    let provisioner = vec![rule("", "namespaces", &["create", "patch"]), rule(group, resource, &[verb])];
+    let deleter = vec![rule("", "namespaces", &["delete"])];
+    for (name, rules) in [(configuration.provisioner(), provisioner), (configuration.deleter(), deleter)] {
         let metadata = map! { "name" => name, "labels" => map! { keeper::tracking::CREATED_BY => CREATOR } };
-        let role = map! { "apiVersion" => CLUSTER_ROLES.api_version(), "kind" => "ClusterRole", "metadata" => metadata, "rules" => vec![rule] };
+        let role = map! { "apiVersion" => CLUSTER_ROLES.api_version(), "kind" => "ClusterRole", "metadata" => metadata, "rules" => rules };
         let apply = Patch::Apply { object: role.into(), manager: MANAGER.to_owned(), force: true };
         client.api(&CLUSTER_ROLES).patch("", name, &apply, &PatchParams::default()).await?;
     }
