@@ -24,6 +24,7 @@ VERSIONS = {
     "ResourcePermit ResourcePermitTemplate",
     RBAC: "Role RoleBinding ClusterRole ClusterRoleBinding",
     "apps/v1": "Deployment",
+    "autoscaling/v2": "HorizontalPodAutoscaler",
     "networking.k8s.io/v1": "NetworkPolicy Ingress IngressClass",
     "storage.k8s.io/v1": "StorageClass",
     "scheduling.k8s.io/v1": "PriorityClass",

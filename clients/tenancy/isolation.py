@@ -196,3 +196,27 @@ def test_an_outage_blocks_only_tenant_users_and_tenant_namespaces(c: Cluster) ->
         with Cluster() as own:
             own.start_server().start_manager()
             check_outage(own)
+
+
+def test_only_a_protected_autoscaler_scales_a_protected_object(c: Cluster) -> None:
+    c.tenant("scaled")
+    controller = "system:serviceaccount:kube-system:horizontal-pod-autoscaler"
+    c.apply(binding("scaled-1/autoscaler", "edit", user(controller)))
+    template = {"metadata": {"labels": {"app": "a"}}, "spec": pod("")["spec"]}
+    spec = {"selector": {"matchLabels": {"app": "a"}}, "template": template}
+
+    def autoscaler(name: str, target: str) -> Json:
+        reference = {"apiVersion": "apps/v1", "kind": "Deployment", "name": target}
+        return new("HorizontalPodAutoscaler", f"scaled-1/{name}", spec={"maxReplicas": 5, "scaleTargetRef": reference})
+
+    def scale(name: str) -> str:
+        url = path(new("Deployment", f"scaled-1/{name}")) + "/scale?dryRun=All"
+        return c.send("PATCH", url, {"spec": {"replicas": 3}}, controller, MERGE).message
+
+    c.apply(new("Deployment", "scaled-1/open", spec=spec), autoscaler("older", "fixed"))
+    deployments = [new("Deployment", name, spec=spec) for name in ("fixed", "elastic", "alone")]
+    c.reconcile(replication("scaled", "scaled", {"rawItems": [*deployments, autoscaler("declared", "elastic")]}))
+    eventually(lambda: ["protected by" in scale(name) for name in ("fixed", "alone")], [True, True])
+    assert [scale("open"), scale("elastic")] == ["", ""]
+    c.reconcile(new("TenantResource", "scaled-1/own", spec={"resources": [{"rawItems": [autoscaler("second", "elastic")]}]}))
+    assert "protected by" in scale("elastic")

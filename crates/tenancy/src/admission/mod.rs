@@ -3,9 +3,10 @@
 //! * `namespaces`: which tenant a namespace belongs to, and who may change it;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
-//! * `protection`, `generated`: objects that only the controllers may change;
+//! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
+mod autoscaling;
 mod generated;
 mod namespaces;
 mod nodes;
@@ -94,6 +95,9 @@ impl Admission {
         }
         let request = &Request { kind: parent.as_ref().map_or(request.kind, |parent| &parent.kind), ..request };
         self.validate(request, object)?;
+        if request.subresource == "scale" {
+            Box::pin(autoscaling::validate(shared, request)).await?;
+        }
         if let Some(object) = object {
             if request.group == GROUP && request.subresource.is_empty() {
                 Box::pin(specs::review(shared, request, object, context)).await?;

@@ -147,6 +147,11 @@ fn unrecorded(
     }
 }
 
+/// Returns the most privileged parents whose inventory protects an object.
+pub(super) fn protectors(shared: &Shared, object: &ObjectKey) -> Vec<Arc<Value>> {
+    indexed(shared, BY_PROTECTED, &format!("{:x}", digest(object)))
+}
+
 fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
     let parents = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
     most_privileged(parents, |parent| crate::resources::boundary::is_restricted(parent))

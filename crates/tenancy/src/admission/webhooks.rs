@@ -3,6 +3,7 @@
 //! Writes that concern a tenant or a protected object fail closed. Other writes fail open, so that the rest of the
 //! cluster works while no manager runs.
 
+use super::autoscaling::AUTOSCALER_USERS;
 use super::protection::{CLUSTER, CLUSTER_PREFIXES, MARKER, PROTECTED_BY};
 use super::specs::TRUSTED_STATUSES;
 use crate::api::GROUP;
@@ -51,8 +52,14 @@ pub fn validating(user: &str) -> Vec<Value> {
     let namespaces = |name| Hook::new(name, "", &["namespaces", "namespaces/status", "namespaces/finalize"], ALL);
     let is_probe = format!("object != null && object.metadata.name == {}", quote(PROBE));
     let is_checked = format!("request.userInfo.username != {} && {} && !({SUPERUSER})", quote(user), not_cluster());
+    let by_autoscaler = format!("request.userInfo.username in [{}]", AUTOSCALER_USERS.map(quote).join(", "));
+    let user_or_autoscaler = format!("{} || request.subResource == 'scale' && {by_autoscaler}", not_cluster());
     // The bodies of these subresources do not carry the labels of their object.
-    let unlabelled = |name| Hook::new(name, "*", &["*/scale", "pods/eviction", "pods/binding"], WRITES).for_users(user);
+    let unlabelled = |name| {
+        Hook::new(name, "*", &["*/scale", "pods/eviction", "pods/binding"], WRITES)
+            .with(not_the_manager(user))
+            .when("by-a-user-or-autoscaler", user_or_autoscaler.clone())
+    };
     let accounts = |name| Hook::new(name, "", &["serviceaccounts"], &["DELETE"]).for_users(user);
     let hooks = [
         Hook::new("kinds", GROUP, &kinds, WRITES).unless_cluster(),

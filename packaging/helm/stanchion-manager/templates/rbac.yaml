@@ -35,6 +35,7 @@ rules:
 - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [{{ $read }}, patch]}
 - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [{{ $read }}]}
 - {apiGroups: [networking.k8s.io], resources: [ingresses, ingressclasses], verbs: [{{ $read }}]}
+- {apiGroups: [autoscaling], resources: [horizontalpodautoscalers], verbs: [list]}
 - {apiGroups: [storage.k8s.io], resources: [storageclasses], verbs: [{{ $read }}]}
 - {apiGroups: [scheduling.k8s.io], resources: [priorityclasses], verbs: [{{ $read }}]}
 - {apiGroups: [node.k8s.io], resources: [runtimeclasses], verbs: [{{ $read }}]}
