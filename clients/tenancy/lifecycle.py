@@ -15,11 +15,11 @@ from cluster import (
 )
 
 
-def admitted(c: Cluster, actor: str, objects: list[Json]) -> list[Json]:
-    """Creates objects in parallel and returns those that were not rejected for a quota."""
+def admitted(c: Cluster, actor: str, objects: list[Json], reason: str = "quota") -> list[Json]:
+    """Creates objects in parallel and returns those that were not rejected for the reason."""
     with ThreadPoolExecutor(len(objects)) as pool:
         responses = list(pool.map(lambda obj: c.create(obj, actor), objects))
-    assert all(response.ok or "quota" in response.message.lower() for response in responses), responses
+    assert all(response.ok or reason in response.message.lower() for response in responses), responses
     return [response.body for response in responses if response.ok]
 
 
@@ -55,6 +55,31 @@ def test_an_annotation_limits_the_number_of_objects(c: Cluster) -> None:
     assert c.patch("Tenant", "counted", {"metadata": {"annotations": {f"quota.{key}": "2"}}}).ok
     eventually(lambda: c.get("Tenant", "counted")["metadata"]["annotations"][f"used.{key}"], "0")
     assert len(admitted(c, "counted", [new("Role", f"counted-{i % 2 + 1}/r{i}") for i in range(8)])) == 2
+
+
+def ingress(key: str, host: str) -> Json:
+    paths = [{"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "a", "port": {"number": 80}}}}]
+    return new("Ingress", key, spec={"rules": [{"host": host, "http": {"paths": paths}}]})
+
+
+def test_one_ingress_wins_a_hostname_in_parallel(c: Cluster) -> None:
+    for scope, winners in {"Cluster": 1, "Tenant": 2, "Namespace": 3}.items():
+        name, options = f"per-{scope.lower()}", {"hostnameCollisionScope": scope}
+        c.tenant(f"{name}-a", 2, ingressOptions=options)
+        c.tenant(f"{name}-b", 1, ingressOptions=options)
+        for attempt in range(3):
+            keys = [f"{name}-{place}/i{attempt}-{i}" for i in range(4) for place in ("a-1", "a-2", "b-1")]
+            created = admitted(c, "", [ingress(key, f"{name}-{attempt}.example") for key in keys], "already used")
+            assert len(created) == winners, (scope, len(created))
+
+
+def test_a_hostname_is_free_as_soon_as_it_is_unused(c: Cluster) -> None:
+    c.tenant("reuse", ingressOptions={"hostnameCollisionScope": "Tenant"})
+    assert c.create(ingress("reuse-1/dry", "reuse.example"), dry_run=True).ok
+    c.apply(ingress("reuse-1/a", "reuse.example"))
+    assert c.delete("Ingress", "reuse-1/a").ok
+    c.apply(ingress("reuse-1/b", "reuse.example"), ingress("reuse-1/b", "moved.example"), ingress("reuse-1/c", "reuse.example"))
+    assert "already used" in c.create(ingress("reuse-1/d", "moved.example")).message
 
 
 def test_a_tenant_is_deleted_after_its_namespaces(c: Cluster) -> None:

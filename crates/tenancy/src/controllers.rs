@@ -84,6 +84,7 @@ impl Controllers {
             classes: Default::default(),
             rules: Default::default(),
             ledger_locks: Default::default(),
+            hostname_locks: Default::default(),
             lacks_admission: false.into(),
             tenant_resources: reduced(&TENANT_RESOURCES),
             global_tenant_resources: reduced(&GLOBAL_TENANT_RESOURCES),

@@ -98,6 +98,9 @@ impl Admission {
         if request.subresource == "scale" {
             Box::pin(autoscaling::validate(shared, request)).await?;
         }
+        if is(request, &rules::collisions::INGRESSES) && !context.dry_run {
+            Box::pin(rules::collisions::release(shared, request, object)).await;
+        }
         if let Some(object) = object {
             if request.group == GROUP && request.subresource.is_empty() {
                 Box::pin(specs::review(shared, request, object, context)).await?;

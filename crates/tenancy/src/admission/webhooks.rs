@@ -85,6 +85,9 @@ pub fn validating(user: &str) -> Vec<Value> {
             .when("is-generated", has_label(ROLE_BINDING))
             .fail_open(),
         namespaces("other-namespaces").for_users(user).when("outside-tenants", outside_tenants()).fail_open(),
+        Hook::new("hostnames", "networking.k8s.io", &["ingresses"], &["DELETE"])
+            .in_namespaces(TENANT_LABEL)
+            .fail_open(),
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
     ];

@@ -11,7 +11,7 @@ use crate::api::{GROUP, LEDGERS, labels};
 use crate::generated::reference;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
-use client::{Error, Queue};
+use client::{Error, Queue, Resource};
 use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use object::{Value, map};
@@ -20,8 +20,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The lifetime of a reservation whose object never appears. API servers abandon a write after 34 seconds.
-const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
-const ATTEMPTS: usize = 20;
+pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
+/// How often a reservation is attempted while other replicas write theirs.
+pub const ATTEMPTS: usize = 20;
 
 /// A write that increases usage.
 pub struct Claim {
@@ -196,7 +197,12 @@ async fn create(shared: &Shared, budget: &Budget<'_>) -> Result<(), Error> {
         "ownerReferences" => vec![reference(&resource, owner)],
     };
     let ledger = map! { "apiVersion" => LEDGERS.api_version(), "kind" => &*LEDGERS.kind, "metadata" => metadata, "spec" => map! { "targetRef" => target } };
-    let mut created = shared.client.api(&LEDGERS).create(namespace(shared), &ledger.into()).await;
+    create_internal(shared, &LEDGERS, &ledger.into()).await
+}
+
+/// Creates an object in the manager's [`namespace`] unless it exists. If the namespace is missing, creates that instead.
+pub async fn create_internal(shared: &Shared, resource: &Resource, object: &Value) -> Result<(), Error> {
+    let mut created = shared.client.api(resource).create(namespace(shared), object).await;
     if created.as_ref().is_err_and(Error::is_not_found) {
         let object =
             map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => namespace(shared) } };

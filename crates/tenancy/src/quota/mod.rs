@@ -158,7 +158,7 @@ pub fn of_rules(tenant: &Value) -> Vec<RuleQuota<'_>> {
 }
 
 /// Returns the first bytes of a SHA-256 digest in hexadecimal.
-fn digest(text: &str, bytes: usize) -> String {
+pub fn digest(text: &str, bytes: usize) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
     digest.as_ref().iter().take(bytes).map(|byte| format!("{byte:02x}")).collect()
 }

@@ -51,6 +51,7 @@ pub(crate) struct Shared {
     pub classes: Classes,
     pub rules: RuleCache,
     pub ledger_locks: Locks,
+    pub hostname_locks: Locks,
     /// Set when the API server is known not to call admission.
     pub lacks_admission: AtomicBool,
     pub tenant_resources: Arc<Cache>,

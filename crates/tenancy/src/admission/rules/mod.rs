@@ -1,6 +1,7 @@
 //! The restrictions that a Tenant places on its namespaces and the objects in them.
 
 mod classes;
+pub(super) mod collisions;
 pub(super) mod cordoning;
 mod evaluation;
 mod hostnames;
@@ -96,7 +97,7 @@ pub(super) async fn validate(
 ) -> Result<(), String> {
     let Some(scope) = Scope::of(shared, request, object)? else { return Ok(()) };
     let write = scope.write(shared, request);
-    let result = check(&write, object).await;
+    let result = check(&write, object, context.dry_run).await;
     let audits = write.audits.into_inner();
     if !context.dry_run {
         audits.iter().for_each(|audit| shared.event(object, EventType::Normal, "NamespaceRuleAudit", audit));
@@ -106,7 +107,7 @@ pub(super) async fn validate(
     result.map_err(|denial| denial.message)
 }
 
-async fn check(write: &Write<'_>, object: &Value) -> Check {
+async fn check(write: &Write<'_>, object: &Value, dry_run: bool) -> Check {
     let request = write.request;
     if request.subresource.is_empty() || is(request, &NAMESPACES) {
         metadata::validate(write, object)?;
@@ -128,12 +129,17 @@ async fn check(write: &Write<'_>, object: &Value) -> Check {
         ("", "persistentvolumeclaims") => Box::pin(volumes::validate(write, object)).await?,
         ("networking.k8s.io", "ingresses") => {
             hostnames::validate(write, object)?;
-            Box::pin(ingress_options::validate(write, object)).await?;
+            ingress_options::validate(write, object)?;
         }
         ("gateway.networking.k8s.io" | "route.openshift.io", _) => hostnames::validate(write, object)?,
         _ => {}
     }
-    classes::validate(write, object).await
+    classes::validate(write, object).await?;
+    // This rule is last, so that a write that another rule rejects reserves nothing.
+    if is(request, &collisions::INGRESSES) {
+        Box::pin(collisions::reserve(write, object, dry_run)).await?;
+    }
+    Ok(())
 }
 
 /// The Tenant and the rendered rules that govern a request.

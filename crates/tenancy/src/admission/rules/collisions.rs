@@ -1,0 +1,200 @@
+//! `ingressOptions.hostnameCollisionScope`: a host and path belong to one Ingress, even under parallel requests.
+//!
+//! An admitted route is reserved in an annotation of a Lease until a list shows it. The Lease is read before the list and
+//! written with that resource version, so every replica sees a competing route in at least one of the two. Tenants with
+//! the scope `Cluster` share one Lease, and every other tenant has its own.
+
+use super::{Check, Write, deny};
+use crate::api::{TENANTS, discovery};
+use crate::generated::reference;
+use crate::quota::digest;
+use crate::quota::ledger::{self, ATTEMPTS, LIFETIME};
+use crate::shared::Shared;
+use client::resources::LEASES;
+use client::{Error, ListParams, Resource};
+use kinds::read::Read;
+use object::{Value, json, map};
+use runtime::admission::Request;
+use std::collections::BTreeMap;
+
+pub const INGRESSES: Resource = Resource::known("networking.k8s.io", "v1", "ingresses", "Ingress", true);
+const SHARED_LEASE: &str = "stanchion-hostnames";
+const ANNOTATION: &str = "stanchion.dev/reservations";
+
+/// Hosts by the digest of a host and a path.
+type Routes<'a> = BTreeMap<String, &'a str>;
+
+/// Checks that the routes that a write adds are free and, unless `dry_run` is set, reserves them.
+pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -> Check {
+    let Write { shared, request, tenant, .. } = *write;
+    let Some(lease) = lease_name(tenant) else { return Ok(()) };
+    let added = difference(Some(ingress), request.old);
+    if added.is_empty() {
+        return Ok(());
+    }
+    let competes = |namespace: &str, name: &str| match namespace == request.namespace {
+        true => name != request.name,
+        false => scope(tenant) != "Namespace" && shared.tenancy.tenant_of(namespace).is_some(),
+    };
+    let _guard = shared.hostname_locks.lock(&lease).await;
+    for _ in 0..ATTEMPTS {
+        let mut reservations = Reservations::read(shared, &lease).await?;
+        for other in list(write).await? {
+            let stored = routes(&other);
+            if competes(other.namespace(), other.name()) {
+                check_free(&added, stored.keys().map(String::as_str))?;
+            }
+            reservations.remove(other.namespace(), other.name(), &stored);
+        }
+        for entry in reservations.entries.iter().filter(|entry| competes(entry.text("namespace"), entry.text("name"))) {
+            check_free(&added, entry.strings("routes"))?;
+        }
+        reservations.insert(request, &added, shared.now().as_second() + LIFETIME.as_secs());
+        if dry_run || reservations.write(shared).await? {
+            return Ok(());
+        }
+        if reservations.lease.is_none() {
+            create(shared, &lease, tenant).await?;
+        }
+    }
+    Err(contended(&lease).into())
+}
+
+/// Drops the reservations of the stored routes that a write removes, so that they are free as soon as it succeeds.
+pub async fn release(shared: &Shared, request: &Request<'_>, ingress: Option<&Value>) {
+    let tenant = shared.tenancy.tenant_of(request.namespace).and_then(|name| shared.tenancy.tenants.get("", &name));
+    let Some(lease) = tenant.as_deref().and_then(lease_name) else { return };
+    let removed = difference(request.old, ingress);
+    if removed.is_empty() {
+        return;
+    }
+    let _guard = shared.hostname_locks.lock(&lease).await;
+    let released = async {
+        for _ in 0..ATTEMPTS {
+            let mut reservations = Reservations::read(shared, &lease).await?;
+            if !reservations.remove(request.namespace, request.name, &removed) || reservations.write(shared).await? {
+                return Ok(());
+            }
+        }
+        Err(contended(&lease))
+    };
+    if let Err(error) = released.await {
+        tracing::warn!(%error, "failed to release a hostname reservation; it will expire");
+    }
+}
+
+/// The unexpired reservations in a Lease.
+struct Reservations {
+    lease: Option<Value>,
+    entries: Vec<Value>,
+}
+
+impl Reservations {
+    async fn read(shared: &Shared, name: &str) -> Result<Self, Error> {
+        let lease = shared.client.api(&LEASES).find(ledger::namespace(shared), name).await?;
+        let stored = lease.as_ref().and_then(|lease| json::parse(lease.annotation(ANNOTATION)?.as_bytes()).ok());
+        let mut entries = stored.as_ref().and_then(Value::as_array).unwrap_or_default().to_vec();
+        entries.retain(|entry| entry.int("expires") > shared.now().as_second());
+        Ok(Reservations { lease, entries })
+    }
+
+    /// Reserves routes until `expires`, in Unix seconds.
+    fn insert(&mut self, request: &Request<'_>, routes: &Routes<'_>, expires: i64) {
+        let Request { namespace, name, .. } = *request;
+        self.remove(namespace, name, routes);
+        let routes: Vec<String> = routes.keys().cloned().collect();
+        let entry = map! { "namespace" => namespace, "name" => name, "routes" => routes, "expires" => expires };
+        self.entries.push(entry.into());
+    }
+
+    /// Removes routes from the reservations of an Ingress. Returns whether it had any reservation.
+    fn remove(&mut self, namespace: &str, name: &str, routes: &Routes<'_>) -> bool {
+        let mut is_found = false;
+        self.entries.retain_mut(|entry| {
+            if (entry.text("namespace"), entry.text("name")) != (namespace, name) {
+                return true;
+            }
+            is_found = true;
+            entry.get_mut("routes").and_then(Value::as_array_mut).is_some_and(|reserved| {
+                reserved.retain(|route| route.as_str().is_some_and(|route| !routes.contains_key(route)));
+                !reserved.is_empty()
+            })
+        });
+        is_found
+    }
+
+    /// Stores the reservations. Returns false if the Lease is missing or has changed.
+    async fn write(&self, shared: &Shared) -> Result<bool, Error> {
+        let Some(mut lease) = self.lease.clone() else { return Ok(false) };
+        lease.set_at(&["metadata", "annotations", ANNOTATION], json::to_string(&self.entries.clone().into()).into());
+        match shared.client.api(&LEASES).update(&lease).await {
+            Err(error) if error.is_conflict() || error.is_not_found() => Ok(false),
+            written => written.map(|_| true),
+        }
+    }
+}
+
+async fn create(shared: &Shared, name: &str, tenant: &Value) -> Result<(), Error> {
+    let mut metadata = map! { "name" => name };
+    if name != SHARED_LEASE {
+        metadata.insert("ownerReferences", vec![reference(&TENANTS, tenant)]);
+    }
+    let lease = map! { "apiVersion" => LEASES.api_version(), "kind" => &*LEASES.kind, "metadata" => metadata };
+    ledger::create_internal(shared, &LEASES, &lease.into()).await
+}
+
+/// Lists the Ingresses in the tenant's collision scope.
+async fn list(write: &Write<'_>) -> Result<Vec<Value>, Error> {
+    let own = write.shared.tenancy.all_namespaces(write.tenant.name());
+    let namespaces = match scope(write.tenant) {
+        "Namespace" => vec![write.request.namespace],
+        "Tenant" => own.iter().map(|namespace| namespace.name()).collect(),
+        _ => vec![""],
+    };
+    let mut ingresses = Vec::new();
+    for namespace in namespaces {
+        ingresses.extend(discovery::list(&write.shared.client, &INGRESSES, namespace, ListParams::default()).await?);
+    }
+    Ok(ingresses)
+}
+
+fn check_free<'a>(added: &Routes<'_>, used: impl IntoIterator<Item = &'a str>) -> Check {
+    let Some(host) = used.into_iter().find_map(|route| added.get(route)) else { return Ok(()) };
+    deny(
+        "IngressHostnameCollision",
+        format!("hostname {host} is already used across the cluster: please, reach out to the system administrators"),
+    )
+}
+
+fn scope(tenant: &Value) -> &str {
+    tenant.sub("spec").sub("ingressOptions").text("hostnameCollisionScope")
+}
+
+/// Returns the name of a tenant's Lease, or `None` if the tenant allows collisions.
+fn lease_name(tenant: &Value) -> Option<String> {
+    match scope(tenant) {
+        "Cluster" => Some(SHARED_LEASE.to_owned()),
+        "Tenant" | "Namespace" => Some(format!("{SHARED_LEASE}-{}", tenant.meta_str("uid"))),
+        _ => None,
+    }
+}
+
+fn routes(ingress: &Value) -> Routes<'_> {
+    let mut routes = Routes::new();
+    for rule in ingress.sub("spec").list("rules") {
+        let (host, paths) = (rule.text("host"), rule.sub("http").list("paths"));
+        routes.extend(paths.iter().map(|path| (digest(&format!("{host} {}", path.text("path")), 10), host)));
+    }
+    routes
+}
+
+/// Returns the routes of `ingress` that `other` does not have.
+fn difference<'a>(ingress: Option<&'a Value>, other: Option<&Value>) -> Routes<'a> {
+    let (mut own, other) = (ingress.map(routes).unwrap_or_default(), other.map(routes).unwrap_or_default());
+    own.retain(|route, _| !other.contains_key(route));
+    own
+}
+
+fn contended(lease: &str) -> Error {
+    Error::Content(format!("failed to update Lease {lease}: too many concurrent updates; try again"))
+}
