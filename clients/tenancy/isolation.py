@@ -1,6 +1,10 @@
 """Tenant isolation and the protection of managed objects, as matrices of actor, verb, subresource and target."""
 
+import contextlib
+import http.client
 import itertools
+import ssl
+import subprocess
 from collections.abc import Iterator
 from typing import Any
 
@@ -8,11 +12,13 @@ from cluster import (
     APPLY,
     MERGE,
     TENANT,
+    TIMEOUT,
     Cluster,
     Json,
     Response,
     binding,
     eventually,
+    free_port,
     new,
     path,
     pod,
@@ -220,3 +226,32 @@ def test_only_a_protected_autoscaler_scales_a_protected_object(c: Cluster) -> No
     assert [scale("open"), scale("elastic")] == ["", ""]
     c.reconcile(new("TenantResource", "scaled-1/own", spec={"resources": [{"rawItems": [autoscaler("second", "elastic")]}]}))
     assert "protected by" in scale("elastic")
+
+
+def test_webhook_callers_need_an_allowed_certificate(_: Cluster) -> None:
+    with Cluster() as c:
+        issuers = {"ca": "", "other-ca": "", "apiserver": "ca", "tenant": "ca", "apiserver.foreign": "other-ca"}
+        for file, issuer in issuers.items():
+            command = f"openssl req -x509 -newkey ed25519 -nodes -subj /CN={file.partition('.')[0]} -keyout {file}.key -out {file}.crt"
+            signing = f" -CA {issuer}.crt -CAkey {issuer}.key -addext basicConstraints=CA:FALSE" if issuer else ""
+            subprocess.run((command + signing).split(), cwd=c.directory, check=True, capture_output=True)
+        address = f"127.0.0.1:{free_port()}"
+        manager = [stanchion(), "manager", f"--webhook-listen={address}", f"--webhook-url=https://{address}", "--webhook-client-names=a,apiserver"]
+        c.start_server().spawn("invalid", *manager, "--webhook-client-ca-file=ca.key")
+        assert c.processes["invalid"].wait(TIMEOUT) == 1 and "no PEM certificate" in (c.directory / "invalid.log").read_text()
+        c.spawn("manager", *manager, "--webhook-client-ca-file=ca.crt")
+
+        def call(method: str, target: str, file: str = "") -> int | None:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+            if file:
+                tls.load_cert_chain(c.directory / f"{file}.crt", c.directory / f"{file}.key")
+            with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPSConnection(address, context=tls, timeout=TIMEOUT)) as connection:
+                connection.request(method, target, '{"kind": "AdmissionReview", "request": {"uid": "1"}}')
+                return connection.getresponse().status
+            return None
+
+        eventually(lambda: call("GET", "/readyz"), 200)
+        for target in ("/mutate", "/validate"):
+            codes = [call("POST", target, file) for file in ("", "tenant", "apiserver.foreign", "apiserver")]
+            assert codes == [401, 403, None, 200], codes

@@ -1,6 +1,7 @@
 //! Errors of a standalone manager.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// The reason that a manager cannot start or continue.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +25,9 @@ pub enum Error {
     /// The certificate or key is unusable.
     #[error("failed to configure TLS for the webhooks: {0}")]
     Tls(#[from] rustls::Error),
+    /// The CA for the client certificates of API servers is unusable.
+    #[error("failed to load the webhook client CA {path}: {1}", path = .0.display())]
+    ClientCa(PathBuf, #[source] Box<dyn std::error::Error + Send + Sync>),
     /// An address could not be bound.
     #[error("failed to listen on {0}: {1}")]
     Listen(SocketAddr, #[source] std::io::Error),

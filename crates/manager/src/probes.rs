@@ -65,7 +65,7 @@ pub(crate) fn plain_text(status: StatusCode, text: &str) -> Response<Full<Bytes>
     response
 }
 
-/// Probes and AdmissionReviews need no authentication.
+/// Returns an authenticator that passes requests without credentials on to the handler.
 pub(crate) fn anonymous() -> Authenticator {
     Authenticator { anonymous: true, ..Authenticator::default() }
 }

@@ -38,6 +38,12 @@ extraEnv: []
 
 webhookService:
   port: 9443
+  # Accept reviews only with a client certificate that this CA (PEM) signed for one of these common names.
+  # Configure kube-apiserver to present the certificate first.
+  clientCA: ""
+  clientNames: [kube-apiserver]
+  # If set, a NetworkPolicy allows only these ranges to reach the webhook port.
+  allowedCIDRs: []
 # Serves /healthz, /readyz and /metrics.
 healthCheck:
   port: 9440

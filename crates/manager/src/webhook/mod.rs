@@ -1,8 +1,11 @@
 //! The webhook server of a standalone manager, with its certificate and webhook configurations.
 
 mod bundle;
+mod client_auth;
 mod registrar;
 mod server;
+
+pub use client_auth::ClientAuth;
 
 use crate::admission::registration::Endpoint;
 use crate::probes::anonymous;
@@ -42,6 +45,8 @@ pub struct Config {
     pub secret: NamespacedName,
     /// A ClusterRole that owns the webhook configurations, so that they are garbage-collected with it.
     pub owner: Option<String>,
+    /// The clients that may send reviews. `None` allows all.
+    pub clients: Option<ClientAuth>,
 }
 
 /// A running webhook server. Dropping it stops the server and leaves the webhook configurations in place.
@@ -64,13 +69,14 @@ impl Webhooks {
         metrics: &Metrics,
     ) -> Result<Self, Error> {
         let (address, served) = (config.listen, Arc::new(ServingCertificate::default()));
+        let clients = config.clients.clone();
         admission.set_webhook_problem(Some("the webhooks are not registered yet".to_owned()));
         let registrar = Arc::new(Registrar::new(client, config, admission.clone(), served.clone()));
         registrar.certificate().await?;
-        let tls = Arc::new(Tls::new(server::tls(served)?));
+        let tls = Arc::new(Tls::new(server::tls(served, clients.as_ref())?));
         let listener = Listener::bind(address, Some(tls), anonymous()).await.map_err(|e| Error::Listen(address, e))?;
         let (stop, stopped) = watch::channel(false);
-        let handler = Arc::new(Reviewer { admission: admission.clone(), metrics: metrics.clone() });
+        let handler = Arc::new(Reviewer { admission: admission.clone(), metrics: metrics.clone(), clients });
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             listener.serve(handler, stopped, DRAIN).await;

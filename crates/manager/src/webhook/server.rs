@@ -1,6 +1,7 @@
 //! The HTTPS handler for AdmissionReviews.
 
 use super::bundle::Bundle;
+use super::client_auth::ClientAuth;
 use crate::admission::registration::{MUTATE_PATH, VALIDATE_PATH};
 use crate::admission::review::{self, Step};
 use crate::probes::{health, plain_text};
@@ -47,10 +48,14 @@ impl ResolvesServerCert for ServingCertificate {
     }
 }
 
-pub fn tls(served: Arc<ServingCertificate>) -> Result<ServerConfig, rustls::Error> {
+pub fn tls(served: Arc<ServingCertificate>, clients: Option<&ClientAuth>) -> Result<ServerConfig, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-    let mut config = builder.with_no_client_auth().with_cert_resolver(served);
+    let builder = match clients {
+        Some(clients) => builder.with_client_cert_verifier(clients.verifier.clone()),
+        None => builder.with_no_client_auth(),
+    };
+    let mut config = builder.with_cert_resolver(served);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     Ok(config)
 }
@@ -59,12 +64,13 @@ pub fn tls(served: Arc<ServingCertificate>) -> Result<ServerConfig, rustls::Erro
 pub struct Reviewer {
     pub admission: Admission,
     pub metrics: Metrics,
+    pub clients: Option<ClientAuth>,
 }
 
 impl Handler for Reviewer {
     type Body = Full<Bytes>;
 
-    async fn handle(self: &Arc<Self>, request: Request<Bytes>, _: UserInfo) -> Response<Full<Bytes>> {
+    async fn handle(self: &Arc<Self>, request: Request<Bytes>, client: UserInfo) -> Response<Full<Bytes>> {
         let step = match (request.method(), request.uri().path()) {
             (&Method::POST, MUTATE_PATH) => Step::Mutate,
             (&Method::POST, VALIDATE_PATH) => Step::Validate,
@@ -72,7 +78,15 @@ impl Handler for Reviewer {
             _ => return plain_text(StatusCode::NOT_FOUND, "404 page not found"),
         };
         let began = Instant::now();
-        let response = self.respond(step, request.body()).await;
+        let response = match self.clients.as_ref().and_then(|clients| clients.rejection(&client)) {
+            Some((status, reason)) => {
+                if client::failures::should_warn("webhooks", "client") {
+                    tracing::warn!(reason, "rejected a webhook client");
+                }
+                plain_text(status, &reason)
+            }
+            None => self.respond(step, request.body()).await,
+        };
         let name = if step == Step::Mutate { "mutate" } else { "validate" };
         self.metrics.reviewed(name, response.status().as_u16(), began.elapsed());
         response

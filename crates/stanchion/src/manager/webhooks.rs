@@ -4,8 +4,9 @@ use crate::cluster::Failure;
 use clap::Args as ClapArgs;
 use http::Uri;
 use manager::admission::registration::Endpoint;
-use manager::webhook::{Config, NamespacedName};
+use manager::webhook::{ClientAuth, Config, NamespacedName};
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 /// The flags about webhooks.
 #[derive(Debug, ClapArgs)]
@@ -31,6 +32,20 @@ pub struct Args {
     /// ClusterRole that owns the webhook configurations; deleting it removes them
     #[arg(long, value_name = "NAME", env = "STANCHION_WEBHOOK_OWNER")]
     webhook_owner: Option<String>,
+
+    /// Require webhook callers to present a client certificate signed by a CA in this PEM file
+    #[arg(long, value_name = "FILE", requires = "webhook_client_names", env = "STANCHION_WEBHOOK_CLIENT_CA_FILE")]
+    webhook_client_ca_file: Option<PathBuf>,
+
+    /// Comma-separated common names allowed in the client certificates of webhook callers
+    #[arg(
+        long,
+        value_name = "NAMES",
+        value_delimiter = ',',
+        requires = "webhook_client_ca_file",
+        env = "STANCHION_WEBHOOK_CLIENT_NAMES"
+    )]
+    webhook_client_names: Vec<String>,
 }
 
 /// A service and its port.
@@ -74,7 +89,16 @@ impl Args {
         let secret = self.webhook_secret.clone();
         let secret =
             secret.unwrap_or_else(|| NamespacedName { namespace, name: "stanchion-manager-webhook".to_owned() });
-        Ok(Some(Config { listen: self.webhook_listen, endpoint, names, secret, owner: self.webhook_owner.clone() }))
+        let load = |file| ClientAuth::load(file, self.webhook_client_names.clone());
+        let clients = self.webhook_client_ca_file.as_deref().map(load).transpose()?;
+        Ok(Some(Config {
+            listen: self.webhook_listen,
+            endpoint,
+            names,
+            secret,
+            owner: self.webhook_owner.clone(),
+            clients,
+        }))
     }
 }
 

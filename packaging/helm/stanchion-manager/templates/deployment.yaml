@@ -10,7 +10,11 @@ spec:
   template:
     metadata:
       labels: {{- include "stanchion.labels" . | nindent 8 }}
-      annotations: {{ toJson .Values.podAnnotations }}
+      {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+      {{- with .Values.webhookService.clientCA }}
+      {{- $_ := set $annotations "checksum/client-ca" (sha256sum .) }}
+      {{- end }}
+      annotations: {{ toJson $annotations }}
     spec:
       serviceAccountName: {{ include "stanchion.serviceAccount" . }}
       # Service links would add variables with the manager's own prefix, STANCHION_.
@@ -53,6 +57,10 @@ spec:
         {{- if .Values.authentication.enabled }}
         - --authenticate-applications
         {{- end }}
+        {{- if .Values.webhookService.clientCA }}
+        - --webhook-client-ca-file=/etc/stanchion/client-ca/ca.crt
+        - {{ printf "--webhook-client-names=%s" (join "," .Values.webhookService.clientNames) | quote }}
+        {{- end }}
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
@@ -70,3 +78,11 @@ spec:
             sleep: {seconds: 5}
         resources: {{ toJson .Values.resources }}
         securityContext: {{ toJson .Values.securityContext }}
+      {{- if .Values.webhookService.clientCA }}
+        volumeMounts:
+        - {name: client-ca, mountPath: /etc/stanchion/client-ca, readOnly: true}
+      volumes:
+      - name: client-ca
+        configMap:
+          name: {{ include "stanchion.name" . }}
+      {{- end }}

@@ -16,3 +16,11 @@ kind: ClusterRole
 metadata:
   name: stanchion-manager-webhooks
   labels: {{- include "stanchion.labels" . | nindent 4 }}
+{{- with .Values.webhookService.clientCA }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "stanchion.metadata" $ | nindent 2 }}
+data:
+  ca.crt: {{ toJson . }}
+{{- end }}
