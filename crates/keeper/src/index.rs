@@ -11,7 +11,7 @@ use object::Value;
 use crate::fight::Fight;
 use crate::identity::{Kind, ObjectKey};
 use crate::managed;
-use crate::parent::is_permit_manager;
+use crate::names::is_permit_manager;
 use crate::plan::{Heirs, Rivals};
 use crate::seen::Seen;
 
@@ -33,7 +33,7 @@ pub(crate) struct Claim {
     /// Whether `created` is recorded, so that a crash does not lose it.
     pub is_recorded: bool,
     /// Whether the item protects the object, and for which family.
-    pub protects: Option<crate::parent::Family>,
+    pub protects: Option<crate::names::Family>,
     /// Since when the parent wants it no more.
     pub leaving: Option<Timestamp>,
     /// A digest of what was last applied; 0 if it is not known.
@@ -194,7 +194,7 @@ impl Index {
     }
 
     /// Whether another claim of the family than `manager`'s protects the object.
-    pub fn family_protects(&self, key: &ObjectKey, manager: &str, family: crate::parent::Family) -> bool {
+    pub fn family_protects(&self, key: &ObjectKey, manager: &str, family: crate::names::Family) -> bool {
         self.claims(key)
             .any(|claim| *claim.manager != *manager && claim.leaving.is_none() && claim.protects == Some(family))
     }

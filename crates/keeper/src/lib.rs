@@ -23,7 +23,7 @@
 //! wants is handed over, never deleted and made again; a deletion names the uid and the version that were looked at;
 //! labels alone prove nothing.
 //!
-//! The crate knows nothing of tenants, permits and applications, and renders nothing.
+//! The crate reads no parent objects and renders nothing.
 
 mod apply;
 mod cluster;
@@ -37,6 +37,7 @@ mod keeper;
 pub mod managed;
 pub mod matching;
 mod migration;
+mod names;
 mod parent;
 pub mod plan;
 mod policy;
@@ -51,6 +52,7 @@ pub use cluster::{Answer, Cluster, Deleted, Events, FieldConflict, Scope};
 pub use identity::{Identity, Kind, ObjectKey};
 pub use item::{Item, State};
 pub use keeper::{Condition, Desired, Drift, Extent, Journal, Keeper, Options, Outcome, Run};
-pub use parent::{Family, LIFECYCLE_MANAGER, MANAGER_LENGTH, Naming, Parent};
+pub use names::{Family, LIFECYCLE_MANAGER, MANAGER_LENGTH, Naming};
+pub use parent::Parent;
 pub use policy::{Creation, Deletion, Policy};
 pub use resync::jittered;

@@ -2,7 +2,7 @@
 
 use object::{Map, Value};
 
-use crate::parent;
+use crate::names;
 use crate::tracking;
 
 /// The entry of `manager` that came by apply, outside of subresources.
@@ -57,7 +57,7 @@ fn is_first(live: &Value, entry: &Value) -> bool {
 pub fn other_permits<'a>(live: &'a Value, manager: &'a str) -> impl Iterator<Item = &'a str> {
     entries(live).iter().filter(|entry| has_content(entry)).filter_map(move |entry| {
         let other = entry.get("manager")?.as_str()?;
-        (other != manager && parent::is_permit_manager(other)).then_some(other)
+        (other != manager && names::is_permit_manager(other)).then_some(other)
     })
 }
 

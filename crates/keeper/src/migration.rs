@@ -8,7 +8,7 @@ use object::Value;
 
 use crate::item::Item;
 use crate::keeper::Work;
-use crate::parent::Naming;
+use crate::names::Naming;
 use crate::{managed, tracking};
 
 impl Work<'_> {

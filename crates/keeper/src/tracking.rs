@@ -7,34 +7,18 @@
 use object::{Map, Value, map};
 
 use crate::managed;
-use crate::parent::{Family, Parent};
-
-/// Label: the family that created the object.
-pub const CREATED_BY: &str = "projectcapsule.dev/created-by";
-/// Label: the family that manages the object.
-pub const MANAGED_BY: &str = "projectcapsule.dev/managed-by";
-/// Value of [`MANAGED_BY`] on what another controller keeps as it is: that is adopted by nobody.
-pub const OF_ANOTHER: &str = "controller";
-/// Label: the family that protects the object.
-pub const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
-/// Prefix of the labels by which each family protects for itself; the value is `true`.
-pub const PROTECTION_PREFIX: &str = "protection.projectcapsule.dev/";
-/// Annotation: the service account that may write a permit's target.
-pub const SERVICE_ACCOUNT: &str = "projectcapsule.dev/resourcepermit-service-account";
-/// Label: the application that made the object; see [`Family::application`].
-pub const APPLICATION: &str = "app.kubernetes.io/managed-by";
-/// Label of targets of versions before server-side apply.
-pub const LEGACY: &str = "capsule.clastix.io/resources";
-
-/// The selector of everything that parents manage, for the watches that heal.
-pub const SELECTOR: &str = "projectcapsule.dev/managed-by in (replications,resource-permit)";
+use crate::names::Family;
+pub use crate::names::{
+    APPLICATION, CREATED_BY, LEGACY, MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX, SELECTOR, SERVICE_ACCOUNT,
+};
+use crate::parent::Parent;
 
 /// Whether a label belongs to the tracking.
 pub fn is_tracking_label(key: &str) -> bool {
     matches!(key, CREATED_BY | MANAGED_BY | PROTECTED_BY | LEGACY) || key.starts_with(PROTECTION_PREFIX)
 }
 
-/// Whether a field, as errors write it (`.metadata.labels.projectcapsule.dev/managed-by`), belongs to the tracking.
+/// Whether a field, as errors write it (`.metadata.labels.KEY`), belongs to the tracking.
 pub(crate) fn is_tracking_field(field: &str) -> bool {
     match (field.strip_prefix(".metadata.labels."), field.strip_prefix(".metadata.annotations.")) {
         (Some(label), _) => is_tracking_label(label),
