@@ -42,6 +42,15 @@ struct Check<'a> {
     left: usize,
 }
 
+/// A value with its schema and its position.
+#[derive(Clone, Copy)]
+struct Visit<'a> {
+    schema: &'a Value,
+    value: &'a Value,
+    path: &'a str,
+    depth: usize,
+}
+
 /// The checks that one node takes for a value.
 fn cost(node: &Value, value: &Value) -> usize {
     let count = |value: &Value, key: &str| value.get(key).map_or(0, |v| v.as_array().map_or(1, <[Value]>::len));
@@ -75,24 +84,18 @@ impl Check<'_> {
             }
         }
         scalars(schema, value, &mut wrong);
-        let mut evaluated = self.combinations(schema, value, path, errors, depth);
-        self.items(schema, value, path, errors, depth, &mut evaluated);
-        self.properties(schema, value, path, errors, depth, &mut evaluated);
+        let visit = Visit { schema, value, path, depth };
+        let mut evaluated = self.combinations(visit, errors);
+        self.items(visit, errors, &mut evaluated);
+        self.properties(visit, errors, &mut evaluated);
         if errors.is_empty() {
             rules::violations(schema, value, path, errors);
         }
         evaluated
     }
 
-    fn items(
-        &mut self,
-        schema: &Value,
-        value: &Value,
-        path: &str,
-        errors: &mut Vec<String>,
-        depth: usize,
-        evaluated: &mut Evaluated,
-    ) {
+    fn items(&mut self, visit: Visit<'_>, errors: &mut Vec<String>, evaluated: &mut Evaluated) {
+        let Visit { schema, value, path, depth } = visit;
         let Some(items) = value.as_array() else { return };
         sizes(schema, items.len(), ["minItems", "maxItems"], &mut |w| errors.push(format!("{path}: {w}")));
         if schema.get("uniqueItems").and_then(Value::as_bool) == Some(true) {
@@ -120,15 +123,8 @@ impl Check<'_> {
         }
     }
 
-    fn properties(
-        &mut self,
-        schema: &Value,
-        value: &Value,
-        path: &str,
-        errors: &mut Vec<String>,
-        depth: usize,
-        evaluated: &mut Evaluated,
-    ) {
+    fn properties(&mut self, visit: Visit<'_>, errors: &mut Vec<String>, evaluated: &mut Evaluated) {
+        let Visit { schema, value, path, depth } = visit;
         let Some(fields) = value.as_object() else { return };
         sizes(schema, fields.len(), ["minProperties", "maxProperties"], &mut |w| errors.push(format!("{path}: {w}")));
         let required = schema.get("required").into_iter().chain(dependents(schema, "dependentRequired", value));
@@ -161,14 +157,8 @@ impl Check<'_> {
     }
 
     /// Applies the subschemas that describe the same value.
-    fn combinations(
-        &mut self,
-        schema: &Value,
-        value: &Value,
-        path: &str,
-        errors: &mut Vec<String>,
-        depth: usize,
-    ) -> Evaluated {
+    fn combinations(&mut self, visit: Visit<'_>, errors: &mut Vec<String>) -> Evaluated {
+        let Visit { schema, value, path, depth } = visit;
         let list = |key: &str| schema.get(key).and_then(Value::as_array);
         let mut evaluated = Evaluated::new();
         let mut all: Vec<&Value> = list("allOf").unwrap_or_default().iter().collect();
