@@ -42,7 +42,7 @@ pub(crate) fn run<C: Controller>(context: &Context) -> Running {
         let mut workers = JoinSet::new();
         for _ in 0..C::WORKERS {
             let controller = controller.clone();
-            workers.spawn(work(C::NAME, wiring.queue.clone(), move |key: String| {
+            workers.spawn(work(C::NAME, wiring.queue.clone(), String::clone, move |key: String| {
                 let controller = controller.clone();
                 async move { controller.sync(&key).await }
             }));

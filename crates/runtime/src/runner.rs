@@ -6,7 +6,6 @@ use client::cache::Monitor;
 use client::decode::check_readable;
 use client::{Cache, Error, Lane, Queue};
 use futures_util::FutureExt;
-use std::fmt::Debug;
 use std::hash::Hash;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -44,7 +43,7 @@ pub fn run<R: Reconciler>(
     metrics.queue(R::NAME, queue);
     for _ in 0..workers {
         let (reconciler, queue, metrics) = (reconciler.clone(), queue.clone(), metrics.clone());
-        tasks.spawn(work(R::NAME, queue.clone(), move |key: String| {
+        tasks.spawn(work(R::NAME, queue.clone(), String::clone, move |key: String| {
             let failures = queue.failures(&key);
             reconcile(reconciler.clone(), key, failures, metrics.clone())
         }));
@@ -52,14 +51,18 @@ pub fn run<R: Reconciler>(
     tasks.spawn(resync(reconciler, queue.clone()));
 }
 
-/// Runs one worker until the queue is closed. A panic fails only the current key.
-pub async fn work<K, F>(controller: &'static str, queue: Queue<K>, sync: impl Fn(K) -> F)
-where
-    K: Clone + Eq + Hash + Debug,
+/// Runs one worker until the queue is closed. A panic fails only the current key. `describe` names a key's object in logs.
+pub async fn work<K, F>(
+    controller: &'static str,
+    queue: Queue<K>,
+    describe: impl Fn(&K) -> String,
+    sync: impl Fn(K) -> F,
+) where
+    K: Clone + Eq + Hash,
     F: Future<Output = Result<Option<Duration>, Error>>,
 {
     while let Some(key) = queue.next().await {
-        let span = tracing::info_span!("reconcile", controller, object = ?key);
+        let span = tracing::info_span!("reconcile", controller, object = describe(&key));
         match catch_panic(sync(key.clone())).instrument(span).await {
             Ok(again) => {
                 queue.forget(&key);
@@ -68,7 +71,7 @@ where
                 }
             }
             Err(error) => {
-                report(controller, format!("{key:?}").trim_matches('"'), queue.failures(&key), &error);
+                report(controller, &describe(&key), queue.failures(&key), &error);
                 queue.retry(key.clone());
             }
         }

@@ -391,6 +391,11 @@ impl Graph {
         self.absent.has(&reference.coordinates("")) || self.absent.has(&reference.coordinates(namespace))
     }
 
+    /// Returns an object's kind, namespace and name for logs, or only its UID if it has left the graph.
+    pub(super) fn describe(&self, uid: &Uid) -> String {
+        self.item(uid).map_or_else(|| format!("[uid: {uid}]"), |item| item.coordinates.to_string())
+    }
+
     /// What a worker has to know of an object.
     pub(super) fn item(&self, uid: &Uid) -> Option<Item> {
         let node = self.nodes.get(uid)?;

@@ -74,7 +74,9 @@ pub(crate) fn start(context: &Context) -> Running {
     context.settings().queues.add(NAME, &queue);
     for _ in 0..WORKERS {
         let collector = collector.clone();
-        running.spawn(work(NAME, queue.clone(), move |task| {
+        let graph = collector.graph.clone();
+        let describe = move |(Task::Look(uid) | Task::Orphan(uid)): &Task| graph.lock().describe(uid);
+        running.spawn(work(NAME, queue.clone(), describe, move |task| {
             let collector = collector.clone();
             async move { collector.work(&task).await.map(|()| None) }
         }));

@@ -51,10 +51,7 @@ pub fn run(words: &[String]) -> Result<(), Error> {
         reserved.map_err(|why| translation.ignore("etcd-servers", format!("{why}; storing data in memory"))).ok()
     });
     args.scratch_store = scratch.as_ref().map(|scratch| scratch.directory.clone());
-    for (name, why) in translation.ignored {
-        eprintln!("kube-apiserver: warning: ignoring --{name}: {why}");
-        args.ignored_flags.push(name);
-    }
+    args.ignored_flags = translation.ignored;
     server::run(args)
 }
 

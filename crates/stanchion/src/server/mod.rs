@@ -196,9 +196,9 @@ pub struct Args {
     #[arg(skip)]
     pub scratch_store: Option<PathBuf>,
 
-    /// The kube-apiserver flags that were given but have no effect.
+    /// The kube-apiserver flags that were given but have no effect, with the reasons.
     #[arg(skip)]
-    pub ignored_flags: Vec<String>,
+    pub ignored_flags: Vec<(String, String)>,
 }
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -211,6 +211,9 @@ pub fn run(args: Args) -> Result<(), Error> {
         None => args.log_level.clone(),
     };
     let verbosity = logging::start(&level, args.log_format)?;
+    for (flag, reason) in &args.ignored_flags {
+        tracing::warn!("ignoring --{flag}: {reason}");
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK).build()?;
     let outcome = runtime.block_on(serve(args, verbosity, started));
     // Whatever still runs must not hold the process back.
@@ -333,13 +336,13 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
 }
 
 /// Returns a gauge that reports each ignored flag as disabled.
-fn flag_metric(ignored: &[String]) -> String {
+fn flag_metric(ignored: &[(String, String)]) -> String {
     const NAME: &str = "stanchion_flag_enabled";
     if ignored.is_empty() {
         return String::new();
     }
     let label = |flag: &str| flag.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
-    let series: String = ignored.iter().map(|flag| format!("{NAME}{{name=\"{}\"}} 0\n", label(flag))).collect();
+    let series: String = ignored.iter().map(|(flag, _)| format!("{NAME}{{name=\"{}\"}} 0\n", label(flag))).collect();
     format!(
         "# HELP {NAME} 0 for each kube-apiserver flag that was given but is ignored.\n# TYPE {NAME} gauge\n{series}"
     )

@@ -6,6 +6,7 @@
 mod backend;
 mod environment;
 mod life_cycle;
+mod logging;
 mod scenarios;
 
 use compat::client::{Client, Request, Target};
