@@ -167,7 +167,10 @@ fn the_manager_reconciles_over_http1() {
 
 fn http_connect(client: &mut TcpStream) {
     let head: Vec<_> = BufReader::new(&*client).lines().map(Result::unwrap).take_while(|l| !l.is_empty()).collect();
-    assert!(head[0].starts_with("CONNECT 127.0.0.1:") && head.iter().any(|line| line.ends_with("Basic dTpw")));
+    assert!(
+        ["CONNECT 127.0.0.1:", "CONNECT 127.1:"].iter().any(|start| head[0].starts_with(start))
+            && head.iter().any(|line| line.ends_with("Basic dTpw"))
+    );
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
 }
 
@@ -189,6 +192,33 @@ fn a_silent_server_times_out_and_proxies_route_around_it() {
     let error =
         run(&f.kubeconfig(&format!("{cluster}, proxy-url: 'ftp://u:s3cret@127.0.0.1'"), ADMIN), GET).unwrap_err();
     assert!(error.contains("proxy") && !error.contains("s3cret"), "{error}");
+}
+
+#[test]
+fn the_environment_selects_a_proxy() {
+    static IS_PROXIED: AtomicBool = AtomicBool::new(false);
+    let f = Fixture::new(&[]);
+    let proxy = f.proxy(|client| {
+        IS_PROXIED.store(true, Ordering::SeqCst);
+        http_connect(client);
+    });
+    // The resolver reads 127.1 as loopback, but proxy selection treats it as a host name.
+    for (host, variable, no_proxy, is_proxied) in [
+        ("127.1", "HTTPS_PROXY", "", true),
+        ("127.1", "https_proxy", "other.example", true),
+        ("127.1", "HTTPS_PROXY", "127.0.0.1", true),
+        ("127.1", "HTTPS_PROXY", "other.example,127.1", false),
+        ("127.1", "HTTPS_PROXY", "*", false),
+        ("127.1", "HTTP_PROXY", "", false),
+        ("127.0.0.1", "HTTPS_PROXY", "", false),
+    ] {
+        let cluster = format!("{}, tls-server-name: localhost", f.direct().replace("127.0.0.1", host));
+        let mut command = Command::new(PROGRAM);
+        command.args(GET.split(' ')).env_clear().env("KUBECONFIG", f.kubeconfig(&cluster, ADMIN));
+        let output = command.env(variable, format!("http://u:p@{proxy}")).env("NO_PROXY", no_proxy).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(IS_PROXIED.swap(false, Ordering::SeqCst), is_proxied, "{host} {variable} {no_proxy}");
+    }
 }
 
 #[test]
