@@ -159,7 +159,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.fails("cluster labels del america zone", "has no label zone");
 
     // What holds something is not let go without a word about it.
-    f.fails("cluster detach eu", "cluster eu holds 1 objects of 1 Applications (default/app)");
+    f.fails("cluster detach eu", "cluster eu contains 1 objects of 1 Applications (default/app)");
     assert!(f.ok("cluster detach eu --delete").contains("1 objects deleted"));
     assert_eq!(facts(&f.eu).0, "");
     // A cluster that is gone for good holds up the deletion until it is detached.
