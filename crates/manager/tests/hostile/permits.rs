@@ -177,9 +177,7 @@ async fn permits_that_permits_make_make_no_more() {
     let is_told = |permit: &Value| {
         let ready = manager::status::condition(permit, "Ready");
         ready.is_some_and(|c| {
-            c.str_at(&["message"])
-                .unwrap()
-                .contains("a permit created by another permit cannot create replications or permits")
+            c.str_at(&["message"]).unwrap().contains("a generated permit cannot create further replications or permits")
         })
     };
     let second = f.until(PERMIT, "solar-a", "grows-more", |o| o.is_some_and(is_told)).await;
