@@ -7,10 +7,13 @@
 //!
 //! Source of the envelope: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (`k8s\0`, then a `runtime.Unknown`).
 
+mod cursor;
+mod layout;
+mod transcode;
 mod wire;
 mod write;
 
-pub use write::{write, write_event};
+pub use write::{Encoder, TRAILER, write, write_event};
 
 use crate::definitions::{Definition, Schema, Type, definitions};
 use base64::Engine;
@@ -164,7 +167,7 @@ fn fields(definition: &'static Definition, name: &str, text: &[u8], depth: usize
 
 /// Adds one occurrence of a field: an item of a list, an entry of a map, or the value.
 fn add(out: &mut Map, name: &'static str, schema: &Schema, datum: Datum<'_>, depth: usize) -> Result<(), String> {
-    match &resolved(&schema.ty) {
+    match resolved(&schema.ty) {
         Type::List(item) => {
             let mut items = match out.remove(name) {
                 Some(Value::Array(items)) => items,
@@ -210,10 +213,10 @@ fn add(out: &mut Map, name: &'static str, schema: &Schema, datum: Datum<'_>, dep
 }
 
 /// A type behind names of scalars.
-fn resolved(ty: &Type) -> Type {
+fn resolved(ty: &Type) -> &Type {
     match ty.definition() {
         Some(d) if d.fields.is_empty() && !is_special(d.name) => resolved(&d.schema.ty),
-        _ => ty.clone(),
+        _ => ty,
     }
 }
 
@@ -235,16 +238,16 @@ fn is_special(name: &str) -> bool {
 fn value(ty: &Type, datum: Datum<'_>, depth: usize) -> Result<Value, String> {
     let ty = resolved(ty);
     if let Some(definition) = ty.definition() {
-        return match is_special(definition.name) {
+        return match definition.fields.is_empty() && is_special(definition.name) {
             true => special(definition, datum.bytes()?, depth + 1),
             false => Ok(Value::Object(message(definition, datum.bytes()?, depth + 1)?)),
         };
     }
-    Ok(match (&ty, datum) {
+    Ok(match (ty, datum) {
         (Type::Bool, datum) => Value::Bool(datum.varint()? != 0),
         (Type::Int32 | Type::Int64, datum) => Value::Int(datum.varint()? as i64),
         (Type::Double, Datum::Fixed64(bits)) => Value::Float(f64::from_bits(bits)),
-        (Type::String, datum) => Value::from(string(datum.bytes()?)?),
+        (Type::String, datum) => Value::from(&*String::from_utf8_lossy(datum.bytes()?)),
         (Type::Bytes, datum) => Value::from(STANDARD.encode(datum.bytes()?)),
         (Type::Quantity, datum) => first_string(datum.bytes()?)?,
         (Type::IntOrString, datum) => int_or_string(datum.bytes()?)?,
@@ -271,7 +274,7 @@ fn special(definition: &'static Definition, text: &[u8], depth: usize) -> Result
     }
     let schemas = |datum: Datum<'_>| -> Result<Value, String> {
         let name = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
-        let definition = definitions().get(name).ok_or("no schema of schemas")?;
+        let definition = definitions().get(name).ok_or("the JSONSchemaProps type is not registered")?;
         Ok(Value::Object(message(definition, datum.bytes()?, depth + 1)?))
     };
     match definition.type_name() {

@@ -1,5 +1,7 @@
 //! Protobuf's wire format: numbered fields, each a number or a run of bytes.
 
+use std::ops::Range;
+
 /// The value of a field.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Datum<'a> {
@@ -127,32 +129,60 @@ impl Writer {
         self.0.extend(bits.to_le_bytes());
     }
 
-    /// Writes a run of bytes.
-    pub fn bytes(&mut self, tag: u32, bytes: &[u8]) {
+    /// Returns the number of bytes written.
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    /// Reserves room for more bytes.
+    pub fn reserve(&mut self, additional: usize) {
+        self.0.reserve(additional);
+    }
+
+    /// Appends a copy of bytes that were written before.
+    pub fn repeat(&mut self, span: Range<usize>) {
+        self.0.extend_from_within(span);
+    }
+
+    /// Removes bytes that were written before.
+    pub fn remove(&mut self, span: Range<usize>) {
+        self.0.drain(span);
+    }
+
+    /// Writes the start of a field of `length` bytes.
+    #[inline]
+    pub fn header(&mut self, tag: u32, length: usize) {
         push(&mut self.0, u64::from(tag) << 3 | 2);
-        push(&mut self.0, bytes.len() as u64);
+        push(&mut self.0, length as u64);
+    }
+
+    /// Writes a run of bytes.
+    #[inline]
+    pub fn bytes(&mut self, tag: u32, bytes: &[u8]) {
+        self.header(tag, bytes.len());
         self.0.extend_from_slice(bytes);
     }
 
     /// Writes a message that holds nothing but a run of bytes.
     pub fn bytes_in(&mut self, tag: u32, inner: u32, bytes: &[u8]) {
-        let length = size(u64::from(inner) << 3) + size(bytes.len() as u64) + bytes.len();
-        push(&mut self.0, u64::from(tag) << 3 | 2);
-        push(&mut self.0, length as u64);
+        self.header(tag, size(u64::from(inner) << 3) + size(bytes.len() as u64) + bytes.len());
         self.bytes(inner, bytes);
     }
 
     /// Writes a message; none if `write` gives none.
     pub fn message(&mut self, tag: u32, write: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
-        push(&mut self.0, u64::from(tag) << 3 | 2);
+        // Most lengths fit in the one byte that this reserves.
+        self.header(tag, 0);
         let start = self.0.len();
         write(self)?;
-        // The length, which stands before the message, is known only now.
         let end = self.0.len();
-        push(&mut self.0, (end - start) as u64);
-        let width = self.0.len() - end;
-        if let Some(message) = self.0.get_mut(start..) {
-            message.rotate_right(width);
+        let length = end - start;
+        self.0[start - 1] = length as u8;
+        if length >= 0x80 {
+            self.0[start - 1] |= 0x80;
+            push(&mut self.0, length as u64 >> 7);
+            let width = self.0.len() - end;
+            self.0[start..].rotate_right(width);
         }
         Some(())
     }
@@ -163,6 +193,7 @@ fn size(number: u64) -> usize {
     (64 - (number | 1).leading_zeros() as usize).div_ceil(7)
 }
 
+#[inline]
 fn push(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
