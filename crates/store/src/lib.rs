@@ -41,7 +41,7 @@ mod types;
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use embedded::{Doubt, Embedded, Finding, Inspection, Options, Severity, inspect};
 pub use error::{OpenError, ReadError, WatchError, WriteError};
-pub use replica::{Applied, Replica};
+pub use replica::{Applied, Position, Replica};
 pub use stats::{Histogram, Stats};
 pub use store::{Batch, BoxFuture, Store, Watch, WatchSource};
 pub use transform::{Decoded, Identity, TransformError, Transformer};

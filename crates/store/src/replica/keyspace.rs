@@ -10,9 +10,10 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::clock::to_millis;
-use crate::{Entry, Event, FIRST_REVISION, Key, ListOptions, Page, Range, ReadError, Revision};
+use crate::{Entry, Event, FIRST_REVISION, Key, ListOptions, Page, Position, Range, ReadError, Revision};
 
 /// What memory an event takes by itself, in bytes: the event, its place in the history and in the queues of watches.
 const EVENT_OVERHEAD: u64 = 160;
@@ -167,8 +168,24 @@ impl Folders {
     }
 }
 
+/// How many page ends are remembered.
+const PAGE_ENDS: usize = 64;
+
+/// The number of keys that follow a page.
+#[derive(Debug)]
+struct PageEnd {
+    range: Range,
+    at: Revision,
+    last: Key,
+    remaining: u64,
+}
+
 #[derive(Debug)]
 pub(crate) struct Keyspace {
+    /// See [`Position::epoch`].
+    pub epoch: u64,
+    /// Where recent pages ended. Counting the remaining keys for each page would make a paged list quadratic.
+    page_ends: Mutex<VecDeque<PageEnd>>,
     slots: BTreeMap<Key, Slot>,
     /// The events after `compacted`, up to `current`.
     history: VecDeque<Arc<Event>>,
@@ -200,6 +217,8 @@ impl Keyspace {
             .map(|(key, version)| (key, Slot { state: State::Live(version), older: None }))
             .collect();
         Self {
+            epoch: 0,
+            page_ends: Mutex::default(),
             slots,
             history: VecDeque::new(),
             times: VecDeque::new(),
@@ -258,11 +277,22 @@ impl Keyspace {
         let limit = if options.limit == 0 { usize::MAX } else { options.limit };
         let mut seen = self.visible(range, options.after.as_deref(), at);
         let entries: Vec<Entry> = seen.by_ref().take(limit).map(|(key, version)| version.entry(key)).collect();
-        let all = self.folders.count(range).filter(|_| options.after.is_none() && at == self.current);
+        let all = match &options.after {
+            None => self.folders.count(range).filter(|_| at == self.current),
+            Some(after) => {
+                let is_previous = |end: &&PageEnd| (end.at, &end.last, &end.range) == (at, after, range);
+                self.page_ends.lock().iter().find(is_previous).map(|end| end.remaining)
+            }
+        };
         let remaining = match all {
             Some(all) => all.saturating_sub(entries.len() as u64),
             None => seen.count() as u64,
         };
+        if let Some(last) = entries.last().filter(|_| remaining > 0) {
+            let mut ends = self.page_ends.lock();
+            ends.truncate(PAGE_ENDS - 1);
+            ends.push_front(PageEnd { range: range.clone(), at, last: last.key.clone(), remaining });
+        }
         Ok(Page { entries, revision: at, remaining })
     }
 
@@ -276,7 +306,7 @@ impl Keyspace {
         self.visible(&everything, after, at).take(limit).map(|(key, version)| (key.clone(), version.clone())).collect()
     }
 
-    fn visible<'a>(
+    pub fn visible<'a>(
         &'a self,
         range: &'a Range,
         after: Option<&'a str>,
@@ -291,6 +321,11 @@ impl Keyspace {
             .range::<str, _>((lower, Bound::Unbounded))
             .take_while(|(key, _)| range.contains(key))
             .filter_map(move |(key, slot)| Some((key, slot.at(at)?)))
+    }
+
+    /// Returns the revision of a position that can still be read.
+    pub fn retained(&self, position: Position) -> Option<Revision> {
+        self.readable(Some(position.revision)).ok().filter(|_| position.epoch == self.epoch)
     }
 
     fn readable(&self, at: Option<Revision>) -> Result<Revision, ReadError> {

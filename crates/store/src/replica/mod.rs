@@ -1,6 +1,7 @@
 //! What a backend keeps in memory: all keys, the history of the last minutes, and the watches.
 
 mod keyspace;
+mod position;
 mod rounds;
 mod topics;
 
@@ -13,6 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
 pub(crate) use self::keyspace::{Keyspace, Record, Version};
+pub use self::position::Position;
 use self::topics::{Topic, Topics};
 use crate::clock::to_millis;
 use crate::{BoxFuture, Entry, Key, ListOptions, Page, Range, ReadError, Revision, Stats, Watch, WatchError};
@@ -181,6 +183,7 @@ impl Replica {
         let new = keyspace_of(revision, entries);
         let mut space = self.space.write();
         let old = std::mem::replace(&mut *space, new);
+        space.epoch = old.epoch + 1;
         let waiting = self.topics.restart(revision);
         drop(space);
         self.revision.send_replace(revision);
