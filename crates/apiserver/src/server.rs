@@ -17,9 +17,9 @@ use crate::handlers;
 use crate::limits::{Limits, Seat, Turnstiles};
 use crate::metrics::{self, Metrics};
 use crate::rbac;
-use crate::registry::{BatchKey, Conversions, FrameKey, Frames};
+use crate::registry::{BatchKey, Conversions, Encodings, FrameKey, Frames, Indexes, Routers};
 use crate::request::{Query, RequestInfo};
-use crate::settings::Settings;
+use crate::settings::{LIST_CACHE_MIB, Settings};
 use arc_swap::ArcSwap;
 use bytes::Bytes;
 use http::Request;
@@ -117,8 +117,12 @@ pub struct Server {
     pub(crate) definitions: tokio::sync::Mutex<definitions::Known>,
     /// The definitions whose instances are being removed.
     pub(crate) emptying: Mutex<HashSet<String>>,
-    pub(crate) frames: Frames<FrameKey>,
-    pub(crate) batches: Frames<BatchKey>,
+    /// Keyed by the replica's epoch and the object's key as well, because neither is implied by a revision.
+    pub(crate) frames: Frames<(FrameKey, u64, store::Key)>,
+    pub(crate) batches: Frames<(BatchKey, u64)>,
+    pub(crate) indexes: Indexes,
+    pub(crate) encodings: Arc<Encodings>,
+    pub(crate) routers: Routers,
     pub(crate) conversions: Conversions,
     pub(crate) metrics: Metrics,
     pub(crate) lives: Lives,
@@ -154,6 +158,9 @@ impl Server {
             emptying: Mutex::default(),
             frames: Frames::new(256),
             batches: Frames::new(16),
+            indexes: Indexes::default(),
+            encodings: Arc::new(Encodings::new(settings.list_cache_bytes.unwrap_or(LIST_CACHE_MIB << 20))),
+            routers: Routers::default(),
             conversions: Conversions::default(),
             metrics: Metrics::default(),
             lives: Lives::default(),
@@ -183,6 +190,7 @@ impl Server {
             started = first_objects::ensure(&server).await;
         }
         started.map_err(|failure| StartError::Objects(format!("{failure:?}")))?;
+        server.expire_caches();
         others::follow_api_services(&server)?;
         if server.options.shared {
             others::follow(&server, after);

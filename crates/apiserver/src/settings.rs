@@ -30,7 +30,12 @@ pub struct Settings {
     pub event_ttl: Option<Duration>,
     /// The `host:port` published in discovery documents, if it differs from the advertised address.
     pub external_address: Option<String>,
+    /// The size of the cache of encoded list items, if not [`LIST_CACHE_MIB`]. Zero disables the cache.
+    pub list_cache_bytes: Option<usize>,
 }
+
+/// The default size of the cache of encoded list items, in MiB.
+pub const LIST_CACHE_MIB: usize = 512;
 
 /// A setting has an invalid value.
 #[derive(Debug, thiserror::Error)]

@@ -4,6 +4,12 @@ use crate::read::Read;
 use jiff::Timestamp;
 use object::{Map, Value};
 
+/// Passed as the current time, this yields cells that can be cached: each age becomes a placeholder, which is its start
+/// in Unix seconds between two [`AGE_MARK`]s.
+pub const DEFERRED: Timestamp = Timestamp::MAX;
+/// A Unicode noncharacter that delimits a placeholder.
+pub const AGE_MARK: &str = "\u{fdd0}";
+
 /// The row of kinds that show only `Name` and `Age`.
 pub fn name_and_age(object: &Value, now: Timestamp) -> Vec<Value> {
     vec![object.name().into(), age(object, now)]
@@ -22,8 +28,16 @@ pub fn age(object: &Value, now: Timestamp) -> Value {
 /// How long ago a time was, as people read it; `<unknown>` where there is none.
 pub fn since(time: Option<&Value>, now: Timestamp) -> String {
     match time.and_then(Value::as_str).and_then(|s| s.parse::<Timestamp>().ok()) {
-        Some(then) => human(now.as_second() - then.as_second()),
+        Some(then) => elapsed(then, now),
         None => "<unknown>".to_owned(),
+    }
+}
+
+/// Returns the time from `then` to `now`. Every cell that depends on the current time must use this.
+pub(crate) fn elapsed(then: Timestamp, now: Timestamp) -> String {
+    match now == DEFERRED {
+        true => format!("{AGE_MARK}{}{AGE_MARK}", then.as_second()),
+        false => human(now.as_second() - then.as_second()),
     }
 }
 

@@ -1,34 +1,26 @@
 //! Lists.
 
-mod indent;
+mod body;
+mod items;
 
-use self::indent::Indenter;
+pub(crate) use body::show;
+
 use super::Request;
 use super::components;
-use super::present::{self, ListMeta, Shown};
+use super::present::ListMeta;
 use crate::Server;
-use crate::answer::{self, Body, Failure, Outcome, Response};
-use crate::catalogue::Resource;
-use crate::registry::{self, Continuation, Selection};
+use crate::answer::{Failure, Outcome, Response};
+use crate::registry::{self, Candidates, Continuation, Selection};
+use crate::request::Shape;
 use crate::request::options::{At, ListOptions};
-use crate::request::{Encoding, Form, Shape};
-use crate::table;
-use bytes::Bytes;
-use hyper::body::Frame;
-use object::{Status, json};
-use std::convert::Infallible;
-use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll};
+use object::Status;
 use std::time::Duration;
 use store::{Entry, Range, ReadError, Revision};
 
 /// How long a list waits for a version that is not there yet (upstream's `blockTimeout`).
 const WAIT: Duration = Duration::from_secs(3);
-/// From this size on, in bytes, lists are sent while they are made.
-const STREAMED: usize = 512 * 1024;
-/// The size of the pieces in which a list is sent, in bytes: with what HTTP puts around it, as much as TLS takes at once.
-const PIECE: usize = 64 * 1024 - 64;
+/// How many objects a paged list with a selector reads and converts at a time.
+const SCAN_CHUNK: usize = 500;
 
 /// Some of the objects of a collection.
 pub(crate) struct Collected {
@@ -133,7 +125,8 @@ impl Server {
     }
 }
 
-/// Reads until `limit` objects match (0: all). Gives them, the revision, and how many keys follow, if any do.
+/// Reads until `limit` objects match (0: all). Gives them, the revision, and how many keys follow, if any do (with a
+/// selector, a lower bound).
 /// `continues` is the client's token.
 async fn pages(
     request: &Request<'_>,
@@ -150,14 +143,25 @@ async fn pages(
         None => Range::prefix(prefix),
     };
     let Start { mut at, mut after, newest } = start;
+    if newest {
+        // Waits until the replica has what other servers wrote.
+        store.get(prefix, at).await.map_err(|e| read_failure(e, continues))?;
+    }
+    let page = store::ListOptions { after: after.clone(), limit, at };
+    if let Some(candidates) = request.server.indexes.select(store.replica(), resource, selection, &range, &page).await {
+        let position = candidates.position;
+        let found = verified(request, selection, candidates, limit).await?;
+        let last = found.last().filter(|_| found.len() == limit);
+        let more = last.is_some_and(|last| store.replica().has_key_after(&range, &last.key, position) != Some(false));
+        return Ok((found, position.revision, more.then_some(1)));
+    }
     let mut found = Vec::new();
     loop {
         let wanted = if limit == 0 { 0 } else { limit - found.len() };
         // With a selector more has to be read than is wanted.
-        let chunk = if limit == 0 || selection.is_all() { wanted } else { wanted.max(500) };
+        let chunk = if limit == 0 || selection.is_all() { wanted } else { wanted.max(SCAN_CHUNK) };
         let chunk = store::ListOptions { after: after.clone(), limit: chunk, at };
-        let page = if newest { store.list(&range, chunk).await } else { store.replica().list(&range, &chunk) };
-        let mut page = page.map_err(|e| read_failure(e, continues))?;
+        let mut page = store.replica().list(&range, &chunk).map_err(|e| read_failure(e, continues))?;
         // Selectors look at what clients see.
         page.entries = request.server.converted(&request.resource, page.entries).await?;
         let revision = page.revision;
@@ -184,6 +188,33 @@ async fn pages(
     }
 }
 
+/// Returns the first `limit` candidates that match (0: all), in the requested version.
+async fn verified(
+    request: &Request<'_>,
+    selection: &Selection,
+    candidates: Candidates,
+    limit: usize,
+) -> Outcome<Vec<Entry>> {
+    let Candidates { entries, unverified, .. } = candidates;
+    if unverified.is_empty() {
+        return Ok(entries);
+    }
+    let limit = if limit == 0 { usize::MAX } else { limit };
+    let matches = |entry: &Entry| {
+        !unverified.contains(&entry.key)
+            || registry::stored(entry).is_ok_and(|stored| selection.matches(&request.resource, &entry.key, &stored))
+    };
+    let mut found = Vec::new();
+    for chunk in entries.chunks(SCAN_CHUNK) {
+        let converted = request.server.converted(&request.resource, chunk.to_vec()).await?;
+        found.extend(converted.into_iter().filter(matches).take(limit - found.len()));
+        if found.len() == limit {
+            break;
+        }
+    }
+    Ok(found)
+}
+
 /// A failed read of a list; a page whose revision is gone can go on inconsistently.
 fn read_failure(error: ReadError, continues: &str) -> Failure {
     let (ReadError::Compacted { .. }, false) = (&error, continues.is_empty()) else {
@@ -195,118 +226,4 @@ fn read_failure(error: ReadError, continues: &str) -> Failure {
     let token = Continuation { revision: None, ..token }.write();
     value.set_at(&["metadata", "continue"], token.into());
     Failure::Object(410, Box::new(value))
-}
-
-/// A list as an answer.
-pub(crate) async fn show(request: &Request<'_>, collected: Collected) -> Outcome<Response> {
-    let Collected { entries, meta } = collected;
-    let shown = entries.into_iter().map(Shown::of).collect::<Outcome<Vec<Shown>>>()?;
-    let (form, resource) = (request.form, &request.resource);
-    if form.shape == Shape::Table {
-        let include = present::include(request)?;
-        let rows = present::rows(request, &shown, include).await?;
-        let columns = resource.strategy.columns();
-
-        let table = table::table(Some(&columns), rows, meta.to_map(), form.version);
-        return Ok(present::finish(form, 200, json::to_vec(&table)));
-    }
-    let (head, tail) = frame(resource, form, &meta, shown.is_empty());
-    let size: usize = shown.iter().map(|shown| shown.stored.len_hint()).sum();
-    let converts = resource.definition.as_ref().is_some_and(|definition| definition.converts);
-    let can_stream = form.encoding == Encoding::Json
-        && (!converts || shown.iter().all(|shown| registry::is_current(resource, &shown.stored)));
-    let mut out = head;
-    out.reserve(if can_stream && size > STREAMED { 0 } else { size + shown.len() * 64 });
-    let (mut items, mut first) = (shown.into_iter().peekable(), true);
-    loop {
-        // Defaults that a schema gained later can make the items much larger than they are stored.
-        if can_stream && size.max(out.len()) > STREAMED {
-            let indenter = form.pretty.then(Indenter::default);
-            let body = Listing {
-                head: out.into(),
-                tail: tail.into(),
-                items,
-                first,
-                form,
-                resource: resource.clone(),
-                indenter,
-            };
-            return Ok(answer::with_body(200, "application/json", Body::stream(body)));
-        }
-        budget::charge_bytes(out.len().saturating_sub(2 * size))
-            .map_err(|exceeded| Status::too_large(format!("{exceeded}; request JSON or set the limit parameter")))?;
-        let Some(shown) = items.next() else { break };
-        if !std::mem::take(&mut first) {
-            out.push(b',');
-        }
-        present::write_listed(request, &shown, &mut out).await?;
-    }
-    out.extend_from_slice(&tail);
-    Ok(present::finish(form, 200, out))
-}
-
-/// What stands before and after the items.
-fn frame(resource: &Resource, form: Form, meta: &ListMeta, empty: bool) -> (Vec<u8>, Vec<u8>) {
-    let full = form.shape == Shape::Full;
-    let (kind, api_version) = match full {
-        true => (resource.list_kind.clone(), resource.api_version()),
-        false => ("PartialObjectMetadataList".to_owned(), format!("meta.k8s.io/{}", form.version)),
-    };
-    let mut head = format!("{{\"kind\":\"{kind}\",\"apiVersion\":\"{api_version}\",\"metadata\":").into_bytes();
-    meta.write(&mut head, full && resource.is_custom());
-    // Go's nil slice.
-    if empty && !full {
-        head.extend_from_slice(b",\"items\":null");
-        return (head, b"}".to_vec());
-    }
-    head.extend_from_slice(b",\"items\":[");
-    (head, b"]}".to_vec())
-}
-
-/// The body of a large list.
-struct Listing {
-    head: Bytes,
-    tail: Bytes,
-    items: std::iter::Peekable<std::vec::IntoIter<Shown>>,
-    first: bool,
-    form: Form,
-    resource: Arc<Resource>,
-    indenter: Option<Indenter>,
-}
-
-/// Returns an object as the resource's current schema presents it. It must not need a conversion webhook.
-fn refreshed(resource: &Resource, shown: Shown) -> Shown {
-    if registry::is_current(resource, &shown.stored) {
-        return shown;
-    }
-    let mut object = shown.stored.value(0);
-    resource.strategy.load(&mut object);
-    resource.strategy.present(&mut object);
-    Shown { stored: registry::Stored::new(&object, 0), ..shown }
-}
-
-impl hyper::body::Body for Listing {
-    type Data = Bytes;
-    type Error = Infallible;
-
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
-        let this = &mut *self;
-        let mut out = Vec::with_capacity(PIECE);
-        out.extend_from_slice(&std::mem::take(&mut this.head));
-        // What does not fit begins the next piece, unless that is empty still.
-        while let Some(shown) = this.items.next_if(|next| out.is_empty() || out.len() + next.stored.len_hint() < PIECE)
-        {
-            if !std::mem::take(&mut this.first) {
-                out.push(b',');
-            }
-            present::write_listed_item(&this.resource, this.form, &refreshed(&this.resource, shown), &mut out);
-        }
-        if this.items.peek().is_none() {
-            out.extend_from_slice(&std::mem::take(&mut this.tail));
-        }
-        if let Some(indenter) = &mut this.indenter {
-            out = indenter.indent(&out);
-        }
-        Poll::Ready((!out.is_empty()).then(|| Ok(Frame::data(out.into()))))
-    }
 }

@@ -8,6 +8,7 @@ mod delete;
 mod eviction;
 mod get;
 mod incoming;
+mod indent;
 mod list;
 mod own_kind;
 mod patch;

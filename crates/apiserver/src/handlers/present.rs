@@ -1,11 +1,13 @@
 //! Objects as answers: in the form that the client asks for.
 
 use super::Request;
+use super::indent::Indenter;
 use crate::answer::{self, Outcome, Response};
 use crate::catalogue::Resource;
 use crate::registry::{self, Stored, codec};
 use crate::request::{Encoding, Form, PROTOBUF, Shape};
 use crate::table::{self, Include};
+use kinds::protobuf::Encoder;
 use object::{Map, Status, Value, json};
 use store::{Entry, Revision};
 
@@ -42,7 +44,7 @@ pub(crate) async fn object(request: &Request<'_>, code: u16, shown: &Shown) -> O
         Shape::Full | Shape::Metadata => write_one(request, shown, &mut out).await?,
         Shape::Table => {
             let include = include(request)?;
-            let rows = rows(request, std::slice::from_ref(shown), include).await?;
+            let rows = vec![row(request, shown, include).await?];
             let mut meta = Map::new();
             if shown.version != 0 {
                 meta.insert("resourceVersion", shown.version.to_string());
@@ -52,7 +54,10 @@ pub(crate) async fn object(request: &Request<'_>, code: u16, shown: &Shown) -> O
             out.extend_from_slice(json::to_string(&table).as_bytes());
         }
     }
-    Ok(finish(form, code, out))
+    Ok(match protobuf_encoder(resource, form).and_then(|encoder| encoder.object(&out)) {
+        Some(encoded) => answer::bytes_of_type(code, PROTOBUF, encoded),
+        None => finish(form, code, out),
+    })
 }
 
 /// What the parameter `includeObject` asks tables for.
@@ -67,29 +72,16 @@ pub(crate) fn include(request: &Request<'_>) -> Outcome<Include> {
     })
 }
 
-/// Appends one object of a list as JSON. Built-in kinds have no type in their lists.
-pub(crate) async fn write_listed(request: &Request<'_>, shown: &Shown, out: &mut Vec<u8>) -> Outcome<()> {
-    let resource = &request.resource;
-    if registry::is_current(resource, &shown.stored) {
-        write_listed_item(resource, request.form, shown, out);
-        return Ok(());
+/// Returns the encoder of single objects, if the response is protobuf and the kind has that form.
+pub(crate) fn protobuf_encoder(resource: &Resource, form: Form) -> Option<Encoder> {
+    match form.shape {
+        _ if form.encoding != Encoding::Protobuf => None,
+        Shape::Table => None,
+        Shape::Full => Encoder::new(&resource.api_version(), &resource.kind),
+        Shape::Metadata | Shape::MetadataList => {
+            Encoder::new(&format!("meta.k8s.io/{}", form.version), "PartialObjectMetadata")
+        }
     }
-    if request.form.shape != Shape::Full || resource.is_custom() {
-        return write_one(request, shown, out).await;
-    }
-    let mut object = sent(request, shown).await?;
-    object.remove_at(&["apiVersion"]);
-    object.remove_at(&["kind"]);
-    out.extend_from_slice(json::to_string(&object).as_bytes());
-    Ok(())
-}
-
-/// Appends an object of a list that is served as it is stored.
-pub(crate) fn write_listed_item(resource: &Resource, form: Form, shown: &Shown, out: &mut Vec<u8>) {
-    if form.shape == Shape::Full && !resource.is_custom() {
-        return shown.stored.write_untyped(out, shown.version);
-    }
-    write_item(resource, form, shown, out);
 }
 
 /// Appends one object, whole or only its metadata, as JSON.
@@ -135,23 +127,13 @@ pub(crate) async fn sent(request: &Request<'_>, shown: &Shown) -> Outcome<Value>
     Ok(object)
 }
 
-/// The objects as rows of a table, in its order.
-pub(crate) async fn rows(request: &Request<'_>, shown: &[Shown], include: Include) -> Outcome<Vec<Value>> {
-    let mut rows = Vec::with_capacity(shown.len());
-    for shown in shown {
-        rows.push(row(request, shown, include).await?);
-    }
-    rows.sort_by_key(|(rank, _)| *rank);
-    Ok(rows.into_iter().map(|(_, row)| row).collect())
-}
-
-/// The object as a row of a table, and what rows are sorted by.
-async fn row(request: &Request<'_>, shown: &Shown, include: Include) -> Outcome<(i64, Value)> {
+/// Returns the object as a row of a table.
+async fn row(request: &Request<'_>, shown: &Shown, include: Include) -> Outcome<Value> {
     let strategy = &*request.resource.strategy;
     let worked = request.server.load(&request.resource, &shown.stored, shown.version).await?;
     let mut sent = worked.clone();
     strategy.present(&mut sent);
-    Ok((strategy.rank(&worked), table::row(strategy, &worked, &sent, include, request.form.version, request.now)))
+    Ok(table::row(strategy, &worked, &sent, include, request.form.version, request.now))
 }
 
 /// JSON that is whole, in the encoding that the client asks for.
@@ -161,10 +143,7 @@ pub(crate) fn finish(form: Form, code: u16, json_text: Vec<u8>) -> Response {
             let value = json::parse(&json_text).unwrap_or_default();
             answer::bytes_of_type(code, "application/yaml", object::yaml::to_string(&value))
         }
-        Encoding::Json if form.pretty => {
-            let value = json::parse(&json_text).unwrap_or_default();
-            answer::json_bytes(code, pretty(&value))
-        }
+        Encoding::Json if form.pretty => answer::json_bytes(code, Indenter::default().indent(&json_text)),
         Encoding::Json => answer::json_bytes(code, json_text),
         Encoding::Protobuf => {
             let object = json::parse(&json_text).ok();
@@ -182,50 +161,6 @@ pub(crate) fn status(form: Form, status: &Status) -> Response {
     match form.encoding {
         Encoding::Json if !form.pretty => answer::of_status(status),
         _ => answer::with_retry(finish(form, status.code, json::to_vec(&status.to_value())), status),
-    }
-}
-
-/// JSON with line breaks, indented by two, as Go writes it.
-fn pretty(value: &Value) -> String {
-    let mut out = String::new();
-    write_pretty(&mut out, value, 0);
-    out
-}
-
-fn write_pretty(out: &mut String, value: &Value, depth: usize) {
-    let line = |out: &mut String, depth: usize| {
-        out.push('\n');
-        // Unlimited indentation would make a deeply nested object a thousand times larger.
-        out.extend(std::iter::repeat_n(' ', depth.min(64) * 2));
-    };
-    match value {
-        Value::Array(items) if !items.is_empty() => {
-            out.push('[');
-            for (i, item) in items.iter().enumerate() {
-                if i > 0 {
-                    out.push(',');
-                }
-                line(out, depth + 1);
-                write_pretty(out, item, depth + 1);
-            }
-            line(out, depth);
-            out.push(']');
-        }
-        Value::Object(members) if !members.is_empty() => {
-            out.push('{');
-            for (i, (key, value)) in members.iter().enumerate() {
-                if i > 0 {
-                    out.push(',');
-                }
-                line(out, depth + 1);
-                json::write_string(out, key);
-                out.push_str(": ");
-                write_pretty(out, value, depth + 1);
-            }
-            line(out, depth);
-            out.push('}');
-        }
-        other => json::write(out, other),
     }
 }
 

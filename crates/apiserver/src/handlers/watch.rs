@@ -7,7 +7,7 @@ use crate::answer::{self, Body, Outcome, Response};
 use crate::catalogue::Resource;
 use crate::http::Messages;
 use crate::metrics::InFlight;
-use crate::registry::{self, BatchKey, FrameKey, Selection, Stored};
+use crate::registry::{self, BatchKey, FrameKey, Selection, Side, Stored};
 use crate::request::options::{ListOptions, parse_version};
 use crate::request::{Encoding, Form, PROTOBUF, Shape};
 use crate::table::{self, Include};
@@ -15,8 +15,10 @@ use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
+use kinds::protobuf::Encoder;
 use object::{Status, Value, json, map};
 use prometheus::IntCounter;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::Future;
 use std::pin::Pin;
@@ -76,23 +78,34 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
         None => Range::prefix(prefix),
     };
     let store = &request.server.store;
-    let mut initial = Vec::new();
-    let mut after = version;
-    if version == 0 {
-        let page = store.replica().list(&range, &store::ListOptions::default()).map_err(registry::read_failure)?;
-        after = page.revision;
-        initial = page.entries;
-        initial.reverse();
-    }
+    let (replica, all) = (store.replica(), store::ListOptions::default());
+    let epoch = replica.position().epoch;
+    let (mut initial, unverified, after) = if version != 0 {
+        (Vec::new(), None, version)
+    } else if let Some(found) = request.server.indexes.select(replica, &resource, &selection, &range, &all).await {
+        (found.entries, Some(found.unverified), found.position.revision)
+    } else {
+        let page = replica.list(&range, &all).map_err(registry::read_failure)?;
+        (page.entries, None, page.revision)
+    };
+    initial.reverse();
     let timeout = options.timeout.map_or_else(default_timeout, |t| Duration::from_secs(t.min(LONGEST)));
     let now = Instant::now();
-    let watch = store.watch(&range, after).await;
+    let watch = store.watch(&range, after).await.and_then(|watch| {
+        if replica.position().epoch != epoch {
+            return Err(WatchError::Lagged { delivered: after, oldest: replica.compacted() });
+        }
+        Ok(request.server.routers.narrow(watch, store, epoch, &resource, range.clone(), &selection))
+    });
     let mut stop = request.server.stop_signal();
     let outdated = outdated(request.server, &resource);
     let (counted, counter) = request.server.metrics.watch(&resource, request.info);
     // Boxed: with each event it is moved.
     let mut state = Box::new(Watching {
         server: request.server.clone(),
+        encoder: present::protobuf_encoder(&resource, request.form),
+        epoch,
+        unverified,
         resource,
         form: request.form,
         include,
@@ -174,6 +187,11 @@ struct Watching {
     place: Key,
     /// The state at the start that is still to be sent, the last object first.
     initial: Vec<Entry>,
+    /// The initial objects that may not match the selector; `None` stands for all of them.
+    unverified: Option<BTreeSet<Key>>,
+    /// The replica's epoch, to which the revisions of events refer.
+    epoch: u64,
+    encoder: Option<Encoder>,
     /// None once the watch is over.
     watch: Option<store::Watch>,
     end: Pin<Box<Sleep>>,
@@ -277,7 +295,8 @@ impl Watching {
             let value =
                 converted(&self.server, &self.resource, &entry.key, entry.mod_revision, entry.value.clone()).await;
             let Some(stored) = value.and_then(Stored::read) else { continue };
-            if !self.selection.matches(&self.resource, &entry.key, &stored) {
+            let is_unverified = self.unverified.as_ref().is_none_or(|keys| keys.contains(&entry.key));
+            if is_unverified && !self.selection.matches(&self.resource, &entry.key, &stored) {
                 continue;
             }
             let shown = Shown { stored, version: entry.mod_revision };
@@ -307,11 +326,13 @@ impl Watching {
             }
             _ => None,
         };
-        let matches = |stored: &Option<Stored>| {
-            stored.as_ref().is_some_and(|s| self.selection.matches(&self.resource, &event.key, s))
+        let fields = &self.server.routers.fields;
+        let matches = |side, stored: &Option<Stored>| {
+            let Some(stored) = stored else { return false };
+            self.selection.matches_with(fields.reader(&self.resource, self.epoch, event, side, stored))
         };
-        let was = if self.selection.is_all() { event.previous.is_some() } else { matches(&old) };
-        let (ty, stored) = match (was, matches(&new)) {
+        let was = if self.selection.is_all() { event.previous.is_some() } else { matches(Side::Before, &old) };
+        let (ty, stored) = match (was, matches(Side::After, &new)) {
             (false, true) => (Type::Added, new?),
             (true, true) => (Type::Modified, new?),
             (true, false) => (Type::Deleted, old?),
@@ -321,7 +342,8 @@ impl Watching {
         if self.form.shape == Shape::Table || !registry::is_current(&self.resource, &shown.stored) {
             return self.frame(ty, &shown).await.map(Bytes::from);
         }
-        Some(self.server.frames.get(self.frame_key(event, ty as u8), || self.current_frame(ty, &shown)))
+        let key = (self.frame_key(event, ty as u8), self.epoch, event.key.clone());
+        Some(self.server.frames.get(key, || self.current_frame(ty, &shown)))
     }
 
     /// What names the frame of an event, and of one type where `ty` says which.
@@ -341,7 +363,7 @@ impl Watching {
         }
         let key = BatchKey { first: self.frame_key(first, 0), last: last.revision, prefix: self.place.clone() };
         // Empty where an event needs more work.
-        let bytes = self.server.batches.get(key, || {
+        let bytes = self.server.batches.get((key, self.epoch), || {
             let mut out = Vec::new();
             for event in batch.events.iter() {
                 let (ty, value) = match (&event.previous, &event.value) {
@@ -370,8 +392,8 @@ impl Watching {
         if self.form.encoding == Encoding::Protobuf {
             let mut text = Vec::with_capacity(shown.stored.len_hint());
             present::write_item(&self.resource, self.form, shown, &mut text);
-            let object = json::parse(&text).unwrap_or_default();
-            out.extend_from_slice(&value_frame(Encoding::Protobuf, ty.name(), &object));
+            let frame = self.encoder.as_ref().and_then(|encoder| encoder.event(ty.name(), &text));
+            out.extend(frame.unwrap_or_else(unencodable_frame));
             return;
         }
         open(out, ty.name());
@@ -439,17 +461,18 @@ fn open(out: &mut Vec<u8>, ty: &str) {
 
 fn value_frame(encoding: Encoding, ty: &str, object: &Value) -> Vec<u8> {
     if encoding == Encoding::Protobuf {
-        let failed = || {
-            let status = Status::internal("an object has no protobuf form");
-            kinds::protobuf::write_event("ERROR", &status.to_value())
-        };
-        return kinds::protobuf::write_event(ty, object).or_else(failed).unwrap_or_default();
+        return kinds::protobuf::write_event(ty, object).unwrap_or_else(unencodable_frame);
     }
     let mut out = Vec::with_capacity(512);
     open(&mut out, ty);
     out.extend_from_slice(json::to_string(object).as_bytes());
     out.extend_from_slice(b"}\n");
     out
+}
+
+fn unencodable_frame() -> Vec<u8> {
+    let status = Status::internal("failed to encode an object as protobuf");
+    kinds::protobuf::write_event("ERROR", &status.to_value()).unwrap_or_default()
 }
 
 /// The event that ends a watch which cannot go on.

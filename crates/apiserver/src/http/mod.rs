@@ -7,6 +7,7 @@ mod socket;
 mod tls;
 mod websocket;
 
+pub(crate) use compress::Compressible;
 pub use tls::{Tls, TlsError, TlsFiles, server_config};
 pub(crate) use websocket::Messages;
 
@@ -152,6 +153,7 @@ impl Listener {
                 };
                 drop(stop);
                 let Some((io, certified)) = accepted else { return };
+                let remote = !peer.ip().to_canonical().is_loopback();
                 let service = service_fn(move |mut request: Request<Incoming>| {
                     if handler.wants_peers() {
                         request.extensions_mut().insert(Peer(peer));
@@ -159,7 +161,7 @@ impl Listener {
                     // hyper omits the body of a response to HEAD over HTTP/1 only.
                     let bodiless = request.method() == http::Method::HEAD && request.version() == http::Version::HTTP_2;
                     let strip = move |body| if bodiless { Either::Right(Full::default()) } else { body };
-                    answer(handler.clone(), authenticator.clone(), certified.clone(), request)
+                    answer(handler.clone(), authenticator.clone(), certified.clone(), remote, request)
                         .map(move |answer| answer.map(|response| response.map(strip)))
                 });
                 let connection = match io {
@@ -236,12 +238,13 @@ async fn linger(stream: &mut TcpStream) {
     let _ = tokio::time::timeout(LINGER, read).await;
 }
 
-type Answer<B> = Response<Either<B, Full<Bytes>>>;
+type Answer<B> = Response<Either<Either<B, compress::Gzip<B>>, Full<Bytes>>>;
 
 async fn answer<H: Handler>(
     handler: Arc<H>,
     authenticator: Arc<Authenticator>,
     certified: Option<Arc<Certified>>,
+    remote: bool,
     request: Request<Incoming>,
 ) -> Result<Answer<H::Body>, std::convert::Infallible> {
     let (mut parts, body) = request.into_parts();
@@ -287,7 +290,7 @@ async fn answer<H: Handler>(
     {
         return Ok(wish.grant(response, messages).map(|head| Either::Right(Full::from(head))));
     }
-    Ok(if compressible { compress::response(response).await } else { response.map(Either::Left) })
+    Ok(if compressible { compress::response(response, remote).await } else { compress::plain(response) })
 }
 
 /// Has a request handled. A panic costs its own request only: nothing is given then.

@@ -269,6 +269,14 @@ impl Stored {
         (!span.is_empty()).then(|| parse_map(span))
     }
 
+    /// Returns one label without reading the others.
+    pub(crate) fn label(&self, key: &str) -> Option<CompactString> {
+        match super::scan::members(self.span(self.labels), &[key]).remove(key)? {
+            Value::String(value) => Some(value),
+            _ => None,
+        }
+    }
+
     fn span(&self, (start, end): (usize, usize)) -> &[u8] {
         self.raw.get(start..end).unwrap_or_default()
     }

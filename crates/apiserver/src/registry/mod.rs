@@ -3,14 +3,22 @@
 pub mod codec;
 mod continuation;
 mod conversions;
+mod encodings;
+mod event_fields;
 mod frames;
+mod index;
+mod routing;
 mod scan;
 mod selection;
 
 pub use codec::Stored;
 pub use continuation::Continuation;
 pub(crate) use conversions::Conversions;
+pub(crate) use encodings::{Encodings, Variant};
+pub(crate) use event_fields::Side;
 pub use frames::{BatchKey, FrameKey, Frames};
+pub(crate) use index::{Candidates, Indexes};
+pub(crate) use routing::Routers;
 pub use selection::{Selection, place};
 
 use crate::Server;
@@ -25,6 +33,9 @@ use store::{Entry, ReadError, Revision, WriteError};
 
 /// How many objects of a list are converted side by side.
 const CONVERSIONS: usize = 16;
+
+/// An index or a cached encoding expires after one to two such periods without use.
+const CACHE_IDLE: std::time::Duration = std::time::Duration::from_secs(300);
 
 /// The key of an object.
 pub fn key(resource: &Resource, namespace: &str, name: &str) -> String {
@@ -59,7 +70,31 @@ fn needs_converter(resource: &Resource, stored: &Stored) -> bool {
     webhook && stored.api_version() != resource.api_version()
 }
 
+/// Returns a stored object in the form that its strategy works on. It must need no conversion webhook.
+pub(crate) fn decode(resource: &Resource, stored: &Stored, version: Revision) -> Value {
+    let mut object = stored.value(version);
+    if !is_current(resource, stored) {
+        resource.strategy.load(&mut object);
+    } else if resource.is_custom() {
+        object.set_at(&["apiVersion"], Value::from(resource.api_version()));
+    }
+    object
+}
+
 impl Server {
+    /// Periodically frees the indexes and encodings that lists no longer use.
+    pub(crate) fn expire_caches(self: &Arc<Self>) {
+        let server = Arc::downgrade(self);
+        tokio::spawn(async move {
+            loop {
+                tokio::time::sleep(CACHE_IDLE).await;
+                let Some(server) = server.upgrade() else { return };
+                server.indexes.expire();
+                server.encodings.expire();
+            }
+        });
+    }
+
     /// The entry of a key, for a decision that need not see the newest write of another server: the store itself is
     /// asked only for what is not known here. (Upstream's informers, and what it does where they know nothing.)
     pub(crate) async fn known(&self, key: &str) -> Outcome<Option<Entry>> {
@@ -78,13 +113,7 @@ impl Server {
             }
             return Ok(object);
         }
-        let mut object = stored.value(version);
-        if !is_current(resource, stored) {
-            resource.strategy.load(&mut object);
-        } else if resource.is_custom() {
-            object.set_at(&["apiVersion"], Value::from(resource.api_version()));
-        }
-        Ok(object)
+        Ok(decode(resource, stored, version))
     }
 
     /// A stored object of another version, by way of the definition's webhook.

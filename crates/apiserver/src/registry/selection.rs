@@ -1,81 +1,124 @@
-//! Which objects of a collection a request is about.
+//! Label and field selectors, applied to stored objects.
 
 use super::Stored;
 use crate::answer::Outcome;
 use crate::catalogue::Resource;
 use crate::request::options::ListOptions;
-use object::Status;
-use object::selector::{Fields, Labels};
-use std::borrow::Cow;
+use compact_str::CompactString;
+use object::selector::{Condition, Requirement};
+use object::{Status, Value};
+use std::cell::OnceCell;
 
-/// What objects must match. Name and namespace are told from the key, labels from the head of the stored form; an
-/// object is read only for selectors of other fields.
+/// The selectors of a request.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
-    labels: Labels,
-    fields: Fields,
-    /// Whether a term is about something else than name and namespace.
-    reads: bool,
+    /// Labels come first, because they are cheaper to read than fields.
+    pub(super) terms: Vec<Term>,
+}
+
+/// One requirement of a selector.
+#[derive(Clone, Debug)]
+pub(super) struct Term {
+    pub attribute: Attribute,
+    pub requirement: Requirement,
+}
+
+/// A property that selectors can test.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Attribute {
+    Name,
+    Namespace,
+    Label(CompactString),
+    Field(CompactString),
 }
 
 impl Selection {
-    /// Checks that the resource knows the fields; 400 if not.
+    /// Fails with 400 if the resource does not support one of the fields.
     pub fn new(resource: &Resource, options: &ListOptions) -> Outcome<Self> {
-        let mut reads = false;
+        let label =
+            |r: &Requirement| Term { attribute: Attribute::Label(r.key.as_str().into()), requirement: r.clone() };
+        let mut terms: Vec<Term> = options.labels.requirements().iter().map(label).collect();
         for term in options.fields.terms() {
-            // Kinds without namespaces may not know of them.
-            let is_place = match term.field.as_str() {
-                "metadata.name" => true,
-                "metadata.namespace" => resource.namespaced,
-                _ => false,
+            let attribute = match term.field.as_str() {
+                "metadata.name" => Attribute::Name,
+                "metadata.namespace" => Attribute::Namespace,
+                field => Attribute::Field(field.into()),
             };
-            if !is_place {
+            if attribute != Attribute::Name && !(attribute == Attribute::Namespace && resource.namespaced) {
                 resource.strategy.knows_field(&term.field).map_err(Status::bad_request)?;
-                reads |= term.field != "metadata.namespace";
             }
+            let values = vec![term.value.clone()];
+            let condition = if term.equal { Condition::In(values) } else { Condition::NotIn(values) };
+            terms.push(Term { attribute, requirement: Requirement { key: term.field.clone(), condition } });
         }
-        Ok(Selection { labels: options.labels.clone(), fields: options.fields.clone(), reads })
+        Ok(Selection { terms })
     }
 
-    /// Whether it is everything.
+    /// Returns whether every object matches.
     pub fn is_all(&self) -> bool {
-        self.labels.is_empty() && self.fields.is_empty()
+        self.terms.is_empty()
     }
 
-    /// The one name that can match, if there is one.
+    /// Returns the only name that can match, if the selector fixes one.
     pub fn name(&self) -> Option<&str> {
-        self.fields.required("metadata.name")
+        let names = self.terms.iter().filter(|term| term.attribute == Attribute::Name);
+        names.filter_map(Term::values).flatten().map(String::as_str).next()
     }
 
-    /// Whether an object matches.
+    /// Returns whether an object matches.
     pub fn matches(&self, resource: &Resource, key: &str, stored: &Stored) -> bool {
-        if self.is_all() {
-            return true;
-        }
-        if !self.labels.is_empty() && !self.labels.matches(stored.labels().as_ref()) {
-            return false;
-        }
-        if self.fields.is_empty() {
-            return true;
-        }
-        let (namespace, name) = place(resource, key);
-        let object = self.reads.then(|| {
-            let mut object = stored.value(0);
-            if !super::is_current(resource, stored) {
-                resource.strategy.load(&mut object);
-            }
-            object
-        });
-        self.fields.matches(|field| match (field, &object) {
-            ("metadata.name", _) => Cow::Borrowed(name),
-            ("metadata.namespace", _) => Cow::Borrowed(namespace),
-            (field, Some(object)) => Cow::Owned(resource.strategy.field(object, field).into_owned()),
-            (_, None) => Cow::Borrowed(""),
-        })
+        let attributes = Attributes::new(resource, key, stored);
+        self.matches_with(|attribute| attributes.get(attribute))
+    }
+
+    /// Returns whether the object whose attributes `get` returns matches.
+    pub(crate) fn matches_with(&self, get: impl Fn(&Attribute) -> Option<CompactString>) -> bool {
+        self.terms.iter().all(|term| term.requirement.matches(get(&term.attribute).as_deref()))
     }
 }
 
-/// Namespace and name of the object at a key.
+impl Term {
+    /// Returns the values that match, if the term enumerates them.
+    pub fn values(&self) -> Option<&[String]> {
+        match &self.requirement.condition {
+            Condition::In(values) => Some(values),
+            _ => None,
+        }
+    }
+
+    /// Returns whether every matching object has the attribute. Only a label can be absent.
+    pub fn implies_presence(&self) -> bool {
+        !matches!(self.attribute, Attribute::Label(_)) || !self.requirement.matches(None)
+    }
+}
+
+/// Reads the attributes of one stored object. It parses the object at most once, and only for fields.
+pub(super) struct Attributes<'a> {
+    resource: &'a Resource,
+    key: &'a str,
+    stored: &'a Stored,
+    object: OnceCell<Value>,
+}
+
+impl<'a> Attributes<'a> {
+    pub fn new(resource: &'a Resource, key: &'a str, stored: &'a Stored) -> Self {
+        Attributes { resource, key, stored, object: OnceCell::new() }
+    }
+
+    pub fn get(&self, attribute: &Attribute) -> Option<CompactString> {
+        match attribute {
+            Attribute::Namespace => Some(place(self.resource, self.key).0.into()),
+            Attribute::Name => Some(place(self.resource, self.key).1.into()),
+            Attribute::Label(key) => self.stored.label(key),
+            Attribute::Field(field) => {
+                let object = self.object.get_or_init(|| super::decode(self.resource, self.stored, 0));
+                Some(self.resource.strategy.field(object, field).into())
+            }
+        }
+    }
+}
+
+/// Returns the namespace and name of the object at a key.
 pub fn place<'k>(resource: &Resource, key: &'k str) -> (&'k str, &'k str) {
     let rest = key.strip_prefix(resource.storage.prefix.as_str()).unwrap_or(key);
     if resource.namespaced { rest.split_once('/').unwrap_or(("", rest)) } else { ("", rest) }

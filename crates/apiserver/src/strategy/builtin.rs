@@ -221,6 +221,10 @@ impl Strategy for Builtin {
         (self.resource.ended)(object)
     }
 
+    fn is_ranked(&self) -> bool {
+        self.resource.plural == "flowschemas"
+    }
+
     fn rank(&self, object: &Value) -> i64 {
         (self.resource.rank)(object)
     }

@@ -197,6 +197,11 @@ pub trait Strategy: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether tables are sorted by [`Strategy::rank`].
+    fn is_ranked(&self) -> bool {
+        false
+    }
+
     /// What tables of many objects are sorted by, before their names; the object is in the form that is worked on.
     fn rank(&self, object: &Value) -> i64 {
         let _ = object;

@@ -1,5 +1,6 @@
 //! Tables: what `kubectl get` shows.
 
+pub(crate) mod ages;
 mod json_path;
 
 pub use json_path::JsonPath;
@@ -67,12 +68,19 @@ pub fn row(
         Include::Metadata => partial(sent, version),
         Include::Object => sent.clone(),
     };
-    let mut row = map! { "cells" => strategy.cells(worked, now), "object" => object };
+    let mut row = cells(strategy, worked, now);
+    row.insert("object", object);
+    Value::Object(row)
+}
+
+/// Returns a row without its object.
+pub(crate) fn cells(strategy: &dyn Strategy, worked: &Value, now: Timestamp) -> Map {
+    let mut row = map! { "cells" => strategy.cells(worked, now) };
     if let Some(kinds::Ended { reason, message }) = strategy.ended(worked) {
         let ended = map! { "type" => "Completed", "status" => "True", "reason" => reason, "message" => message };
         row.insert("conditions", vec![Value::Object(ended)]);
     }
-    Value::Object(row)
+    row
 }
 
 /// Only the metadata of an object; `version` is the version of `meta.k8s.io` that the client asks for.

@@ -176,6 +176,10 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER", default_value_t = 200, env = "STANCHION_MAX_MUTATING_REQUESTS_INFLIGHT")]
     max_mutating_requests_inflight: usize,
 
+    /// Maximum memory in MiB for caching the protobuf and table encodings of listed objects; 0 disables the cache
+    #[arg(long, value_name = "MIB", default_value_t = apiserver::settings::LIST_CACHE_MIB, env = "STANCHION_LIST_CACHE_SIZE")]
+    list_cache_size: usize,
+
     /// Time to keep serving after SIGTERM while /readyz fails, such as 10s; a second signal skips the delay
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = object::duration::go, env = "STANCHION_SHUTDOWN_DELAY_DURATION")]
     shutdown_delay_duration: std::time::Duration,
@@ -331,6 +335,7 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
     settings.admission = admission;
     settings.apis = runtime_config::parse(&args.features.runtime_config)?;
     settings.front_proxy = args.front_proxy.read()?;
+    settings.list_cache_bytes = Some(args.list_cache_size.saturating_mul(1 << 20));
     settings.event_ttl = Some(args.event_ttl);
     Ok((plugins, settings))
 }

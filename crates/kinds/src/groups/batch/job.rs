@@ -73,7 +73,8 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     let time = |key: &str| status.text(key).parse::<Timestamp>().ok();
     let duration = match (time("startTime"), time("completionTime")) {
         (None, _) => String::new(),
-        (Some(start), end) => table::human(end.unwrap_or(now).as_second() - start.as_second()),
+        (Some(start), Some(end)) => table::human(end.as_second() - start.as_second()),
+        (Some(start), None) => table::elapsed(start, now),
     };
     let is =
         |kind: &str| status.list("conditions").iter().any(|c| c.text("type") == kind && c.text("status") == "True");
