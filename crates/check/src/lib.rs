@@ -7,6 +7,7 @@ mod assumptions;
 mod breaking;
 mod finding;
 pub mod input;
+mod node_ports;
 mod parallel;
 mod platform;
 pub mod report;

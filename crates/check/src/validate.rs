@@ -4,7 +4,7 @@ use crate::finding::{Diagnostic, Finding, Outcome, Severity};
 use crate::input::{Input, is_crd, type_of};
 use crate::sandbox::{Mode, Sandbox, StartError, Verdict};
 use crate::upgrade::{self, Identity};
-use crate::{assumptions, breaking, parallel, platform, unserved};
+use crate::{assumptions, breaking, node_ports, parallel, platform, unserved};
 use object::Value;
 use std::collections::{HashMap, HashSet};
 
@@ -109,6 +109,7 @@ impl<'a> Run<'a> {
         if old.is_empty() {
             return;
         }
+        let mut ports = node_ports::Unused::new(old.iter().chain(objects).copied());
         for stage in [Stage::Crd, Stage::Cluster, Stage::Configuration, Stage::Independent] {
             let current: Vec<_> = objects.iter().copied().filter(|object| self.stage(object) == stage).collect();
             let retained: HashSet<_> = current.iter().filter_map(|new| upgrade::identity(self.sandbox, new)).collect();
@@ -117,7 +118,11 @@ impl<'a> Run<'a> {
                 let is_needed =
                     |identity: &Identity| retained.contains(identity) || stage == Stage::Crd && is_crd(object);
                 if let Some(identity) = identity.filter(is_needed) {
-                    let stored = self.store(object).error().map_or(Ok(object), |error| Err(error.message.clone()));
+                    let verdict = match ports.assign(object).zip(self.sandbox.resource(object)) {
+                        Some((service, resource)) => self.sandbox.create(&resource, &service, Mode::Store),
+                        None => self.store(object),
+                    };
+                    let stored = verdict.error().map_or(Ok(object), |error| Err(error.message.clone()));
                     self.previous.insert(identity, stored);
                 }
             }

@@ -195,3 +195,19 @@ fn an_empty_select_policy_is_rejected_instead_of_defaulted() {
     let spec = "maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: a}, behavior: {scaleUp: {selectPolicy: ''}}";
     expect(check(&[&format!("{head}\nspec: {{{spec}}}")]), &["selectPolicy: Unsupported value: \"\""]);
 }
+
+#[test]
+fn allocated_node_ports_of_the_previous_release_avoid_specified_ones() {
+    let service = |name: &str, base: Option<u32>| {
+        let port = |n| format!("{{name: p{n}, port: {n}, nodePort: {}}}", base.map_or(0, |base| base + n));
+        let ports = (1..=200).map(port).collect::<Vec<_>>().join(", ");
+        format!("apiVersion: v1\nkind: Service\nmetadata: {{name: {name}}}\nspec: {{type: NodePort, ports: [{ports}]}}")
+    };
+    let (allocated, specified) = (service("a", None), service("b", Some(32_500)));
+    expect(upgrade(&[&allocated], &[&allocated, &specified]), &[]);
+}
+
+#[test]
+fn documents_separated_by_carriage_returns_name_the_cause() {
+    expect(check(&["a: 1\r---\rb: 2\r"]), &["convert the line endings"]);
+}

@@ -120,7 +120,10 @@ fn sections(text: &str) -> Result<Vec<(Section<'_>, Document)>, String> {
         let mut reader = Reader::new(section.text, section.line);
         (reader.aliased, reader.anchored) = used;
         let value = reader.document()?;
-        reader.events.expect_end()?;
+        reader.events.expect_end().map_err(|error| match section.text.contains("\r---") {
+            true => format!("{error}: kubectl ignores a document after a lone CR; convert the line endings to LF"),
+            false => error,
+        })?;
         used = (reader.aliased, reader.anchored);
         if !value.is_null() {
             out.push((section, Document { value, line: reader.first_line, repeated: reader.repeated }));
