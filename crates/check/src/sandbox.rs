@@ -8,6 +8,7 @@ use apiserver::admission::policies::{MutatingPolicies, Policies};
 use apiserver::auth::UserInfo;
 use apiserver::catalogue::{Catalogue, Resource};
 use apiserver::conversion::Converter;
+use apiserver::request::VerdictOnly;
 use http::{Method, header};
 use http_body_util::BodyExt;
 use object::{Value, json};
@@ -147,7 +148,7 @@ impl Sandbox {
             let message = format!("Request entity too large: limit is {}", apiserver::http::MAX_BODY);
             return Diagnostic::new(Severity::Error, "", message).into();
         }
-        let request = http::Request::builder().method(method).uri(format!("{path}{query}"));
+        let request = http::Request::builder().method(method).uri(format!("{path}{query}")).extension(VerdictOnly);
         let request = match request.header(header::CONTENT_TYPE, media_type).body(body) {
             Ok(request) => request,
             Err(error) => return Diagnostic::new(Severity::Error, "metadata", format!("invalid name: {error}")).into(),

@@ -7,13 +7,13 @@ use super::size;
 use super::write;
 use crate::admission::plugins::{self, Charge};
 use crate::allocation::Allocation;
-use crate::answer::{Outcome, Response};
+use crate::answer::{self, Outcome, Response};
 use crate::controllers::definitions::Naming;
 use crate::generated::{random_suffix, time, uid};
 use crate::ownership::restore_invalid_entries;
 use crate::registry::{self, Stored};
-use crate::request::deadline;
 use crate::request::options::{self, WriteOptions, parse_unsigned};
+use crate::request::{VerdictOnly, deadline};
 use crate::strategy::{Part, Writer};
 use object::{Status, Value};
 use store::{Expect, WriteError};
@@ -30,7 +30,14 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     write::match_namespace(request, &mut object)?;
     write::drop_repeated_owners(request, &mut object, "");
     let shown = store_new(request, object, &options, true).await?;
+    if is_verdict_only(request, &options) {
+        return Ok(answer::json_bytes(201, ""));
+    }
     present::object(request, 201, &shown).await
+}
+
+fn is_verdict_only(request: &Request<'_>, options: &WriteOptions) -> bool {
+    options.dry_run && request.parts.extensions.get::<VerdictOnly>().is_some()
 }
 
 /// Stores an object that was sent to be created. `owns` is whether ownership is still to be worked out.
@@ -53,6 +60,11 @@ pub(crate) async fn store_new(
         for key in ["deletionTimestamp", "deletionGracePeriodSeconds"] {
             object.remove_at(&["metadata", key]);
         }
+    }
+    let is_ownership_unseen = is_verdict_only(request, options)
+        && !request.server.options.admission.concerns(&resource)
+        && object.at(&["metadata", "managedFields"]).is_none();
+    if owns && !is_ownership_unseen {
         let manager = request.manager(&options.field_manager);
         let sent = write::sent(request, &object);
         let mut owned = resource.strategy.ownership().created(sent, &manager, request.now.as_second());
@@ -122,7 +134,7 @@ async fn store_named(
     let Named { options, owns, version, prefix, option_values } = named;
     let (generates, admits) = (prefix.is_some(), server.options.admission.concerns(&resource));
     let mut allocation = Allocation::default();
-    let bare = Allocation::concerns(&resource).then(|| object.clone());
+    let bare = (Allocation::concerns(&resource) && !options.dry_run).then(|| object.clone());
     let mut allocates = true;
     for attempt in 1.. {
         if let Some(prefix) = prefix.as_ref().filter(|_| attempt > 1) {
@@ -136,6 +148,10 @@ async fn store_named(
         }
         if std::mem::take(&mut allocates) {
             allocation.complete(&write::writing(request, None, options.dry_run), &mut object).await?;
+            if options.dry_run {
+                // Nothing is reserved, so other Services need not wait.
+                allocation = Allocation::default();
+            }
         }
         if attempt == 1 {
             let mut warnings = Vec::new();
@@ -162,7 +178,10 @@ async fn store_named(
         let key = registry::key(&resource, object.namespace(), &name);
         let is_needed_still = generates || Naming::concerns(&resource);
         let saved = if is_needed_still { object.clone() } else { std::mem::take(&mut object) };
-        let stored = server.save(&resource, saved).await?;
+        let stored = match is_verdict_only(request, options) {
+            true => Stored::new(&Value::Null, 0),
+            false => server.save(&resource, saved).await?,
+        };
         if options.dry_run {
             let there = server.store.get(&key, None).await.map_err(registry::read_failure)?;
             return match there {
