@@ -214,3 +214,16 @@ async fn small_kinds_follow_their_registries() {
     let wanted = r#"TokenRequest.authentication.k8s.io "s" is invalid: metadata.name: Invalid value: "t": must match the service account name if specified"#;
     assert_eq!((code, why.as_str()), (422, wanted));
 }
+
+#[tokio::test]
+async fn every_selectable_field_finds_its_pod() {
+    let (fixture, pods) = (Fixture::new(apiserver::Options::default()).await, "/api/v1/namespaces/default/pods");
+    let spec =
+        r#"{"nodeName":"n","hostNetwork":true,"serviceAccountName":"a","containers":[{"name":"c","image":"i"}]}"#;
+    let pod = fixture.make(pods, &format!(r#"{{"metadata":{{"name":"p"}},"spec":{spec}}}"#)).await;
+    for field in kinds::find("", "v1", "pods").unwrap().0.selectable {
+        let path = format!("{pods}?fieldSelector={}%3D{}", field.name, (field.value)(&pod));
+        let (_, list) = fixture.send("GET", &path, "").await;
+        assert_eq!(list.get("items").unwrap().as_array().unwrap().len(), 1, "{path}");
+    }
+}

@@ -300,7 +300,12 @@ fn uid_mismatch(request: &Request<'_>, key: &str, wanted: &str, found: &str) -> 
 /// Works out who owns what after the change.
 fn own(request: &Request<'_>, change: &Change<'_>, live: &Value, object: &mut Value) {
     if change.owns {
-        let (live, new) = (as_sent(request, live), sent(request, object));
+        // The entries are about to be replaced, so they are moved instead of copied.
+        let entries = object.remove_at(&["metadata", "managedFields"]);
+        let (live, mut new) = (as_sent(request, live), sent(request, object));
+        if let Some(entries) = entries {
+            new.metadata_mut().insert("managedFields", entries);
+        }
         let manager = request.manager(&change.options.field_manager);
         let now = request.now.as_second();
         let mut owned = request.resource.strategy.ownership().updated(
@@ -351,10 +356,10 @@ async fn admit(request: &mut Request<'_>, change: &Change<'_>, live: &Value, obj
 }
 
 /// What admission sees of an object.
-fn seen(request: &Request<'_>, change: &Change<'_>, object: &Value) -> Value {
-    let sent = sent(request, object);
+fn seen<'o>(request: &Request<'_>, change: &Change<'_>, object: &'o Value) -> Cow<'o, Value> {
+    let sent = as_sent(request, object);
     match change.scale {
-        Some(view) => view.of(&sent),
+        Some(view) => Cow::Owned(view.of(&sent)),
         None => sent,
     }
 }

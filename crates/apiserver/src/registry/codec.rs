@@ -269,6 +269,13 @@ impl Stored {
         (!span.is_empty()).then(|| parse_map(span))
     }
 
+    /// Returns the value at a path without parsing the rest.
+    pub(crate) fn at(&self, path: &[&str]) -> Option<Value> {
+        // Keys are sorted, and the metadata is often half of the object.
+        let start = if *path.first()? > "metadata" { self.metadata.1 } else { HEAD };
+        super::scan::at(self.raw.get(start..)?, path)
+    }
+
     /// Returns one label without reading the others.
     pub(crate) fn label(&self, key: &str) -> Option<CompactString> {
         match super::scan::members(self.span(self.labels), &[key]).remove(key)? {

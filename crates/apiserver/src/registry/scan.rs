@@ -26,6 +26,24 @@ pub(super) fn members(text: &[u8], wanted: &[&str]) -> Map {
     out.into_iter().collect()
 }
 
+/// Returns the value at `path`. The text starts at the brace or comma before a member of an object.
+pub(super) fn at(mut text: &[u8], path: &[&str]) -> Option<object::Value> {
+    for key in path {
+        let mut wanted = String::new();
+        json::write_string(&mut wanted, key);
+        loop {
+            let [b'{' | b',', b'"', ..] = text else { return None };
+            let (name, value) = text.split_at_checked(string_end(text, 1) + "\":".len())?;
+            if name[1..name.len() - 1] == *wanted.as_bytes() {
+                text = value;
+                break;
+            }
+            text = value.get(skip(value, 0)..)?;
+        }
+    }
+    json::parse(text.get(..skip(text, 0))?).ok()
+}
+
 /// The value of the last member, if that is of this name and a string without escapes.
 pub(super) fn last_string<'t>(text: &'t [u8], name: &str) -> Option<&'t str> {
     let inside = text.strip_suffix(b"\"}")?;
@@ -75,6 +93,15 @@ fn string_end(text: &[u8], start: usize) -> usize {
 mod tests {
     use super::*;
     use object::Value;
+
+    #[test]
+    fn a_path_is_found_as_in_the_parsed_object() {
+        let object = json::parse(br#"{"a":{"<":true,"b":["c",{"c":1}],"d":"\"e\":"},"c":{},"e":{"c":-2}}"#).unwrap();
+        for path in ["a.<", "a.b", "a.b.c", "a.c", "a.d", "a.d.e", "a.e", "c.e", "e.c", "e.c.c", "z"] {
+            let path: Vec<&str> = path.split('.').collect();
+            assert_eq!(at(&json::to_vec(&object), &path).as_ref(), object.at(&path), "{path:?}");
+        }
+    }
 
     #[test]
     fn only_what_is_wanted_is_read() {

@@ -111,8 +111,16 @@ impl<'a> Attributes<'a> {
             Attribute::Name => Some(place(self.resource, self.key).1.into()),
             Attribute::Label(key) => self.stored.label(key),
             Attribute::Field(field) => {
-                let object = self.object.get_or_init(|| super::decode(self.resource, self.stored, 0));
-                Some(self.resource.strategy.field(object, field).into())
+                let (strategy, mut excerpt) = (&self.resource.strategy, Value::Null);
+                let object = match strategy.field_path(field).filter(|_| super::is_current(self.resource, self.stored))
+                {
+                    Some(path) => {
+                        excerpt.set_at(&path, self.stored.at(&path).unwrap_or_default());
+                        &excerpt
+                    }
+                    None => self.object.get_or_init(|| super::decode(self.resource, self.stored, 0)),
+                };
+                Some(strategy.field(object, field).into())
             }
         }
     }

@@ -200,6 +200,11 @@ impl Strategy for Builtin {
         Cow::Owned(known.map(|f| (f.value)(object)).unwrap_or_default())
     }
 
+    fn field_path<'a>(&'a self, field: &'a str) -> Option<Vec<&'a str>> {
+        // `spec.host` is an alias, as are several fields of other kinds.
+        (self.resource.plural == "pods" && field != "spec.host").then(|| field.split('.').collect())
+    }
+
     fn columns(&self) -> Vec<Column> {
         let described = self.resource.columns.iter().zip(self.resource.column_descriptions());
         described

@@ -181,6 +181,12 @@ impl Strategy for Custom {
         }
     }
 
+    fn field_path<'a>(&'a self, field: &'a str) -> Option<Vec<&'a str>> {
+        // The stored apiVersion can differ from the served one.
+        let (_, path) = self.made().selectable.iter().find(|(name, _)| name == field && name != "apiVersion")?;
+        Some(path.iter().map(String::as_str).collect())
+    }
+
     fn columns(&self) -> Vec<Column> {
         self.made().columns.iter().map(|(column, _)| column.clone()).collect()
     }

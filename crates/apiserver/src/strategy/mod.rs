@@ -185,6 +185,13 @@ pub trait Strategy: Send + Sync + 'static {
     /// The text of such a field of an object in the stored form for built-in kinds, in the sent form for others.
     fn field<'o>(&self, object: &'o Value, field: &str) -> Cow<'o, str>;
 
+    /// Returns the only path that [`Strategy::field`] reads for a field, if that is known, so that the rest of the object
+    /// need not be parsed.
+    fn field_path<'a>(&'a self, field: &'a str) -> Option<Vec<&'a str>> {
+        let _ = field;
+        None
+    }
+
     /// The columns of tables.
     fn columns(&self) -> Vec<Column>;
 

@@ -2,6 +2,7 @@
 
 use super::{Asked, Plugin};
 use crate::answer::Outcome;
+use crate::registry::{self, Stored};
 use kinds::admission::additions;
 use kinds::read::{Read, list_mut};
 use object::{Value, map};
@@ -42,8 +43,10 @@ pub(super) async fn prioritise(asked: Asked<'_>, pod: &mut Value) -> Outcome<()>
 
 /// The class of pods that name none: of those marked so, the one of the lowest value.
 async fn default_class(asked: Asked<'_>) -> Outcome<Option<Value>> {
-    let classes = asked.list(CLASSES)?.into_iter();
-    let defaults = classes.filter(|c| c.get("globalDefault").and_then(Value::as_bool) == Some(true));
+    let page = asked.server.store.replica().list(&store::Range::prefix(CLASSES), &store::ListOptions::default());
+    let classes = page.map_err(registry::read_failure)?.entries.into_iter().filter_map(|e| Stored::read(e.value));
+    // This runs for every Pod, so it parses only the default classes.
+    let defaults = classes.filter(|c| c.at(&["globalDefault"]) == Some(Value::Bool(true))).map(|c| c.value(0));
     Ok(defaults.min_by_key(|c| c.get("value").and_then(Value::as_int).unwrap_or(0)))
 }
 
