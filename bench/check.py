@@ -67,7 +67,7 @@ def write_schemas(stanchion: str, directory: Path) -> None:
             get = ["kubectl", "--kubeconfig", str(directory / "admin.kubeconfig"), "get", "--raw", "/openapi/v2"]
             definitions = json.loads(subprocess.check_output(get))["definitions"]
         finally:
-            server.terminate()
+            server.kill()
 
     def inline(schema: dict) -> dict:
         name = schema.get("$ref", "").rpartition("/")[2]
@@ -107,7 +107,7 @@ def main() -> None:
             tools["kubeconform"] = [args.kubeconform, "-strict", "-schema-location", work + "/{{.ResourceKind}}.json"]
         if args.kubectl_validate:
             # Its schemas for this version are embedded; the empty kubeconfig keeps it off any cluster.
-            tools["kubectl-validate"] = ["env", "KUBECONFIG=/dev/null", args.kubectl_validate, "--version", "1.30"]
+            tools["kubectl-validate"] = ["env", "KUBECONFIG=/dev/null", args.kubectl_validate, "--version", "1.33"]
         for count in args.counts:
             directory = Path(work, str(count))
             write_manifests(directory, count)

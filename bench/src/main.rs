@@ -1,4 +1,4 @@
-//! Load on a running server over real TLS. Starts a server of its own (durable, on a free port) unless told of another.
+//! Measures server-side apply, CEL rules and watch latency on a temporary server. `compare` measures the common requests.
 //!
 //! `cargo run --release -p bench -- --help`
 
@@ -10,7 +10,6 @@ mod watch;
 use bench::report;
 use clap::{Parser, ValueEnum};
 use compat::server::Server;
-use load::{Fleet, Plan};
 use objects::{Subject, Way};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -42,24 +41,12 @@ struct Args {
 /// A measurement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum What {
-    /// Time to be ready and memory when idle
-    Start,
-    /// Durable creates of 1 KB ConfigMaps
-    Create,
-    /// Reads of one ConfigMap
-    Get,
-    /// Updates of ConfigMaps
-    Update,
     /// Server-side applies against updates: a Deployment of 5 KB, lists of 10, 100 and 1,000 keyed items
     Apply,
     /// Updates of a custom object of 10 KB that 20 rules look at
     Rules,
-    /// Lists of 500 and of 10,000 objects
-    List,
     /// 1,000 watchers of one kind
     Watch,
-    /// Memory with 100,000 objects of 2 KB
-    Memory,
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -74,33 +61,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 async fn measure(args: Args) -> Result<(), Box<dyn std::error::Error>> {
     let period = Duration::from_secs(args.seconds);
     for what in &args.what {
-        let began = std::time::Instant::now();
         let server = if args.in_memory {
             Server::start(&args.program, &[])?
         } else {
             Server::start_durable(&args.program, &[])?
         };
-        let ready = began.elapsed();
-        let fleet = Fleet::new(&server.target, args.connections);
         let process = server.id();
         match what {
-            What::Start => {
-                println!("ready after {:.0} ms with certificates to be made", ready.as_secs_f64() * 1e3);
-                tokio::time::sleep(Duration::from_secs(2)).await;
-                println!("idle: {} MB resident", report::resident(process)? / 1_000_000);
-            }
-            What::Create => {
-                metered(process, fleet.run("create 1 KB ConfigMaps", period, Plan::Create { size: 1000 })).await?
-            }
-            What::Get => {
-                fleet.fill(1000, 1000).await?;
-                metered(process, fleet.run("get a ConfigMap", period, Plan::Get { count: 1000 })).await?;
-            }
-            What::Update => {
-                fleet.fill(1000, 1000).await?;
-                metered(process, fleet.run("update ConfigMaps", period, Plan::Update { count: 1000, size: 1000 }))
-                    .await?;
-            }
             What::Apply => {
                 for subject in [Subject::Deployment, Subject::List(10), Subject::List(100), Subject::List(1000)] {
                     for way in [Way::Apply, Way::Update] {
@@ -112,17 +79,7 @@ async fn measure(args: Args) -> Result<(), Box<dyn std::error::Error>> {
                 metered(process, objects::run(&server.target, args.connections, period, Subject::Ruled, Way::Update))
                     .await?;
             }
-            What::List => {
-                fleet.fill(10_000, 1000).await?;
-                metered(process, fleet.run("list 500 of 10,000", period, Plan::List { limit: 500 })).await?;
-                let one = Fleet::new(&server.target, 1);
-                metered(process, one.run("list 10,000", period, Plan::List { limit: 0 })).await?;
-            }
             What::Watch => metered(process, watch::fan_out(&server.target, 1000, 1000, period)).await?,
-            What::Memory => {
-                fleet.fill(100_000, 2000).await?;
-                println!("100,000 objects of 2 KB: {} MB resident", report::resident(process)? / 1_000_000);
-            }
         }
     }
     Ok(())

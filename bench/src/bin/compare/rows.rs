@@ -1,0 +1,182 @@
+//! The requests that are compared.
+
+use crate::cluster::Cluster;
+use crate::connection::{Connection, Protocol};
+use crate::fixtures::*;
+use crate::{Figure, Result, load};
+use compat::client::Request;
+use http_body_util::BodyExt;
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+const PODS: &str = "/api/v1/namespaces/read/pods";
+const MAPS: &str = "/api/v1/namespaces/read/configmaps";
+const ROUTES: &str = "/apis/example.com/v1/namespaces/read/routes";
+
+/// The connections for lists, and for all other requests.
+const FEW: (usize, Protocol) = (4, Protocol::Http1);
+const MANY: (usize, Protocol) = (16, Protocol::Http1);
+
+struct Run<'a> {
+    cluster: &'a Cluster,
+    only: &'a [String],
+    period: Duration,
+    figures: Vec<Figure>,
+}
+
+/// Returns the CPU time of each request in microseconds.
+pub async fn measure(cluster: &Cluster, only: &[String], period: Duration) -> Result<Vec<Figure>> {
+    let token = install(cluster).await?;
+    let mut run = Run { cluster, only, period, figures: Vec::new() };
+    run.reads().await?;
+    run.service_account(&token).await?;
+    run.watchers().await?;
+    run.writes().await?;
+    Ok(run.figures)
+}
+
+impl Run<'_> {
+    async fn reads(&mut self) -> Result<()> {
+        // resourceVersion=0 is what informers send, and kube-apiserver's fastest path.
+        let cached = |path: &str, selector: &str| format!("{path}?resourceVersion=0&{selector}");
+        for (name, clients, path, accept) in [
+            ("Get ConfigMap", MANY, format!("{MAPS}/m1"), JSON),
+            ("Get Pod, protobuf", MANY, format!("{PODS}/p1"), PROTOBUF),
+            ("List 500 ConfigMaps", FEW, MAPS.into(), JSON),
+            ("List 500 Pods", FEW, PODS.into(), JSON),
+            ("List 500 Pods, protobuf", FEW, cached(PODS, ""), PROTOBUF),
+            ("List 500 Pods, protobuf metadata", FEW, cached(PODS, ""), METADATA),
+            ("List 500 Pods, table", FEW, PODS.into(), TABLE),
+            ("List 500 Pods, YAML", FEW, PODS.into(), YAML),
+            ("List 5 of 500 Pods by label", FEW, cached(PODS, "labelSelector=app%3Da7"), JSON),
+            ("List 5 of 500 Pods by node", FEW, cached(PODS, "fieldSelector=spec.nodeName%3Dn7"), JSON),
+            ("List 0 of 500 Pods by node", FEW, cached(PODS, "fieldSelector=spec.nodeName%3Dnone"), JSON),
+            ("List 500 custom resources", FEW, ROUTES.into(), JSON),
+            ("List 500 custom resources, other version", FEW, ROUTES.replace("v1", "v1beta1"), JSON),
+            ("List 5 of 500 custom resources by field", FEW, cached(ROUTES, "fieldSelector=spec.gateway%3Dg7"), JSON),
+        ] {
+            self.request(name, clients, &|_| get(&path, accept)).await?;
+        }
+        let first_page = get(&format!("{PODS}?limit=100"), PROTOBUF);
+        let paged = async |connection: &mut Connection, _| load::all_pages(connection, &first_page).await;
+        self.row("List 500 Pods in 5 pages, protobuf", FEW, paged).await?;
+        for (name, list) in [
+            ("Patch 5 Pods, then list 500, protobuf", get(&cached(PODS, ""), PROTOBUF)),
+            ("Patch 5 Pods, then list by node", get(&cached(PODS, "fieldSelector=spec.nodeName%3Dn7"), JSON)),
+        ] {
+            self.row(name, FEW, async |connection, round| {
+                for n in 5 * round..5 * round + 5 {
+                    connection.drain(&patch_status("read", n % 500, &format!("{n} {name}"))).await?;
+                }
+                connection.drain(&list).await.map(drop)
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
+    async fn service_account(&mut self, token: &str) -> Result<()> {
+        let authorized = |mut request: Request| {
+            request.headers.retain(|(name, _)| name != "Authorization");
+            request.header("Authorization", &format!("Bearer {token}"))
+        };
+        let (few, many) = ((FEW.0, Protocol::Http2), (MANY.0, Protocol::Http2));
+        let (one, all) = (format!("{PODS}/p1"), format!("{PODS}?resourceVersion=0"));
+        self.request("ServiceAccount, HTTP/2: get Pod", many, &|_| authorized(get(&one, PROTOBUF))).await?;
+        self.request("ServiceAccount, HTTP/2: list 500 Pods", few, &|_| authorized(get(&all, PROTOBUF))).await?;
+        let patch = |n: usize| authorized(patch_status("read", n % 500, &format!("account {n}")));
+        self.request("ServiceAccount, HTTP/2: patch Pod status", many, &patch).await
+    }
+
+    async fn watchers(&mut self) -> Result<()> {
+        const NAME: &str = "Patch Pod status, 1,000 watchers by node";
+        const NODES: usize = 1000;
+        if !self.wants(NAME) {
+            return Ok(());
+        }
+        load::fill(self.cluster, 0..NODES, |n| create("watch", &pod(n, NODES + n))).await?;
+        let (received, mut watchers) = (Arc::new(AtomicUsize::new(0)), tokio::task::JoinSet::new());
+        for node in NODES..2 * NODES {
+            let mut connection = Connection::open(&self.cluster.target, Protocol::Http2).await?;
+            let path = format!("/api/v1/pods?watch=true&resourceVersion=0&fieldSelector=spec.nodeName%3Dn{node}");
+            let (mut body, received) = (connection.send(&get(&path, PROTOBUF)).await?, received.clone());
+            watchers.spawn(async move {
+                let (_connection, mut unread) = (connection, Vec::new());
+                while let Some(Ok(frame)) = body.frame().await {
+                    unread.extend_from_slice(&frame.into_data().unwrap_or_default());
+                    while let Some(size) = unread.first_chunk().map(|size| 4 + u32::from_be_bytes(*size) as usize)
+                        && size <= unread.len()
+                    {
+                        unread.drain(..size);
+                        received.fetch_add(1, Ordering::Relaxed);
+                    }
+                }
+            });
+        }
+        let expected = Cell::new(NODES);
+        let patch = |n: usize| {
+            expected.set(expected.get() + 1);
+            patch_status("watch", n % NODES, &n.to_string())
+        };
+        self.request(NAME, MANY, &patch).await?;
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while received.load(Ordering::Relaxed) != expected.get() {
+            if Instant::now() > deadline {
+                return Err(format!("the watchers received {received:?} of {} events", expected.get()).into());
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        Ok(())
+    }
+
+    async fn writes(&mut self) -> Result<()> {
+        const OBJECTS: usize = 64;
+        let existing = |n: usize| deployment(&format!("d{}", n % OBJECTS), n);
+        let new = |n: usize| deployment(&format!("d{n}"), n);
+        load::fill(self.cluster, 0..OBJECTS, |n| create("read", &existing(n))).await?;
+        let rows: [(&str, &dyn Fn(usize) -> Request); 9] = [
+            ("Patch Pod status", &|n| patch_status("read", n % 500, &n.to_string())),
+            ("Update Deployment, protobuf", &|n| write_protobuf("PUT", "read", &existing(OBJECTS + n))),
+            ("Apply Deployment", &|n| apply("write", &existing(n))),
+            ("Apply custom resource with CEL rules", &|n| apply("write", &route(n % OBJECTS, n))),
+            ("Create custom resource with CEL rules", &|n| create("write", &route(OBJECTS + n, 0))),
+            ("Create Pod, protobuf", &|n| write_protobuf("POST", "write", &pod(n, 0))),
+            ("Create Deployment, mutating webhook", &|n| create("webhook", &new(n))),
+            ("Create Deployment, ValidatingAdmissionPolicy", &|n| create("policy", &new(n))),
+            ("Create ConfigMap", &|n| create("write", &config_map(n))),
+        ];
+        for (name, request) in rows {
+            self.request(name, MANY, request).await?;
+        }
+        Ok(())
+    }
+
+    async fn request(
+        &mut self,
+        name: &str,
+        clients: (usize, Protocol),
+        request: &dyn Fn(usize) -> Request,
+    ) -> Result<()> {
+        self.row(name, clients, async |connection, number| connection.drain(&request(number)).await.map(drop)).await
+    }
+
+    async fn row(
+        &mut self,
+        name: &str,
+        clients: (usize, Protocol),
+        operation: impl AsyncFn(&mut Connection, usize) -> Result<()>,
+    ) -> Result<()> {
+        if self.wants(name) {
+            let cost = load::cost(self.cluster, clients, self.period, operation).await?;
+            eprintln!("{name}: {cost:.0} µs");
+            self.figures.push((name.to_owned(), cost));
+        }
+        Ok(())
+    }
+
+    fn wants(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|part| name.contains(part))
+    }
+}
