@@ -217,7 +217,7 @@ async fn small_kinds_follow_their_registries() {
 
 #[tokio::test]
 async fn every_selectable_field_finds_its_pod() {
-    let (fixture, pods) = (Fixture::new(apiserver::Options::default()).await, "/api/v1/namespaces/default/pods");
+    let (fixture, pods) = (Fixture::new(Options::default()).await, "/api/v1/namespaces/default/pods");
     let spec =
         r#"{"nodeName":"n","hostNetwork":true,"serviceAccountName":"a","containers":[{"name":"c","image":"i"}]}"#;
     let pod = fixture.make(pods, &format!(r#"{{"metadata":{{"name":"p"}},"spec":{spec}}}"#)).await;

@@ -222,7 +222,8 @@ fn decode(request: &mut Request<'_>, patched: Patched, ty: Type, validation: Fie
             return Err(invalid_patch(quoted(&value), &why));
         }
     }
-    let document = value.clone();
+    // Errors quote a strategic merge patch itself.
+    let document = if shown.is_some() { Value::Null } else { value.clone() };
     let strategy = &request.resource.strategy;
     let received = match shown {
         Some(_) => strategy.receive_unstructured(&mut value).map(|unknown| (value, unknown)),
