@@ -171,13 +171,14 @@ pub(super) fn split_head(head: &[u8]) -> Option<([u8; 4], u32)> {
 pub(super) fn intact_body(bytes: &[u8]) -> Option<&[u8]> {
     let (length, crc) = split_head(bytes)?;
     let body = bytes.get(FRAME_HEAD as usize..)?.get(..u32::from_le_bytes(length) as usize)?;
-    // Checking the kind first avoids most checksums during a search.
-    ((COMMIT..=CLOSED).contains(body.first()?) && checksum(length, body) == crc).then_some(body)
+    (checksum(length, body) == crc).then_some(body)
 }
 
 /// Returns the offset of the first intact frame.
 pub(super) fn find(bytes: &[u8]) -> Option<usize> {
-    (0..bytes.len()).find(|at| intact_body(&bytes[*at..]).is_some())
+    // Checking the kind first avoids most checksums.
+    let has_kind = |at: &usize| matches!(bytes.get(at + FRAME_HEAD as usize), Some(COMMIT..=CLOSED));
+    (0..bytes.len()).filter(has_kind).find(|at| intact_body(&bytes[*at..]).is_some())
 }
 
 fn begin(frame: &mut Vec<u8>, kind: u8) {

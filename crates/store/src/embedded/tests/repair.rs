@@ -109,3 +109,13 @@ async fn the_dropped_end_of_the_log_is_kept() {
     assert_eq!(keys(&open(&dir).unwrap()).await.len(), 5);
     assert_eq!(fs::read(file(&dir, "dropped")).unwrap(), b"unreadable end");
 }
+
+#[tokio::test]
+async fn a_last_record_of_an_unknown_kind_fails_verification_as_it_fails_the_start() {
+    let dir = filled(1).await;
+    let (log, length, body) = (file(&dir, "log"), 1_u32.to_le_bytes(), [0x7f]);
+    let checksum = crate::embedded::frame::checksum(length, &body).to_le_bytes();
+    fs::write(&log, [&fs::read(&log).unwrap()[..], &length, &checksum, &body].concat()).unwrap();
+    assert!(inspected(&dir).damage().is_some());
+    assert!(open(&dir).is_err());
+}
