@@ -199,8 +199,8 @@ pub fn format(t: &ZonedDateTime, layout: &str) -> String {
             }
             Part::Fraction { digits, trim, sign } => {
                 let all = format!("{:09}", t.subsec_nanosecond());
-                let cut = if digits <= 9 { all[..digits].to_owned() } else { format!("{all:0<digits$}") };
-                let cut = if trim { cut.trim_end_matches('0') } else { &cut };
+                let cut = &all[..digits.min(9)];
+                let cut = if trim { cut.trim_end_matches('0') } else { cut };
                 if cut.is_empty() { Ok(()) } else { write!(out, "{sign}{cut}") }
             }
         };

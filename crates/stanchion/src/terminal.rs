@@ -110,7 +110,8 @@ pub fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = head.iter().map(|cell| cell.chars().count()).collect();
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.chars().count());
+            // A longer cell overflows its column. The formatter panics at a width above 65,535.
+            *width = (*width).max(cell.chars().count().min(1000));
         }
     }
     let line = |cells: &mut dyn Iterator<Item = &str>| {
@@ -245,6 +246,12 @@ pub fn print(text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_very_long_cell_is_printed_whole() {
+        let long = "x".repeat(70_000);
+        assert!(table(&["A", "B"], &[vec![long.clone(), "b".into()]]).ends_with(&format!("{long}   b\n")));
+    }
 
     #[test]
     fn names_are_such_as_kubectl_takes() {

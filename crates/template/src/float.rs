@@ -2,6 +2,9 @@
 
 use object::go;
 
+/// All further digits of a float are zero. Rust's formatter panics at a precision above 65,535.
+const MAX_DIGITS: usize = 1100;
+
 /// A float in one of Go's formats: `e`, `E`, `f`, `g`, `G`, `x`, `X`, `b`. No precision means the shortest digits that
 /// read back as the same number.
 pub(crate) fn format(f: f64, verb: char, precision: Option<usize>) -> String {
@@ -15,7 +18,7 @@ pub(crate) fn format(f: f64, verb: char, precision: Option<usize>) -> String {
         'e' => scientific(f, precision, 'e'),
         'E' => scientific(f, precision, 'E'),
         'f' => match precision {
-            Some(p) => format!("{f:.p$}"),
+            Some(p) => format!("{f:.*}", p.min(MAX_DIGITS)) + &"0".repeat(p.saturating_sub(MAX_DIGITS)),
             None => format!("{f}"),
         },
         'g' => general(f, precision, 'e'),
@@ -29,11 +32,12 @@ pub(crate) fn format(f: f64, verb: char, precision: Option<usize>) -> String {
 
 fn scientific(f: f64, precision: Option<usize>, e: char) -> String {
     let text = match precision {
-        Some(p) => format!("{f:.p$e}"),
+        Some(p) => format!("{f:.*e}", p.min(MAX_DIGITS)),
         None => format!("{f:e}"),
     };
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
-    format!("{mantissa}{e}{}", exponent_text(exponent))
+    let zeros = "0".repeat(precision.unwrap_or(0).saturating_sub(MAX_DIGITS));
+    format!("{mantissa}{zeros}{e}{}", exponent_text(exponent))
 }
 
 /// An exponent with its sign and at least two digits.
@@ -48,7 +52,7 @@ fn general(f: f64, precision: Option<usize>, e: char) -> String {
     let Some(precision) = precision else {
         return go::float(f).replace('e', &e.to_string());
     };
-    let precision = precision.max(1);
+    let precision = precision.clamp(1, MAX_DIGITS);
     let rounded = format!("{f:.*e}", precision - 1);
     let (mantissa, exponent) = rounded.split_once('e').unwrap_or((&rounded, "0"));
     let exponent_value: i64 = exponent.parse().unwrap_or(0);
@@ -108,7 +112,7 @@ fn hexadecimal(f: f64, precision: Option<usize>) -> String {
     let digits = format!("{:015x}", mantissa & ((1 << 60) - 1));
     let digits = match precision {
         Some(p) if p <= 15 => digits[..p].to_owned(),
-        Some(p) => format!("{digits:0<p$}"),
+        Some(p) => digits + &"0".repeat(p - 15),
         None => digits.trim_end_matches('0').to_owned(),
     };
     let point = if digits.is_empty() { "" } else { "." };

@@ -312,7 +312,8 @@ impl<'h, 'a> Printer<'h, 'a> {
             }
             'U' => {
                 let digits = self.flags.precision.unwrap_or(4).max(4);
-                let mut text = format!("U+{:0digits$X}", i as u64);
+                let hex = format!("{i:X}");
+                let mut text = format!("U+{}{hex}", "0".repeat(digits.saturating_sub(hex.len())));
                 let char = u32::try_from(i).ok().and_then(char::from_u32);
                 if let Some(c) = char.filter(|c| self.flags.sharp && go::is_print(*c)) {
                     let _ = write!(text, " '{c}'");

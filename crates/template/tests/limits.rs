@@ -198,3 +198,13 @@ proptest! {
         let _ = fast::render(&text, &|_: &str| None);
     }
 }
+
+#[test]
+fn very_high_precisions_give_the_lengths_that_go_gives() {
+    for (verb, value, length) in
+        [('f', "3.5", 70_002), ('e', "3.5", 70_006), ('g', "3.5", 3), ('x', "3.5", 70_008), ('U', "3", 70_002)]
+    {
+        assert_eq!(render(&format!("{{{{printf `%.70000{verb}` {value}}}}}")).unwrap().len(), length, "{verb}");
+    }
+    assert_eq!(render("{{date (print `05.` (repeat 70000 `0`)) 1}}").unwrap(), "01.000000000");
+}
