@@ -10,6 +10,10 @@
 //! 6. collect garbage ([`gc`]).
 //!
 //! [`api`] has the kinds, and [`multicluster`] the connections to managed clusters.
+//!
+//! A module imports only those before it in this order: `cue_template`, `egress`, `api`, `merge`, `policy`, `tracker`,
+//! `multicluster`, `render`, `definition`, `dispatch`, `gc`, `health`, `workflow`, `version`, `ops`, `admission`,
+//! `controller`.
 
 pub mod admission;
 pub mod api;
@@ -20,6 +24,7 @@ pub mod dispatch;
 pub mod egress;
 pub mod gc;
 pub mod health;
+mod merge;
 pub mod multicluster;
 pub mod ops;
 pub mod policy;

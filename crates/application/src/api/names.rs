@@ -89,3 +89,6 @@ pub const TRACKER_FINALIZER: &str = "resourcetracker.core.oam.dev/finalizer";
 
 /// The selector of everything that applications manage, for the watches that heal.
 pub const SELECTOR: &str = "app.oam.dev/name,app.oam.dev/namespace";
+
+/// The field manager of every object that Applications write.
+pub const MANAGER: &str = "kubevela";

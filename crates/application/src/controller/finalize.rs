@@ -13,10 +13,10 @@ use crate::api::revision::Revision;
 use crate::api::spec::depends;
 use crate::api::status::{AppPhase, DELETION_ON_HOLD, Status};
 use crate::dispatch::Dispatcher;
-use crate::dispatch::actor::Actor;
 use crate::dispatch::write::Writer;
 use crate::gc::sweep::SOON;
 use crate::gc::{self, Occasion};
+use crate::multicluster::actor::Actor;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 

@@ -26,11 +26,11 @@ use tokio::task::JoinSet;
 
 use crate::api::kinds::{APPLICATIONS, REVISIONS, TRACKERS};
 use crate::api::names;
+use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
 use crate::api::spec::bare;
 use crate::definition::catalog::Catalogue;
 use crate::definition::kind::DefinitionKind;
-use crate::dispatch::write::MANAGER;
 use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
 use crate::tracker::Trackers;
@@ -498,5 +498,5 @@ fn is_to_be_seen(change: &Change) -> bool {
 
 /// The application of a tracker, as `NAMESPACE/NAME`.
 fn tracker_owner(tracker: &Value) -> Option<String> {
-    crate::dispatch::three_way::owner_of(tracker)
+    crate::merge::three_way::owner_of(tracker)
 }

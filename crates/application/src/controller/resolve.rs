@@ -9,7 +9,7 @@ use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::list;
 use crate::api::{digest, names};
-use crate::dispatch::actor::Actor;
+use crate::multicluster::actor::Actor;
 use crate::render::Context;
 use crate::version::{self, Stopped, Version, auto_updates, publish_version};
 

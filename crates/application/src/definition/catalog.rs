@@ -19,11 +19,10 @@ use crate::api::kinds::{
 use crate::api::revision::snapshot;
 use crate::api::spec::{self, Component, bare, texts, versioned};
 use crate::api::{digest, names};
-use crate::dispatch::actor::Actor;
 use crate::multicluster::Fleet;
+use crate::multicluster::actor::Actor;
 use crate::policy;
 use crate::render::{Definitions, ref_objects};
-use crate::workflow::{Plan, builtin};
 
 /// The namespace of definitions for everybody.
 pub const SYSTEM_NAMESPACE: &str = "vela-system";
@@ -364,28 +363,26 @@ impl Known {
         Ok(())
     }
 
-    /// Loads the step definitions that exist.
-    pub(crate) async fn load_steps(
+    /// Loads the definition of a step if it exists, and those of the components and traits that it mentions.
+    pub(crate) async fn load_step(
         &mut self,
         catalogue: &Catalogue,
         namespace: &str,
-        plan: &Plan,
+        kind: &str,
+        properties: &Value,
         is_new: bool,
     ) -> Result<(), String> {
         let finding = Finding { catalogue, namespace, is_new };
-        for step in plan.all() {
-            if !BUILT_IN_STEPS.contains(&bare(&step.kind)) {
-                finding.add(DefinitionKind::WorkflowStep, &step.kind, &mut self.steps).await?;
-                let mentioned = self.steps.get(&step.kind).map(|it| super::mentions::types(it, &step.properties));
-                for kind in mentioned.unwrap_or_default() {
-                    if !BUILT_IN.contains(&bare(&kind)) {
-                        finding.add(DefinitionKind::Component, &kind, &mut self.components).await?;
-                    }
-                    finding.add(DefinitionKind::Trait, &kind, &mut self.traits).await?;
-                }
-            } else {
-                self.retain_unused(&finding, DefinitionKind::WorkflowStep, &step.kind);
+        if BUILT_IN_STEPS.contains(&bare(kind)) {
+            self.retain_unused(&finding, DefinitionKind::WorkflowStep, kind);
+            return Ok(());
+        }
+        finding.add(DefinitionKind::WorkflowStep, kind, &mut self.steps).await?;
+        for kind in self.steps.get(kind).map(|it| super::mentions::types(it, properties)).unwrap_or_default() {
+            if !BUILT_IN.contains(&bare(&kind)) {
+                finding.add(DefinitionKind::Component, &kind, &mut self.components).await?;
             }
+            finding.add(DefinitionKind::Trait, &kind, &mut self.traits).await?;
         }
         Ok(())
     }
@@ -471,8 +468,8 @@ impl Known {
         })
     }
 
-    /// Whether there is a definition for everything.
-    pub(crate) fn complete(&self, components: &[Component], plan: &Plan) -> Result<(), String> {
+    /// Checks that every component and trait has a definition.
+    pub(crate) fn complete(&self, components: &[Component]) -> Result<(), String> {
         for component in components {
             let of =
                 |kind: &str, what: &str| format!("component {}: {what} definition {kind} not found", component.name);
@@ -482,9 +479,6 @@ impl Known {
             if let Some(attached) = component.traits.iter().find(|attached| !self.traits.contains_key(&attached.kind)) {
                 return Err(of(&attached.kind, "trait"));
             }
-        }
-        for step in plan.all().filter(|step| !BUILT_IN_STEPS.contains(&bare(&step.kind))) {
-            builtin::check(step, self.steps.get(&step.kind).map(Arc::as_ref))?;
         }
         Ok(())
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use object::Value;
 
-use super::foreign::Owners;
-use super::normalize::{manifest, without_bookkeeping};
+use crate::merge::foreign::Owners;
+use crate::merge::normalize::{manifest, without_bookkeeping};
 
 /// The number of fields that a description lists.
 const LISTED: usize = 10;

@@ -1,14 +1,11 @@
-//! Bringing rendered objects into their clusters, keeping them there, and collecting what is garbage.
+//! Records rendered objects in trackers, applies them, and corrects their drift.
 
-pub mod actor;
 mod drift;
-mod foreign;
-pub(crate) mod journal;
-mod list_order;
-pub(crate) mod normalize;
 pub(crate) mod run_once;
-pub mod three_way;
 pub mod write;
+
+pub use crate::merge::three_way;
+pub use crate::multicluster::actor;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -21,6 +18,7 @@ use tokio::sync::Mutex;
 
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
+use crate::merge::normalize;
 use crate::policy::{Collect, Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 use write::{Applied, Attempt, Writer, described};

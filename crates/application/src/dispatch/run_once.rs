@@ -10,10 +10,10 @@ use client::{Patch, PatchParams};
 use object::{Map, Value, map};
 use runtime::status::is_deleted;
 
-use super::normalize::is_core;
 use super::write::{MANAGER, Writer};
 use super::{Dispatcher, joined, named, store};
 use crate::api::names;
+use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, Tracker};
 
 fn is_job(object: &Value) -> bool {

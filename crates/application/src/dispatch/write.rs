@@ -2,10 +2,10 @@
 
 use std::borrow::Cow;
 
-use super::actor::Actor;
-use super::three_way::{self, Access, Change};
 use super::{drift, run_once};
 use crate::api::{digest, names};
+use crate::merge::three_way::{self, Access, Change};
+use crate::multicluster::actor::Actor;
 use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
@@ -15,8 +15,7 @@ use keeper::{Cluster, Deleted, Identity, Scope};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
-/// The field manager of everything that applications write.
-pub const MANAGER: &str = "kubevela";
+pub use crate::api::names::MANAGER;
 
 /// What applying came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

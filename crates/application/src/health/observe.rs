@@ -14,30 +14,10 @@ use crate::render::{AUXILIARY, Context, Definitions, is_later};
 
 use runtime::status::is_deleted;
 
+pub use crate::render::Live;
+
 /// What became of a component in one place: how it is, and its live objects as far as they were looked at.
 pub type Brought = Result<(Service, Live), String>;
-
-/// Live objects of a component, as templates see them.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Live {
-    /// The workload.
-    pub output: Value,
-    /// Further objects, by name.
-    pub outputs: Map,
-}
-
-impl Live {
-    /// Puts the objects into a context.
-    pub fn put_into(&self, context: &mut Value) {
-        context.set_at(&["output"], self.output.clone());
-        context.set_at(&["outputs"], self.outputs.clone().into());
-    }
-
-    /// The objects alone.
-    pub fn to_value(&self) -> Value {
-        map! { "output" => self.output.clone(), "outputs" => self.outputs.clone() }.into()
-    }
-}
 
 /// How something is, with what a definition says beside that.
 #[derive(Clone, Debug, Default, PartialEq)]

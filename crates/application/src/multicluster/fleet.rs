@@ -16,11 +16,12 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::access::{Access, Route, former_names, names};
+use super::actor::Actor;
+use super::journal::Journal;
 use super::observed::{Listener, Observed};
 use super::remote::Remote;
-use crate::dispatch::actor::Actor;
-use crate::dispatch::journal::Journal;
-use crate::dispatch::write::MANAGER;
+use crate::api::names::MANAGER;
+use crate::policy::placement::Directory;
 use crate::tracker::Entry;
 
 /// Makes connections to clusters.
@@ -507,6 +508,20 @@ fn declared(secrets: &[Arc<Value>]) -> (BTreeMap<String, Declared>, BTreeMap<Str
         (secret.name().to_owned(), Declared { labels, access })
     });
     (members.collect(), renamed)
+}
+
+impl Directory for Fleet {
+    fn name_now(&self, name: &str) -> String {
+        Fleet::name_now(self, name).into()
+    }
+
+    fn has(&self, name: &str) -> bool {
+        Fleet::has(self, name)
+    }
+
+    fn select(&self, labels: &[(String, String)]) -> Vec<String> {
+        Fleet::select(self, labels)
+    }
 }
 
 #[cfg(test)]

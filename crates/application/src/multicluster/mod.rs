@@ -7,8 +7,10 @@
 //! * [`records`]: what trackers say of a cluster.
 
 mod access;
+pub mod actor;
 mod circuit;
 mod fleet;
+pub(crate) mod journal;
 mod observed;
 pub mod records;
 mod remote;

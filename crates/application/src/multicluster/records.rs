@@ -6,7 +6,7 @@ use client::{Client, Error, ListParams};
 use object::Value;
 
 use crate::api::kinds::TRACKERS;
-use crate::dispatch::three_way;
+use crate::merge::three_way;
 use crate::tracker::{Entry, Tracker};
 
 /// How often a tracker is read anew because somebody else wrote it meanwhile.

@@ -6,8 +6,8 @@ use object::{Map, Value, map};
 use super::Error;
 use crate::api::kinds::APPLICATIONS;
 use crate::api::spec::{list, text};
-use crate::dispatch::normalize::is_core;
-use crate::dispatch::three_way::owner_of;
+use crate::merge::normalize::is_core;
+use crate::merge::three_way::owner_of;
 use crate::render::ref_objects::{portable, resource_of};
 
 /// What the Application may do with the objects.

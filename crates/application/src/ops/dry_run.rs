@@ -6,7 +6,7 @@ use super::Error;
 use crate::api::kinds;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
-use crate::dispatch::normalize::{is_core, without_bookkeeping};
+use crate::merge::normalize::{is_core, without_bookkeeping};
 use crate::version::Version;
 use crate::version::preview::AnyCluster;
 pub use crate::version::preview::{Omission, Preview};

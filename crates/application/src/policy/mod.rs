@@ -2,7 +2,6 @@
 
 pub mod placement;
 pub(crate) mod schema;
-pub(crate) mod transform;
 
 use std::borrow::Cow;
 
@@ -10,7 +9,7 @@ use object::{Value, json, map};
 
 use crate::api::spec::{bare, list, text};
 use crate::api::{field, names};
-use crate::dispatch::three_way::{Rights, Strategy};
+use crate::merge::three_way::{Rights, Strategy};
 
 /// Which objects a rule is about: those that match every list that is given.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,7 +3,6 @@
 use object::{Map, Value, map};
 
 use crate::api::spec::{Attached, Component, bare, list, text, texts};
-use crate::multicluster::Fleet;
 
 /// Where a component goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,20 +49,6 @@ pub trait Directory {
     fn has(&self, name: &str) -> bool;
     /// The clusters with all these labels, by name.
     fn select(&self, labels: &[(String, String)]) -> Vec<String>;
-}
-
-impl Directory for Fleet {
-    fn name_now(&self, name: &str) -> String {
-        Fleet::name_now(self, name).into()
-    }
-
-    fn has(&self, name: &str) -> bool {
-        Fleet::has(self, name)
-    }
-
-    fn select(&self, labels: &[(String, String)]) -> Vec<String> {
-        Fleet::select(self, labels)
-    }
 }
 
 /// The clusters and namespaces that topologies name, each once; without topologies the cluster and the namespace of the

@@ -5,6 +5,7 @@ use std::mem::take;
 use object::{Map, Value, map};
 use patch::json_patch::JsonPatch;
 
+use super::Live;
 use super::environment::{Environment, Interruption};
 use super::metadata::{self, Origin};
 use super::schematic::Schematic;
@@ -13,7 +14,6 @@ use crate::api::spec::{Attached, Component, bare};
 use crate::api::{digest, field};
 use crate::cue_template::Template;
 use crate::cue_template::patch::{Node, from_source};
-use crate::health::observe::Live;
 
 /// The objects of a component while it is being rendered.
 pub(super) struct Assembly<'a, 'c> {

@@ -5,24 +5,24 @@ mod assembly;
 mod cases;
 mod environment;
 mod hashes;
+mod live;
 mod metadata;
 mod pod_patch;
 pub(crate) mod ref_objects;
 pub mod schematic;
-pub(crate) mod upgrade;
 
 use object::{Map, Value, map};
 
 use crate::api::names;
 use crate::api::spec::{Component, bare};
 use crate::cue_template;
-use crate::health::observe::Live;
 use assembly::Assembly;
 use metadata::Origin;
 use schematic::Schematic;
 
 pub use environment::is_deferred;
 pub(crate) use environment::{Environment, Interruption, cluster_version};
+pub use live::Live;
 
 /// The Application and the placement for which a component is rendered.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -2,7 +2,7 @@
 
 use object::{Map, Value, json};
 
-use crate::dispatch::three_way;
+use crate::merge::three_way;
 
 const DIRECTIVE: &str = "$patch";
 

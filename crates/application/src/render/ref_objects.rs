@@ -5,9 +5,9 @@ use object::Value;
 
 use crate::api::names;
 use crate::api::spec::{Component, list, text};
-use crate::dispatch::actor::Actor;
-use crate::dispatch::normalize::{is_core, without_bookkeeping};
+use crate::merge::normalize::{is_core, without_bookkeeping};
 use crate::multicluster::Fleet;
+use crate::multicluster::actor::Actor;
 
 /// The objects that a `ref-objects` component names, without what is particular to where they are.
 ///

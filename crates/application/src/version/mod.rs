@@ -3,6 +3,7 @@
 //! The controller, admission and the previews all resolve and validate a spec here, so they agree on what is valid.
 
 pub(crate) mod preview;
+mod transform;
 mod validate;
 
 use object::{Map, Value};
@@ -11,11 +12,11 @@ use crate::api::kinds::WORKFLOWS;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::{self, Component, components, list, text};
-use crate::definition::catalog::{Catalogue, Known};
+use crate::definition::catalog::{BUILT_IN_STEPS, Catalogue, Known};
 use crate::policy::placement;
-use crate::policy::transform::{self, Shaped};
-use crate::render::{Context, render_policy};
-use crate::workflow::{self, Plan};
+use crate::render::{Context, Definitions, render_policy};
+use crate::workflow::{self, Plan, builtin};
+use transform::Shaped;
 
 /// The reason why a spec cannot be deployed.
 pub(crate) struct Stopped {
@@ -108,8 +109,14 @@ impl Version {
     /// Loads every definition that the workflow needs, and fails if one is not found.
     pub async fn load_definitions(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), String> {
         self.load_components(catalogue, is_new).await?;
-        self.definitions.load_steps(catalogue, self.application.namespace(), &self.plan, is_new).await?;
-        self.definitions.complete(&self.components, &self.plan)
+        for step in self.plan.all() {
+            self.definitions
+                .load_step(catalogue, self.application.namespace(), &step.kind, &step.properties, is_new)
+                .await?;
+        }
+        self.definitions.complete(&self.components)?;
+        let mut defined = self.plan.all().filter(|step| !BUILT_IN_STEPS.contains(&spec::bare(&step.kind)));
+        defined.try_for_each(|step| builtin::check(step, self.definitions.step(&step.kind)))
     }
 
     /// Returns the context in which templates are rendered for a revision.

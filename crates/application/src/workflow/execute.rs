@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
 use super::providers::Session;
-use super::{Phase, Reason, Run, Step, StepOutcome, cue_step};
+use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::definition::catalog::BUILT_IN_STEPS;
@@ -24,7 +24,7 @@ use crate::health::{Health, NOT_APPLIED};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden, placements};
 use crate::render::schematic::Schematic;
-use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step, upgrade};
+use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step};
 use crate::tracker::Entry;
 
 /// How many components are brought to one place at a time (upstream's default for `parallelism`).

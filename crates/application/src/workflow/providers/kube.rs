@@ -6,10 +6,10 @@ use client::{Api, DeleteParams, ListParams, Patch, PatchParams};
 use object::{Map, Value, map};
 
 use super::{Result, Session, field, string};
+use crate::api::names::MANAGER;
 use crate::api::{digest, names};
 use crate::cue_template::{Call, patch};
 use crate::dispatch::dispatch;
-use crate::dispatch::write::MANAGER;
 use crate::tracker::Entry;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use object::{Value, json, map};
 use tokio::sync::Mutex;
 
+use super::upgrade;
 use crate::api::spec::Component;
 use crate::cue_template::Call;
 use crate::cue_template::registry::{Function, Io};
@@ -22,7 +23,7 @@ use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
 use crate::egress;
 use crate::health::observe::Live;
-use crate::render::{Context, Definitions, Environment, Interruption, render_in, upgrade};
+use crate::render::{Context, Definitions, Environment, Interruption, render_in};
 
 /// After this time a session starts no further call, so that one Application cannot occupy a worker indefinitely.
 const TIME_LIMIT: Duration = Duration::from_secs(120);

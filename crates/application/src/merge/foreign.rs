@@ -6,11 +6,11 @@
 use kinds::PatchSchema;
 use object::{Map, Value, json};
 
-use super::write::MANAGER;
+use crate::api::names::MANAGER;
 
 /// The other field managers of an object, each with its field set (`fieldsV1`) at one position in the object.
 #[derive(Clone, Default)]
-pub(super) struct Owners<'a>(Vec<(&'a str, &'a Value)>);
+pub(crate) struct Owners<'a>(Vec<(&'a str, &'a Value)>);
 
 impl<'a> Owners<'a> {
     /// Returns the other managers at the root of a live object.
@@ -51,7 +51,7 @@ impl<'a> Owners<'a> {
 /// Adds an empty map or list to `modified` wherever it drops one that also holds entries of others.
 ///
 /// `original` is the last applied manifest. `schema` is `None` for custom resources.
-pub(super) fn preserve(
+pub(crate) fn preserve(
     original: &Map,
     modified: &mut Map,
     live: &Map,

@@ -3,10 +3,10 @@
 
 use object::Value;
 
-use super::Definitions;
 use crate::api::spec::Component;
 use crate::api::{digest, names};
 use crate::definition::library;
+use crate::render::Definitions;
 use crate::tracker::{Entry, Trackers};
 
 const POD_REVISION: [&str; 5] = ["spec", "template", "metadata", "labels", "app.oam.dev/revision"];

@@ -1,0 +1,6 @@
+//! Compares and merges manifests with live objects. Nothing here performs I/O.
+
+pub(crate) mod foreign;
+mod list_order;
+pub(crate) mod normalize;
+pub mod three_way;
