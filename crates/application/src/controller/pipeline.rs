@@ -15,7 +15,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::depends;
 use crate::api::status::{AppPhase, Status};
-use crate::dispatch::Dispatcher;
+use crate::dispatch::{self, Dispatcher};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 
@@ -38,6 +38,12 @@ impl From<Error> for Interrupted {
             Error::Content(why) => why.into(),
             error => Interrupted::Request(error),
         }
+    }
+}
+
+impl From<dispatch::Error> for Interrupted {
+    fn from(error: dispatch::Error) -> Self {
+        error.to_string().into()
     }
 }
 
@@ -175,7 +181,7 @@ impl Controller {
     /// Heals the dispatched objects. A failure is reported and does not stop the reconciliation.
     pub(super) async fn keep(&self, application: &Value, dispatcher: &mut Dispatcher<'_>, status: &mut Status) {
         dispatcher.claim();
-        let recorded = dispatcher.sync_runs().await;
+        let recorded = dispatcher.sync_runs().await.map_err(String::from);
         match dispatcher.keep().await.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
             Err(why) => {

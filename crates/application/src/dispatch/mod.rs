@@ -1,6 +1,7 @@
 //! Records rendered objects in trackers, applies them, and corrects their drift.
 
 mod drift;
+mod error;
 pub(crate) mod run_once;
 pub mod write;
 
@@ -21,7 +22,9 @@ use crate::api::names;
 use crate::merge::normalize;
 use crate::policy::{Collect, Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
-use write::{Applied, Attempt, Writer, described};
+use write::{Applied, Attempt, Writer};
+
+pub(crate) use error::{Error, described};
 
 /// How many objects of one application are worked on at a time (upstream's `max-dispatch-concurrent`).
 const WIDTH: usize = 10;
@@ -102,16 +105,16 @@ async fn apply_all(
     writer: Writer<'_>,
     entries: Vec<&Entry>,
     attempt: &(dyn Fn(&Entry) -> Attempt + Sync),
-) -> Result<Vec<(ResourceKey, Applied)>, String> {
+) -> Result<Vec<(ResourceKey, Applied)>, Error> {
     let work = entries.into_iter().filter_map(|entry| {
         let desired = entry.raw.as_ref()?;
         let attempt = attempt(entry);
-        let work = async move { Ok((entry.key(), writer.apply(entry, desired, Stage::Update, attempt).await?)) };
+        let work = async move { Ok((entry.key(), writer.converge(entry, desired, Stage::Update, attempt).await?)) };
         Some((entry.cluster.clone(), work.boxed()))
     });
-    let (applied, errors): (Vec<_>, Vec<Result<_, String>>) =
+    let (applied, errors): (Vec<_>, Vec<Result<_, Error>>) =
         side_by_side(work.collect()).await.into_iter().partition(Result::is_ok);
-    joined(errors.into_iter().filter_map(Result::err).collect())?;
+    Error::check(errors.into_iter().filter_map(Result::err).collect())?;
     Ok(applied.into_iter().flatten().collect())
 }
 
@@ -151,7 +154,7 @@ impl Dispatcher<'_> {
                 Some(live) => writer.remove(entry, &live).await,
             },
             (Some(raw), false) if !policies.apply_once => {
-                Ok(writer.apply(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await? == Applied::Stale)
+                Ok(writer.converge(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await? == Applied::Stale)
             }
             (_, false) => Ok(false),
         }
@@ -164,7 +167,7 @@ impl Dispatcher<'_> {
     }
 
     /// Records entries in the trackers that keep them, and takes them out of those that do not.
-    async fn record(&mut self, entries: &[Entry]) -> Result<(), String> {
+    async fn record(&mut self, entries: &[Entry]) -> Result<(), Error> {
         let policies = self.writer.policies;
         let mut of_version = Vec::new();
         let mut of_root = Vec::new();
@@ -187,7 +190,7 @@ impl Dispatcher<'_> {
                 if list.is_empty() {
                     continue;
                 }
-                return Err("there is no tracker to record in".to_owned());
+                return Err(Error::NoTracker);
             };
             let elsewhere: HashSet<ResourceKey> = other.iter().map(Entry::key).collect();
             let before = keeps.entries.len();
@@ -208,7 +211,7 @@ impl Dispatcher<'_> {
     }
 
     /// Stores the current or the root tracker.
-    pub(crate) async fn save(&mut self, current: bool) -> Result<(), String> {
+    pub(crate) async fn save(&mut self, current: bool) -> Result<(), Error> {
         let api = self.api();
         let tracker = if current { &mut self.trackers.current } else { &mut self.trackers.root };
         let Some(tracker) = tracker else { return Ok(()) };
@@ -252,7 +255,7 @@ impl Dispatcher<'_> {
     /// # Errors
     ///
     /// Every failure in a reachable cluster.
-    pub(crate) async fn restore(&mut self) -> Result<(), String> {
+    pub(crate) async fn restore(&mut self) -> Result<(), Error> {
         self.claim();
         let entries = self.trackers.current.iter().flat_map(|tracker| &tracker.entries);
         let entries = entries.filter(|entry| self.writer.fleet.trouble(&entry.cluster).is_none()).collect();
@@ -320,11 +323,11 @@ impl Dispatcher<'_> {
         for entry in &left {
             current.record_deletion(entry);
         }
-        self.save(true).await
+        Ok(self.save(true).await?)
     }
 
     /// Records that a workflow step has deleted an object, if it is tracked.
-    pub(crate) async fn record_deletion(&mut self, entry: &Entry) -> Result<(), String> {
+    pub(crate) async fn record_deletion(&mut self, entry: &Entry) -> Result<(), Error> {
         let key = entry.key();
         if !self.kept().contains_key(&key) {
             return Ok(());
@@ -349,7 +352,7 @@ impl Dispatcher<'_> {
             return Ok(());
         }
         self.trackers.activate(generation);
-        self.save(true).await
+        Ok(self.save(true).await?)
     }
 
     /// Every object that is to be kept, as `status.appliedResources` has it.
@@ -373,10 +376,10 @@ impl Dispatcher<'_> {
     }
 }
 
-pub(crate) async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), String> {
+pub(crate) async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), Error> {
     let object = tracker.to_value();
     let stored = if tracker.is_stored() { api.update(&object).await } else { api.create("", &object).await };
-    let stored = stored.map_err(|error| format!("resourcetracker {}: {error}", tracker.name()))?;
+    let stored = stored.map_err(|error| Error::Tracker { name: tracker.name().to_owned(), source: error })?;
     tracker.metadata = stored.get("metadata").cloned().unwrap_or_default();
     Ok(())
 }

@@ -11,7 +11,7 @@ use object::{Map, Value, map};
 use runtime::status::is_deleted;
 
 use super::write::{MANAGER, Writer};
-use super::{Dispatcher, joined, named, store};
+use super::{Dispatcher, Error, store};
 use crate::api::names;
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, Tracker};
@@ -118,22 +118,22 @@ impl Writer<'_> {
     }
 
     /// Removes the finalizer from a live object. Returns the updated object if it had the finalizer.
-    pub(crate) async fn release(&self, entry: &Entry, live: &Value) -> Result<Option<Value>, String> {
+    pub(crate) async fn release(&self, entry: &Entry, live: &Value) -> Result<Option<Value>, Error> {
         if !live.meta_list("finalizers").contains(&names::RUN_FINALIZER) {
             return Ok(None);
         }
         let metadata = map! { "$deleteFromPrimitiveList/finalizers" => vec![names::RUN_FINALIZER] };
         let patch = Patch::Strategic(map! { "metadata" => metadata }.into());
         let params = PatchParams { field_manager: MANAGER.into(), ..PatchParams::default() };
-        match self.site(&entry.cluster)?.cluster.patch(&entry.identity, &patch, &params).await {
+        match self.site(&entry.cluster).map_err(Error::Cluster)?.cluster.patch(&entry.identity, &patch, &params).await {
             Ok(released) => Ok(Some(released)),
             Err(error) if error.is_not_found() => Ok(None),
-            Err(error) => Err(format!("failed to remove the finalizer of {}: {error}", named(entry))),
+            Err(error) => Err(Error::request(&entry.identity, error)),
         }
     }
 
     /// Brings a run record up to date. Returns the live workload if it had to be read and exists.
-    async fn update_run(&self, entry: &Entry, run: &mut Value, is_legacy: bool) -> Result<Option<Value>, String> {
+    async fn update_run(&self, entry: &Entry, run: &mut Value, is_legacy: bool) -> Result<Option<Value>, Error> {
         let journal = &self.fleet.journal;
         let revision = run.str_at(&["revision"]).unwrap_or_default().to_owned();
         let note = |outcome: Value| {
@@ -149,7 +149,7 @@ impl Writer<'_> {
                 return Ok(None);
             }
         }
-        let live = self.fleet.live(entry).await?;
+        let live = self.fleet.live(entry).await.map_err(Error::Cluster)?;
         match (&live, &entry.raw) {
             (Some(live), _) => self.observe(entry, live),
             (None, Some(raw)) if is_legacy && has_ttl(raw) => note(assumed_success(raw)),
@@ -174,7 +174,7 @@ impl Dispatcher<'_> {
     /// # Errors
     ///
     /// If a workload in a reachable cluster cannot be read, or a tracker cannot be stored.
-    pub(crate) async fn sync_runs(&mut self) -> Result<(), String> {
+    pub(crate) async fn sync_runs(&mut self) -> Result<(), Error> {
         let (api, writer) = (self.api(), self.writer);
         let (mut held, mut errors) = (Vec::new(), Vec::new());
         let all = self.trackers.history.iter_mut().chain(&mut self.trackers.current).chain(&mut self.trackers.root);
@@ -202,7 +202,7 @@ impl Dispatcher<'_> {
         for (entry, live) in held {
             errors.extend(writer.release(&entry, &live).await.err());
         }
-        joined(errors)
+        Error::check(errors)
     }
 
     /// Forgets the outcomes of the current version, so that a restarted workflow recreates the workloads that are gone.
@@ -210,7 +210,7 @@ impl Dispatcher<'_> {
     /// # Errors
     ///
     /// If a tracker cannot be stored.
-    pub(crate) async fn reset_runs(&mut self) -> Result<(), String> {
+    pub(crate) async fn reset_runs(&mut self) -> Result<(), Error> {
         let api = self.api();
         for tracker in [&mut self.trackers.current, &mut self.trackers.root].into_iter().flatten() {
             let mut runs = tracker.runs();

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::error::{Error, described};
 use super::{drift, run_once};
 use crate::api::{digest, names};
 use crate::merge::three_way::{self, Access, Change};
@@ -9,9 +10,9 @@ use crate::multicluster::actor::Actor;
 use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
-use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
+use client::{DeleteParams, Patch, PatchParams, WriteParams};
 use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
-use keeper::{Cluster, Deleted, Identity, Scope};
+use keeper::{Cluster, Deleted, Scope};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -103,21 +104,32 @@ impl Writer<'_> {
         stage: Stage,
         attempt: Attempt,
     ) -> Result<Applied, String> {
+        Ok(self.converge(entry, desired, stage, attempt).await?)
+    }
+
+    /// Writes an object unless it is known to be up to date.
+    pub(super) async fn converge(
+        &self,
+        entry: &Entry,
+        desired: &Value,
+        stage: Stage,
+        attempt: Attempt,
+    ) -> Result<Applied, Error> {
         let dry_run = attempt == Attempt::Trial;
         let id = &entry.identity;
         let content = digest::of(desired).max(1);
-        let Site { cluster, keeper, .. } = self.site(&entry.cluster)?;
+        let Site { cluster, keeper, .. } = self.site(&entry.cluster).map_err(Error::Cluster)?;
         if keeper.is_settled(self.owner, id, content) || self.finished(entry, desired).is_some() {
             return Ok(Applied::Done { written: false });
         }
         if !dry_run && stage == Stage::Keep && keeper.left_alone(id).is_some() {
-            return Err(format!("{id}: another controller keeps reverting this object; backing off"));
+            return Err(Error::Contested(Box::new(id.clone())));
         }
         let mut applied = Applied::Done { written: false };
         let work = async {
             let (now, live) = self.write(cluster.as_ref(), entry, desired, stage, attempt).await?;
             applied = now;
-            Ok::<_, String>(live)
+            Ok::<_, Error>(live)
         };
         if dry_run {
             work.await?;
@@ -140,14 +152,14 @@ impl Writer<'_> {
         desired: &Value,
         stage: Stage,
         attempt: Attempt,
-    ) -> Result<(Applied, Option<Value>), String> {
+    ) -> Result<(Applied, Option<Value>), Error> {
         let dry_run = attempt == Attempt::Trial;
         let id = &entry.identity;
         retry_on_conflict(|earlier| async move {
             let live = if earlier == 0 && attempt == (Attempt::Real { is_new: true }) {
                 None
             } else {
-                cluster.get(id).await.map_err(|error| format!("{}: {error}", described(id)))?
+                cluster.get(id).await.map_err(|error| Error::request(id, error))?
             };
             self.write_over(cluster, entry, live, desired, stage, dry_run).await
         })
@@ -163,11 +175,11 @@ impl Writer<'_> {
         desired: &Value,
         stage: Stage,
         dry_run: bool,
-    ) -> Result<(Applied, Option<Value>), WriteError<String>> {
+    ) -> Result<(Applied, Option<Value>), WriteError<Error>> {
         let id = &entry.identity;
-        let failed = |error: Error| {
-            let why = format!("{}: {error}", described(id));
+        let failed = |error: client::Error| {
             let is_moved = error.is_already_exists() || error.is_conflict() || error.is_not_found();
+            let why = Error::request(id, error);
             if is_moved { WriteError::Conflict(why) } else { WriteError::Other(why) }
         };
         if let Some(live) = live.as_ref().filter(|live| is_deleted(live)) {
@@ -175,7 +187,7 @@ impl Writer<'_> {
             if self.finished(entry, desired).is_some() {
                 return Ok((Applied::Done { written: false }, None));
             }
-            return Err(format!("{} is being deleted", described(id)).into());
+            return Err(Error::Terminating(Box::new(id.clone())).into());
         }
         // A waiting step applies its objects again, which is no update.
         let is_applied = live.as_ref().is_some_and(|live| {
@@ -186,7 +198,8 @@ impl Writer<'_> {
         });
         let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
-        let (wanted, declared) = match three_way::access(live.as_ref(), self.owner, rights, &described(id))? {
+        let access = three_way::access(live.as_ref(), self.owner, rights, &described(id)).map_err(Error::Denied)?;
+        let (wanted, declared) = match access {
             // No watch tells of what does not carry the labels: it is asked for each time.
             Access::Look => return Ok((Applied::Done { written: false }, None)),
             Access::Join(sharers) => {
@@ -203,7 +216,7 @@ impl Writer<'_> {
                 return Ok((Applied::Done { written: true }, Some(written)));
             }
             Access::Write(sharers) => {
-                let Some(mut wanted) = self.policies.once(desired, live.as_ref(), stage)? else {
+                let Some(mut wanted) = self.policies.once(desired, live.as_ref(), stage).map_err(Error::Denied)? else {
                     return Ok((Applied::Stale, None));
                 };
                 if live.as_ref() == Some(&*wanted) || is_applied && self.policies.apply_once {
@@ -219,7 +232,7 @@ impl Writer<'_> {
             }
         };
         let change = three_way::change(live.as_ref(), &wanted, &declared, &self.policies.strategy(desired))
-            .map_err(|error| format!("{}: {error}", described(id)))?;
+            .map_err(|reason| Error::Merge { object: Box::new(id.clone()), reason })?;
         let is_made = matches!(change, Change::Create(_));
         let params = WriteParams { field_manager: MANAGER.into(), dry_run, ..WriteParams::default() };
         let written = match change {
@@ -263,7 +276,7 @@ impl Writer<'_> {
     /// If it cannot be known.
     pub async fn owned(&self, entry: &Entry) -> Result<Option<Value>, String> {
         let cluster = self.site(&entry.cluster)?.cluster;
-        let failed = |error: Error| format!("{}: {error}", described(&entry.identity));
+        let failed = |error| Error::request(&entry.identity, error);
         if cluster.scope(&entry.identity.kind).await.map_err(failed)?.is_none() {
             return Ok(None);
         }
@@ -306,13 +319,13 @@ impl Writer<'_> {
             Err(error) if error.is_not_found() => Ok(true),
             // Somebody changed it meanwhile; the next round looks again.
             Err(error) if error.is_conflict() => Ok(false),
-            outcome => outcome.map_err(|error| format!("{}: {error}", described(id))),
+            outcome => outcome.map_err(|error| Error::request(id, error).into()),
         }
     }
 }
 
 /// Returns whether a create failed only because the object that it replaces still exists.
-fn is_in_use(error: &Error) -> bool {
+fn is_in_use(error: &client::Error) -> bool {
     error.is_already_exists()
         || ["already allocated", "exceeded quota"].iter().any(|text| error.to_string().contains(text))
 }
@@ -326,12 +339,4 @@ fn exactly(live: &Value, propagation: Option<Propagation>) -> DeleteParams {
 
 fn patching(dry_run: bool) -> PatchParams {
     PatchParams { field_manager: MANAGER.into(), dry_run, ..PatchParams::default() }
-}
-
-/// `Kind namespace/name`, as texts have it.
-pub(crate) fn described(id: &Identity) -> String {
-    match id.namespace.as_str() {
-        "" => format!("{} {}", id.kind.kind, id.name),
-        namespace => format!("{} {namespace}/{}", id.kind.kind, id.name),
-    }
 }

@@ -133,7 +133,7 @@ impl Dispatcher<'_> {
             }
         }
         if is_changed && let Err(error) = store(&self.api(), &mut tracker).await {
-            errors.push(error);
+            errors.push(error.into());
         }
         self.trackers.component_revisions = Some(tracker);
         joined(errors)

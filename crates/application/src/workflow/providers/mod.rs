@@ -35,6 +35,8 @@ pub enum Error {
     Cluster(#[from] client::Error),
     #[error(transparent)]
     Egress(#[from] egress::Error),
+    #[error(transparent)]
+    Dispatch(#[from] crate::dispatch::Error),
     #[error("{0}")]
     Other(String),
 }
