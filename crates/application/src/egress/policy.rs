@@ -9,7 +9,7 @@ use ipnet::IpNet;
 const METADATA: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(100, 100, 100, 200)), IpAddr::V6(Ipv6Addr::new(0xfd00, 0xec2, 0, 0, 0, 0, 0, 0x254))];
 
-/// An allow list. An empty one allows every destination that is not link-local.
+/// An allow list. An empty one allows every destination that is neither loopback nor link-local.
 #[derive(Clone, Debug, Default)]
 pub struct Policy(Vec<Rule>);
 
@@ -33,16 +33,22 @@ impl Policy {
         Policy(rules)
     }
 
-    /// Returns whether a connection to `address`, which `host` resolved to, is allowed. A link-local address needs a rule
-    /// for a link-local address or network; a host name or a wider network is not enough.
+    /// Returns whether a connection to `address`, which `host` resolved to, is allowed. A loopback or link-local
+    /// address needs a rule within such a range, or `localhost`; another host name or a wider network is not enough.
     pub fn allows(&self, host: &str, address: SocketAddr) -> bool {
         let ip = canonical(address.ip());
-        let is_open = !is_link_local(ip);
+        if ip.is_unspecified() {
+            // The kernel connects it to loopback.
+            return false;
+        }
+        let is_open = !is_restricted(ip);
         (self.0.is_empty() && is_open)
             || self.targets(address.port()).any(|target| match target {
                 Target::Nothing => false,
-                Target::Name(pattern) => is_open && matches(pattern, host),
-                Target::Network(network) => network.contains(&ip) && (is_open || is_link_local(network.network())),
+                Target::Name(pattern) => {
+                    (is_open || ip.is_loopback() && pattern == "localhost") && matches(pattern, host)
+                }
+                Target::Network(network) => network.contains(&ip) && (is_open || is_restricted(network.network())),
             })
     }
 
@@ -100,8 +106,10 @@ fn canonical(ip: IpAddr) -> IpAddr {
     }
 }
 
-fn is_link_local(ip: IpAddr) -> bool {
-    METADATA.contains(&ip)
+/// Returns whether an address belongs to the host or its link, where services often trust every caller.
+fn is_restricted(ip: IpAddr) -> bool {
+    ip.is_loopback()
+        || METADATA.contains(&ip)
         || match ip {
             IpAddr::V4(ip) => ip.is_link_local(),
             IpAddr::V6(ip) => ip.is_unicast_link_local(),
@@ -113,13 +121,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn link_local_addresses_and_unlisted_destinations_are_denied() {
+    fn local_addresses_and_unlisted_destinations_are_denied() {
         for (rules, host, address, allowed) in [
             ("", "a.example", "192.0.2.1:80", true),
             ("", "a.example", "169.254.1.1:80", false),
             ("", "a.example", "[::ffff:169.254.1.1]:80", false),
             ("", "a.example", "[64:ff9b::169.254.1.1]:80", false),
             ("", "a.example", "[fe80::1]:80", false),
+            ("", "a.example", "127.0.0.2:80", false),
+            ("", "a.example", "[::1]:80", false),
+            ("", "a.example", "[::ffff:127.0.0.1]:80", false),
+            ("", "0.0.0.0", "0.0.0.0:80", false),
+            ("", "::", "[::]:80", false),
+            ("a.example", "a.example", "127.0.0.1:80", false),
+            ("0.0.0.0/0", "127.0.0.1", "127.0.0.1:80", false),
+            ("localhost:80", "localhost", "127.0.0.1:80", true),
+            ("127.0.0.0/8", "127.0.0.1", "127.0.0.1:80", true),
             ("none", "192.0.2.1", "192.0.2.1:80", false),
             ("a.example", "A.example.", "192.0.2.1:80", true),
             ("a.example", "a.example", "169.254.1.1:80", false),
