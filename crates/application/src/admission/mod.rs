@@ -7,8 +7,18 @@ mod validation;
 pub use validation::validate;
 
 use crate::api::kinds::APPLICATIONS;
+use crate::definition::kind::DefinitionKind;
 use object::Value;
 use runtime::admission::{Request, condition, not_the_manager, rule, webhook};
+
+/// The checks that are disabled by default, because they also reject input that can be deployed.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Checks {
+    /// Whether the cluster must serve the kinds that a CUE definition outputs.
+    pub resources_exist: bool,
+    /// Whether a component must have a source for every required parameter of its CUE definition.
+    pub required_parameters: bool,
+}
 
 /// Returns whether a request writes an Application, as opposed to a subresource or another kind.
 pub fn is_application(request: &Request<'_>) -> bool {
@@ -17,11 +27,12 @@ pub fn is_application(request: &Request<'_>) -> bool {
 
 /// Returns the mutating webhooks of a manager that authenticates as `user`.
 pub fn mutating_webhooks(user: &str, authenticates: bool) -> Vec<Value> {
-    if !authenticates {
-        return Vec::new();
-    }
+    let mut defaults =
+        webhook("definitions", definitions::writes(&[DefinitionKind::Component]), vec![not_the_manager(user)]);
+    defaults.set_at(&["failurePolicy"], "Ignore".into());
     let writes = rule(&APPLICATIONS.group, vec![APPLICATIONS.plural.to_string()], &["CREATE", "UPDATE"]);
-    vec![webhook("applications", writes, vec![not_the_manager(user)])]
+    let identity = authenticates.then(|| webhook("applications", writes, vec![not_the_manager(user)]));
+    identity.into_iter().chain([defaults]).collect()
 }
 
 /// Returns the validating webhooks. `user` is the manager's user name.
@@ -31,7 +42,7 @@ pub fn validating_webhooks(user: &str) -> Vec<Value> {
     let is_live = condition("not-terminating", "!has(object.metadata.deletionTimestamp)".to_owned());
     let mut webhooks = vec![
         webhook("applications", writes, vec![not_the_manager(user), is_live.clone()]),
-        webhook("definitions", definitions::writes(), vec![not_the_manager(user), is_live]),
+        webhook("definitions", definitions::writes(&DefinitionKind::ALL), vec![not_the_manager(user), is_live]),
     ];
     // The controller validates again before it applies anything, so an outage need not block writes.
     for webhook in &mut webhooks {

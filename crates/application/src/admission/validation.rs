@@ -5,7 +5,7 @@ use object::Value;
 use runtime::admission::Request;
 use runtime::status::is_deleted;
 
-use super::is_application;
+use super::{Checks, is_application};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::definition::catalog::Catalogue;
@@ -18,7 +18,7 @@ use crate::version::{self, Version};
 /// # Errors
 ///
 /// The reason for rejecting the write.
-pub async fn validate(client: &Client, request: &Request<'_>, object: &Value) -> Result<(), String> {
+pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), String> {
     // An invalid Application can still be labelled, repaired step by step while it is terminating, and finalized.
     if !is_application(request) || is_deleted(object) || request.old.is_some_and(|old| is_same_version(old, object)) {
         return Ok(());
@@ -41,8 +41,13 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value) ->
         return Ok(());
     }
     version.load_definitions(&catalogue, true).await?;
-    let validated = tokio::task::spawn_blocking(move || version.validate()).await;
-    validated.map_err(|error| format!("failed to validate the Application: {error}"))?
+    let validated = tokio::task::spawn_blocking(move || {
+        if checks.required_parameters {
+            version.check_required_parameters()?;
+        }
+        version.validate()
+    });
+    validated.await.map_err(|error| format!("failed to validate the Application: {error}"))?
 }
 
 fn is_same_version(old: &Value, new: &Value) -> bool {

@@ -66,7 +66,7 @@ pub fn pack(compression: Compression, value: &Value) -> String {
 ///
 /// If the text is damaged, or longer than can be meant.
 pub fn unpack(compression: Compression, text: &str) -> Result<Value, String> {
-    let packed = STANDARD.decode(text).map_err(|error| format!("cannot decode compressed data: {error}"))?;
+    let packed = STANDARD.decode(text).map_err(|error| format!("failed to decode compressed data: {error}"))?;
     let mut text = Vec::new();
     let read = match compression {
         Compression::None => packed.as_slice().take(LONGEST).read_to_end(&mut text),
@@ -76,8 +76,8 @@ pub fn unpack(compression: Compression, text: &str) -> Result<Value, String> {
             decoder.map_err(std::io::Error::other).and_then(|decoder| decoder.take(LONGEST).read_to_end(&mut text))
         }
     };
-    read.map_err(|error| format!("cannot decompress data: {error}"))?;
-    json::parse(&text).map_err(|error| format!("cannot read decompressed data: {error}"))
+    read.map_err(|error| format!("failed to decompress data: {error}"))?;
+    json::parse(&text).map_err(|error| format!("failed to parse decompressed data: {error}"))
 }
 
 fn gzip(text: &[u8]) -> Vec<u8> {

@@ -1,4 +1,4 @@
-# The kinds of core.oam.dev. What several kinds share stands first.
+# The kinds of core.oam.dev. Shared schemas come first.
 parts:
 - &free
   type: object
@@ -15,21 +15,23 @@ parts:
       message: {type: string}
       lastTransitionTime: {type: string, format: date-time}
 - &inputs
+  description: Outputs of other components or steps to insert into the properties.
   type: array
   items:
     type: object
     required: [from]
     properties:
       from: {type: string}
-      parameterKey: {type: string}
+      parameterKey: {type: string, description: Path of the property to set.}
 - &outputs
+  description: Values that other components or steps can use as inputs.
   type: array
   items:
     type: object
     required: [name, valueFrom]
     properties:
       name: {type: string}
-      valueFrom: {type: string}
+      valueFrom: {type: string, description: Expression that yields the value.}
 - &strings
   type: array
   items: {type: string}
@@ -40,8 +42,8 @@ parts:
     name: {type: string}
     type: {type: string}
     meta: {type: object, properties: {alias: {type: string}}}
-    if: {type: string}
-    timeout: {type: string}
+    if: {type: string, description: Condition under which the step runs. The value always also runs it after a failure.}
+    timeout: {type: string, description: Duration after which the step fails.}
     dependsOn: *strings
     inputs: *inputs
     outputs: *outputs
@@ -56,22 +58,25 @@ parts:
           name: {type: string}
           type: {type: string}
           meta: {type: object, properties: {alias: {type: string}}}
-          if: {type: string}
-          timeout: {type: string}
+          if: {type: string, description: Condition under which the step runs. The value always also runs it after a failure.}
+          timeout: {type: string, description: Duration after which the step fails.}
           dependsOn: *strings
           inputs: *inputs
           outputs: *outputs
           properties: *free
 - &mode
+  description: Execution order of steps and sub-steps, StepByStep or DAG.
   type: object
   properties:
     steps: {type: string}
     subSteps: {type: string}
 - &applicationSpec
+  description: The components to deploy, and the policies and workflow that control the deployment.
   type: object
   required: [components]
   properties:
     components:
+      description: The parts of the Application. Each is rendered by the ComponentDefinition that its type names.
       type: array
       items:
         type: object
@@ -87,6 +92,7 @@ parts:
           replicaKey: {type: string}
           scopes: {type: object, additionalProperties: {type: string}}
           traits:
+            description: Traits that patch the component or add objects to it, applied in order.
             type: array
             items:
               type: object
@@ -95,6 +101,7 @@ parts:
                 type: {type: string}
                 properties: *free
     policies:
+      description: Rules for placement, overrides, drift correction and garbage collection.
       type: array
       items:
         type: object
@@ -104,9 +111,10 @@ parts:
           type: {type: string}
           properties: *free
     workflow:
+      description: The steps that deploy each version. By default, all components are applied.
       type: object
       properties:
-        ref: {type: string}
+        ref: {type: string, description: Name of a Workflow in the same namespace to use instead of steps.}
         mode: *mode
         steps: {type: array, items: *step}
 - &resource
@@ -221,6 +229,7 @@ definitions:
                 applicationGeneration: {type: integer, format: int64}
                 compression: *compression
                 managedResources:
+                  description: The objects that the Application has applied. Empty if they are stored in compression.data.
                   type: array
                   items:
                     type: object

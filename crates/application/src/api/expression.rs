@@ -34,7 +34,7 @@ impl Expression {
     /// What is wrong with it, with line and column.
     pub fn new(text: &str, environment: &Env) -> Result<Self, String> {
         if text.len() > LONGEST {
-            return Err(format!("an expression of more than {LONGEST} bytes"));
+            return Err(format!("the expression is longer than {LONGEST} bytes"));
         }
         let parsed = parse(text, &ParserOptions::default()).map_err(|error| first(&error))?;
         let checked = check(environment, parsed).map_err(|error| first(&error))?;
@@ -63,7 +63,7 @@ impl Expression {
     pub fn holds(&self, variables: &[(&str, &Value)]) -> Result<bool, String> {
         match self.value(variables)? {
             Value::Bool(holds) => Ok(holds),
-            other => Err(format!("gives no boolean but a value of type {}", other.type_name())),
+            other => Err(format!("must evaluate to a boolean, not {}", other.type_name())),
         }
     }
 }

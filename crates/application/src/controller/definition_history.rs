@@ -11,8 +11,8 @@ use super::Controller;
 use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::spec::{components, text, versioned};
 use crate::definition::kind::DefinitionKind;
-use crate::definition::revisions::{DefinitionRevision, new, revision_name, revision_of, surplus};
-use crate::definition::{schema_config_map, validate};
+use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus};
+use crate::definition::{schema_config_map, validate, workload};
 use crate::render::schematic::Schematic;
 use runtime::runner::Reconciler;
 use runtime::status::is_deleted;
@@ -42,21 +42,22 @@ impl Revisions {
         used
     }
 
-    async fn look(&self, of: DefinitionKind, definition: &Value) -> Result<(), Error> {
+    async fn reconcile(&self, of: DefinitionKind, definition: &Value) -> Result<(), Error> {
         let client = &self.0.client;
         let (namespace, name) = (definition.namespace(), definition.name());
         let api = client.api(&DEFINITION_REVISIONS);
         let params = ListParams { label_selector: format!("{}={name}", of.label()), ..ListParams::default() };
-        let known: Vec<DefinitionRevision> =
-            api.list(namespace, &params).await?.items.iter().map(DefinitionRevision::read).collect();
-        let patch = match revision_of(definition, &known) {
+        let stored = api.list(namespace, &params).await?.items;
+        let known: Vec<DefinitionRevision> = stored.iter().map(DefinitionRevision::read).collect();
+        let same: Vec<&str> = stored.iter().filter(|it| holds(of, it, definition)).map(Value::name).collect();
+        let patch = match revision_of(definition, &known, &same) {
             Ok((revision, is_new)) => {
                 let schema = Schematic::of(definition).and_then(|schematic| schematic.parameter_schema());
                 if is_new {
                     match api.create(namespace, &new(of, definition, &revision)).await {
                         // Another definition of that name, but of another kind, has it.
                         Err(error) if error.is_already_exists() => {
-                            return self.say(of, definition, condition(false, &error.to_string())).await;
+                            return self.write_status(of, definition, condition(false, &error.to_string())).await;
                         }
                         made => drop(made?),
                     }
@@ -85,11 +86,11 @@ impl Revisions {
             }
             Err(why) => condition(false, &why),
         };
-        self.say(of, definition, patch).await
+        self.write_status(of, definition, patch).await
     }
 
     /// Writes what is new in a definition's status.
-    async fn say(&self, of: DefinitionKind, definition: &Value, mut status: object::Map) -> Result<(), Error> {
+    async fn write_status(&self, of: DefinitionKind, definition: &Value, mut status: object::Map) -> Result<(), Error> {
         let said = |key: &str| definition.at(&["status", key]);
         let is_said = |key: &str, value: &Value| match key {
             // The time is when it became so.
@@ -143,7 +144,8 @@ impl Reconciler for Revisions {
         if let Some((of, definition)) = definition
             && !is_deleted(&definition)
         {
-            self.look(of, &definition).await?;
+            self.reconcile(of, &definition).await?;
+            workload::publish(&self.0.client, &definition).await?;
         }
         Ok(None)
     }

@@ -4,6 +4,7 @@ mod clusters;
 mod definition_history;
 mod finalize;
 mod health;
+mod metadata;
 mod pipeline;
 mod reconcile;
 mod resolve;
@@ -29,7 +30,7 @@ use crate::api::names;
 use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
 use crate::api::spec::bare;
-use crate::definition::catalog::Catalogue;
+use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::DefinitionKind;
 use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
@@ -238,9 +239,18 @@ impl Controller {
                 let of_old = change.old.as_deref().map(generation);
                 let edited =
                     change.new.as_deref().filter(|new| of_old.as_ref().is_some_and(|old| *old != generation(new)));
+                let global =
+                    change.new.as_deref().filter(|new| new.at(&["spec", "global"]) == Some(&Value::Bool(true)));
+                let is_in_scope = |app: &Value| {
+                    global.is_some_and(|it| [app.namespace(), SYSTEM_NAMESPACE].contains(&it.namespace()))
+                };
                 let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
                 all.iter()
-                    .filter(|app| follows(app) || edited.is_some_and(|definition| uses(app, of, definition.name())))
+                    .filter(|app| {
+                        follows(app)
+                            || is_in_scope(app)
+                            || edited.is_some_and(|definition| uses(app, of, definition.name()))
+                    })
                     .for_each(|app| told.add(client::cache::key(app)));
             });
         }

@@ -67,6 +67,7 @@ impl Controller {
         let (now, key) = (self.now(), client::cache::key(application));
         let Some(restart) = self.restart(application, status, now).await? else { return Ok(Duration::ZERO) };
         announce(&declared, status);
+        self.store_policy_metadata(application, &declared).await;
         let mut selection = self.selection(&declared.version.application);
         let last = last_selection(status, &dispatcher.trackers);
         let is_moved = selection.is_some() && last.is_some() && last != selection;

@@ -10,8 +10,8 @@ use client::{Cache, Client, Error, ListParams, Resource};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 
-use super::kind::DefinitionKind;
-use super::{library, revisions};
+use super::kind::{DefinitionKind, LATEST_REVISION};
+use super::{library, revisions, workload};
 use crate::api::kinds::{
     COMPONENT_DEFINITIONS, DEFINITION_REVISIONS, POLICIES, POLICY_DEFINITIONS, TRAIT_DEFINITIONS,
     WORKFLOW_STEP_DEFINITIONS, WORKFLOWS,
@@ -560,14 +560,19 @@ impl Known {
 
 /// Returns a definition in a form that KubeVela's CRD for revisions accepts and does not prune.
 fn recorded(definition: &Value) -> Value {
+    // The templates of policies read the revision.
+    let revision = definition.at(&LATEST_REVISION).filter(|_| is_shaping(definition));
     let mut definition = snapshot(definition);
+    if let Some(revision) = revision {
+        definition.set_at(&LATEST_REVISION, revision.clone());
+    }
     if ["template", "cel"].iter().any(|form| definition.at(&["spec", "schematic", form]).is_some())
         && let Some(schematic) = definition.remove_at(&["spec", "schematic"])
     {
         definition.set_at(&["spec", "extension", "schematic"], schematic);
     }
     if definition.str_at(&["kind"]) == Some("ComponentDefinition") && definition.at(&["spec", "workload"]).is_none() {
-        definition.set_at(&["spec", "workload", "type"], "autodetects.core.oam.dev".into());
+        definition.set_at(&workload::TYPE, workload::AUTODETECT.into());
     }
     definition
 }

@@ -1,9 +1,12 @@
 //! The kinds of definitions.
 
 use client::Resource;
-use object::Value;
+use object::{Value, map};
 
 use crate::api::kinds::{COMPONENT_DEFINITIONS, POLICY_DEFINITIONS, TRAIT_DEFINITIONS, WORKFLOW_STEP_DEFINITIONS};
+
+/// The path of the name, number and hash of a definition's revision.
+pub(crate) const LATEST_REVISION: [&str; 2] = ["status", "latestRevision"];
 
 /// A kind of definitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +69,10 @@ impl DefinitionKind {
     /// The definition that a revision holds.
     pub fn held(self, revision: &Value) -> Option<Value> {
         let is_meant = revision.str_at(&["spec", "definitionType"]) == Some(self.name());
-        revision.at(&["spec", self.member()]).filter(|_| is_meant).cloned()
+        let field = |key| revision.at(&["spec", key]).cloned();
+        let mut definition = field(self.member()).filter(|_| is_meant)?;
+        let own = map! { "name" => revision.name(), "revision" => field("revision"), "revisionHash" => field("revisionHash") };
+        definition.set_at(&LATEST_REVISION, own.into());
+        Some(definition)
     }
 }

@@ -8,6 +8,7 @@ mod mentions;
 pub mod parameters;
 pub(crate) mod revisions;
 pub(crate) mod schema_config_map;
-mod validation;
+pub(crate) mod validation;
+pub(crate) mod workload;
 
 pub use validation::validate;

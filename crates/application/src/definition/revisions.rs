@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use object::{Value, map};
 
 use super::kind::DefinitionKind;
+use super::workload;
 use crate::api::kinds::DEFINITION_REVISIONS;
-use crate::api::{digest, names};
+use crate::api::{digest, names, spec};
+use crate::cue_template;
 
 /// A DefinitionRevision, as far as it counts here.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,36 +34,60 @@ impl DefinitionRevision {
 
 /// Which revision a definition is: a known one, or a new one that has to be made. A definition that names its version
 /// (`spec.version`, or the annotation) is the revision of that version; any other is the latest revision, or a new one if
-/// that holds something else.
+/// that holds something else. `same` names the revisions that [hold](holds) the definition whatever their hash.
 ///
 /// # Errors
 ///
 /// If the version that the definition names holds something else, or it names two.
-pub fn revision_of(definition: &Value, known: &[DefinitionRevision]) -> Result<(DefinitionRevision, bool), String> {
+pub fn revision_of(
+    definition: &Value,
+    known: &[DefinitionRevision],
+    same: &[&str],
+) -> Result<(DefinitionRevision, bool), String> {
     let hash = digest::hex(definition.get("spec").unwrap_or(&Value::Null));
-    let named = definition.annotation(names::DEFINITION_REVISION).filter(|name| !name.is_empty());
-    let version = definition.str_at(&["spec", "version"]).filter(|version| !version.is_empty());
-    let version = match (named, version) {
-        (Some(_), Some(_)) => {
-            return Err(format!("spec.version and the annotation {} exclude each other", names::DEFINITION_REVISION));
-        }
-        (named, version) => named.or(version),
-    };
+    let version = version_of(definition)?;
+    let is_same = |known: &DefinitionRevision| known.hash == hash || same.contains(&known.name.as_str());
     let next = known.iter().map(|known| known.number).max().unwrap_or_default() + 1;
     let Some(version) = version else {
         return Ok(match known.iter().max_by_key(|known| known.number) {
-            Some(latest) if latest.hash == hash => (latest.clone(), false),
+            Some(latest) if is_same(latest) => (latest.clone(), false),
             _ => (DefinitionRevision { name: format!("{}-v{next}", definition.name()), number: next, hash }, true),
         });
     };
     let name = revision_name(definition.name(), version);
     match known.iter().find(|known| known.name == name) {
-        Some(same) if same.hash == hash => Ok((same.clone(), false)),
-        Some(_) => Err(format!(
-            "DefinitionRevision {name} exists and holds something else; give what was changed a version of its own"
-        )),
+        Some(same) if is_same(same) => Ok((same.clone(), false)),
+        Some(_) => Err(immutable(&name)),
         None => Ok((DefinitionRevision { name, number: next, hash }, true)),
     }
+}
+
+/// Returns the version that a definition declares. Fails if it declares two.
+pub fn version_of(definition: &Value) -> Result<Option<&str>, String> {
+    let named = definition.annotation(names::DEFINITION_REVISION).filter(|name| !name.is_empty());
+    match (named, definition.str_at(&["spec", "version"]).filter(|version| !version.is_empty())) {
+        (Some(_), Some(_)) => {
+            Err(format!("spec.version and the annotation {} are mutually exclusive", names::DEFINITION_REVISION))
+        }
+        (named, version) => Ok(named.or(version)),
+    }
+}
+
+/// Returns whether a DefinitionRevision holds the spec of a definition. KubeVela's hashes differ from ours.
+pub fn holds(of: DefinitionKind, revision: &Value, definition: &Value) -> bool {
+    let Some(held) = of.held(revision) else { return false };
+    let [held, current] = [held, definition.clone()].map(|mut it| {
+        // Admission may have defaulted only one of them.
+        it.set_at(&workload::TYPE, Value::Null);
+        it.remove_at(&["spec"]).unwrap_or_default()
+    });
+    // Zero values are significant in the other schematics.
+    held == current || cue_template::source(definition).is_some() && spec::equivalent(&held, &current)
+}
+
+/// Returns the error for a change of a named revision.
+pub fn immutable(name: &str) -> String {
+    format!("DefinitionRevision {name} already exists with a different spec; use a new version")
 }
 
 /// The name of a definition's revision, for a version with or without the leading `v`.
@@ -159,12 +185,12 @@ mod tests {
             ("", r#"{"a":1}"#, 2, Ok(("web-v3", true))),
             (annotated, r#"{"a":1}"#, 2, Ok(("web-vstable", true))),
             (annotated, r#"{"a":1}"#, 3, Ok(("web-vstable", false))),
-            (annotated, r#"{"a":2}"#, 3, Err("DefinitionRevision web-vstable exists and holds something else")),
+            (annotated, r#"{"a":2}"#, 3, Err("DefinitionRevision web-vstable already exists with a different spec")),
             ("", versioned, 2, Ok(("web-v1.0.0", true))),
-            ("", versioned, 4, Err("DefinitionRevision web-v1.0.0 exists and holds something else")),
+            ("", versioned, 4, Err("DefinitionRevision web-v1.0.0 already exists with a different spec")),
             (annotated, versioned, 0, Err("spec.version and the annotation")),
         ] {
-            let found = revision_of(&definition(metadata, spec), &all[..count]);
+            let found = revision_of(&definition(metadata, spec), &all[..count], &[]);
             match expected {
                 Ok((name, is_new)) => {
                     let found = found.as_ref().map(|(revision, is_new)| (revision.name.as_str(), *is_new));

@@ -162,7 +162,7 @@ const BAD: [&str; 4] = ["Stalled", "Failed", "Degraded", "ReconcileError"];
 
 fn by_conditions(live: &Value) -> Health {
     if !is_observed(live) {
-        return Health::when(false, "the controller has not seen the latest change yet");
+        return Health::when(false, "the latest generation has not been observed yet");
     }
     let text = |condition: &Value, key: &str| condition.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     for name in BAD {

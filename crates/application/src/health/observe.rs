@@ -242,7 +242,7 @@ impl Look<'_> {
             let is_own = |part: &Part<'_>| matches!(part, Part::Trait(of, _) if *of == kind);
             let is_pending = definition.is_some_and(is_later) && !seen.iter().any(|(part, _)| is_own(part));
             let told = if is_pending {
-                Told { health: Health::bad("waiting for component healthy"), details: Map::new() }
+                Told { health: Health::bad("Waiting for component to be healthy"), details: Map::new() }
             } else {
                 told(&is_own, judging(definition).as_ref(), &attached.properties)
             };

@@ -183,7 +183,7 @@ impl Schema for Type {
 pub(crate) fn patched(object: Value, patch: Value) -> Result<Value, String> {
     let Some(definition) = definition(&object) else { return Ok(patch::merge::apply(object, patch)) };
     let (Value::Object(object), Value::Object(patch)) = (object, patch) else {
-        return Err("neither object nor patch may be anything but an object".to_owned());
+        return Err("both the manifest and the patch must be objects".to_owned());
     };
     let before = Value::Object(object.clone());
     let merged = patch::strategic::apply(object, patch, &Type::of(definition)).map_err(|error| error.message)?;

@@ -72,7 +72,7 @@ impl Access {
         };
         let endpoint = text(required(secret, "endpoint")?, "endpoint")?;
         if !endpoint.starts_with("https://") {
-            return Err(format!("endpoint {endpoint:?} is no https URL"));
+            return Err(format!("endpoint {endpoint:?} must be an https URL"));
         }
         Ok(Access { endpoint, authority: bytes(secret, "ca.crt")?, credential })
     }
@@ -194,7 +194,7 @@ mod tests {
             (without(&["data", "tls.key"]), "data[tls.key]: Required value"),
             (without(&["data", "endpoint"]), "data[endpoint]: Required value"),
             (without(&["metadata", "labels"]), "credentials of type \"\" are not supported"),
-            (with("endpoint", "aHR0cDovL2E="), "endpoint \"http://a\" is no https URL"),
+            (with("endpoint", "aHR0cDovL2E="), "endpoint \"http://a\" must be an https URL"),
             (with("tls.crt", "!"), "data[tls.crt]: Invalid symbol 33, offset 0."),
         ] {
             assert_eq!(read, Err(expected.to_owned()));

@@ -203,7 +203,7 @@ impl Fleet {
         let state = self.state.lock();
         match state.members.get(state.name_now(name)) {
             Some(member) => member.site.clone(),
-            None => Err(format!("cluster {name} is not known: there is no Secret {}/{name}", self.namespace)),
+            None => Err(format!("cluster {name} is not registered: Secret {}/{name} not found", self.namespace)),
         }
     }
 

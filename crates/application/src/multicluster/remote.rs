@@ -127,7 +127,7 @@ fn unreachable_text(name: &str, why: &str) -> String {
 }
 
 fn silence(limit: Duration) -> String {
-    format!("no answer within {} s", limit.as_secs())
+    format!("no response within {} s", limit.as_secs())
 }
 
 impl Cluster for Remote {

@@ -39,19 +39,19 @@ pub enum Error {
     #[error(transparent)]
     Request(#[from] client::Error),
     /// The name is that of the control plane.
-    #[error("local is the cluster in which the Applications are")]
+    #[error("the local cluster holds the Applications and cannot be detached")]
     Local,
     /// Neither a Secret nor a tracker names the cluster.
-    #[error("there is no cluster {0}")]
+    #[error("cluster {0} not found")]
     NotFound(String),
     /// Objects cannot be deleted without the cluster's credentials.
-    #[error("cluster {0} has no Secret any more, so nothing can be deleted there")]
+    #[error("failed to delete objects in cluster {0}: its Secret no longer exists")]
     NoCredentials(String),
     /// An object could not be deleted.
     #[error("{0}")]
     Delete(String),
     /// Some objects outlasted the timeout.
-    #[error("{0} objects are still there")]
+    #[error("{0} objects still exist")]
     Timeout(usize),
 }
 

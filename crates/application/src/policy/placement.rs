@@ -86,7 +86,7 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
     let selector = policy.selector().filter(|selector| !selector.is_null());
     match (named, selector) {
         (Some(_), Some(_)) => {
-            Err(format!("topology policy {name}: clusters and clusterLabelSelector exclude each other"))
+            Err(format!("topology policy {name}: clusters and clusterLabelSelector are mutually exclusive"))
         }
         (Some(_), None) => {
             let named = texts(properties, "clusters");
@@ -436,7 +436,7 @@ mod tests {
             ),
             (
                 r#"{"clusters":["eu"],"clusterLabelSelector":{"tier":"prod"}}"#,
-                Err("topology policy t: clusters and clusterLabelSelector exclude each other"),
+                Err("topology policy t: clusters and clusterLabelSelector are mutually exclusive"),
             ),
             (r#"{"clusters":["eu","asia"]}"#, Err("failed to get cluster asia: no such cluster")),
             ("null", Err("topology policy t must not have empty properties")),

@@ -234,7 +234,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         }
         for (name, patch) in output.patch_outputs {
             let target = self.outputs.iter_mut().find(|output| output.name == name);
-            let target = target.ok_or_else(|| failed("patchOutputs", format!("there is no output {name}")))?;
+            let target = target.ok_or_else(|| failed("patchOutputs", format!("output {name} not found")))?;
             let patched = pod_patch::apply(take(&mut target.object).into_json()?, patch);
             target.object = Node::Json(patched.map_err(|error| failed("patchOutputs", error))?);
         }

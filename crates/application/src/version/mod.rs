@@ -64,7 +64,7 @@ impl Version {
         let parsed = Stopped::at::<String>("Parsed");
         if auto_updates(application) && !publish_version(application).is_empty() {
             let (follows, pins) = (names::AUTO_UPDATE, names::PUBLISH_VERSION);
-            return Err(parsed(format!("the annotations {follows} and {pins} exclude each other")));
+            return Err(parsed(format!("the annotations {follows} and {pins} are mutually exclusive")));
         }
         let mut source = application.clone();
         source.remove_at(&["metadata", "annotations", names::ROLLBACK_TO]);

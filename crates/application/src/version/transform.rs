@@ -7,6 +7,7 @@ use object::{Map, Value, map};
 
 use crate::api::names;
 use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
+use crate::definition::kind::LATEST_REVISION;
 use crate::render::schematic::Schematic;
 
 /// The definitions of policies that an application names, by that name.
@@ -51,6 +52,7 @@ pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned)
             Ok(is_applied) => {
                 let mut told = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
                 told.insert("namespace", shaping.definition.namespace());
+                told.insert("source", if shaping.is_explicit { "explicit" } else { "global" });
                 shaped.applied.push(told);
             }
             Err(why) if shaping.is_explicit => return Err(format!("policy {}: {why}", shaping.name)),
@@ -101,6 +103,7 @@ fn all(application: &Value, definitions: &[Arc<Value>], pinned: &Pinned) -> Resu
 fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
     let application = &shaped.application;
     let part = |path: &[&str]| application.at(path).cloned().unwrap_or_default();
+    let revision = shaping.definition.at(&LATEST_REVISION).unwrap_or(&Value::Null);
     let context = map! {
         "name" => application.name(),
         "appName" => application.name(),
@@ -113,6 +116,9 @@ fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
         "custom" => shaped.custom.clone(),
         "policyName" => shaping.name.as_str(),
         "policyType" => shaping.definition.name(),
+        "policyRevision" => revision.get("revision").and_then(Value::as_int).unwrap_or_default(),
+        "policyRevisionName" => revision.str_at(&["name"]).unwrap_or_default(),
+        "policyRevisionHash" => revision.str_at(&["revisionHash"]).unwrap_or_default(),
     };
     let output = Schematic::of(&shaping.definition)?.render(&shaping.properties, &context.into())?;
     let Some(output) = output.main else { return Ok(false) };
@@ -131,7 +137,7 @@ fn apply(shaped: &mut Shaped, shaping: &Shaping) -> Result<bool, String> {
             }
             other => {
                 return Err(format!(
-                    "output.{other}: unknown; there are components, policies, workflow, labels, annotations and ctx"
+                    "output.{other}: unknown field; supported fields: components, policies, workflow, labels, annotations and ctx"
                 ));
             }
         }

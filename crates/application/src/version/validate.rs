@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use super::Version;
 use super::preview::AnyCluster;
 use crate::api::spec::bare;
+use crate::definition::validation::missing_parameters;
 use crate::policy::{Policies, placement, schema};
+use crate::render::Definitions;
 use crate::workflow::Step;
 
 impl Version {
@@ -26,6 +28,27 @@ impl Version {
         check_dependencies("step", self.plan.all().map(|it| (it.name.as_str(), &it.depends_on[..])).collect())?;
         self.plan.all().try_for_each(check_durations)?;
         self.preview(&self.context(&format!("{}-v1", self.application.name())), &AnyCluster).map(drop)
+    }
+
+    /// Checks that each required parameter of a component is set by its properties, an input or an override.
+    pub fn check_required_parameters(&self) -> Result<(), String> {
+        let overrides = placement::overriding(&self.application);
+        for component in &self.components {
+            let Some(definition) = self.definitions.component(&component.kind) else { continue };
+            let mut missing =
+                missing_parameters(definition, &component.properties, &self.context("").to_value(component))?;
+            missing.retain(|path| {
+                let path: Vec<&str> = path.split('.').collect();
+                let inputs = self.plan.all().flat_map(|step| &step.inputs).chain(&component.inputs);
+                let mut keys = inputs.map(|(_, key)| key.trim_start_matches("properties.").split(['.', '[']));
+                !keys.any(|key| key.zip(&path).all(|(given, wanted)| given == *wanted))
+                    && overrides.iter().all(|it| it.properties.at(&path).is_none())
+            });
+            if !missing.is_empty() {
+                return Err(format!("component {:?}: missing parameters: {}", component.name, missing.join(",")));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -74,7 +74,7 @@ mod tests {
             ("status.b.failed", Ok(false)),
             (r#"inputs.y == _|_ && context.cluster =~ "^lo""#, Ok(true)),
             ("status.c.failed", Err("no such key: c")),
-            ("inputs.x", Err("gives no boolean but a value of type integer")),
+            ("inputs.x", Err("must evaluate to a boolean, not integer")),
             ("nothing", Err("1:1: undeclared reference to 'nothing' (in container '')")),
             ("status.b.", Err("1:10: Syntax error: no viable alternative at input '.'")),
         ] {

@@ -257,7 +257,7 @@ impl Executor<'_> {
                     wanted.set_at(&["metadata", "namespace"], context.namespace.as_str().into());
                 }
                 let site = writer.site(&context.cluster)?.cluster;
-                let mut entry = Entry::of(&wanted).ok_or("properties name no object")?;
+                let mut entry = Entry::of(&wanted).ok_or("properties must specify apiVersion, kind and name")?;
                 if site.scope(&entry.identity.kind).await.map_err(|error| error.to_string())? == Some(Scope::Cluster) {
                     entry.identity.namespace = CompactString::default();
                 }
@@ -273,7 +273,7 @@ impl Executor<'_> {
                 let phase = found.as_ref().and_then(|app| app.str_at(&["status", "status"]));
                 Ok(match (&found, phase) {
                     (_, Some("running")) => StepOutcome::Succeeded(Value::Null),
-                    (None, _) => StepOutcome::Waiting(format!("there is no Application {namespace}/{name} yet")),
+                    (None, _) => StepOutcome::Waiting(format!("Application {namespace}/{name} does not exist yet")),
                     (Some(dependency), phase) => StepOutcome::Waiting(match crate::api::status::failure(dependency) {
                         Some(why) => format!("dependency Application {namespace}/{name} has failed: {why}"),
                         None => format!("Application {namespace}/{name} is {}", phase.unwrap_or("not reconciled yet")),

@@ -115,7 +115,7 @@ pub fn plan(application: &Value, workflow: Option<&Value>) -> Result<Plan, Strin
     let inline = part("steps").and_then(Value::as_array).filter(|steps| !steps.is_empty());
     let named = part("ref").and_then(Value::as_str).filter(|name| !name.is_empty());
     let (mut steps, modes) = match (inline, named, workflow) {
-        (Some(_), Some(_), _) => return Err("spec.workflow: ref and steps exclude each other".to_owned()),
+        (Some(_), Some(_), _) => return Err("spec.workflow: ref and steps are mutually exclusive".to_owned()),
         (Some(steps), _, _) => (read(steps), part("mode")),
         (_, Some(_), Some(workflow)) => {
             let steps = workflow.get("steps").and_then(Value::as_array).unwrap_or_default();
@@ -260,7 +260,7 @@ mod tests {
     #[test]
     fn what_cannot_be_a_workflow_is_refused() {
         for (workflow, error) in [
-            (r#"{"ref":"w","steps":[{"type":"a"}]}"#, "spec.workflow: ref and steps exclude each other"),
+            (r#"{"ref":"w","steps":[{"type":"a"}]}"#, "spec.workflow: ref and steps are mutually exclusive"),
             (r#"{"ref":"w"}"#, "workflow w not found"),
             (
                 r#"{"steps":[{"type":"a","name":"x"},{"type":"b","name":"x"}]}"#,

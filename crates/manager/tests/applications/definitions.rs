@@ -134,10 +134,10 @@ fn rows() -> Vec<Row> {
             ],
         ),
         (
-            "autoUpdate and publishVersion exclude each other",
+            "autoUpdate and publishVersion are mutually exclusive",
             vec![
                 Annotated("{app.oam.dev/autoUpdate: 'true', app.oam.dev/publishVersion: a}", of("web", "[]")),
-                Says("the annotations app.oam.dev/autoUpdate and app.oam.dev/publishVersion exclude each other"),
+                Says("the annotations app.oam.dev/autoUpdate and app.oam.dev/publishVersion are mutually exclusive"),
             ],
         ),
         (

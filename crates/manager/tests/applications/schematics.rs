@@ -159,7 +159,7 @@ fn rows() -> Vec<Row> {
                 Create("trait/later", LATER.into()),
                 Up(component("web", "{image: nginx, replicas: 2}", "[{type: later}]")),
                 Says("\"pending\":true"),
-                Says("waiting for component healthy"),
+                Says("Waiting for component to be healthy"),
                 Gone("map/seen"),
                 EditStatus("deployment/c", "{status: {observedGeneration: 1, replicas: 2, readyReplicas: 2, updatedReplicas: 2}}".into()),
                 Has("map/seen", "{data: {ready: '2'}, metadata: {labels: {trait.oam.dev/type: later}}}".into()),

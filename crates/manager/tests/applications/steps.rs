@@ -115,7 +115,7 @@ fn rows() -> Vec<Row> {
             "an application waits for another",
             vec![
                 Up(flow(&objects("one", &map("m", "1")), "{name: w, type: depends-on-app, properties: {name: other}}, {name: one, type: apply-component, properties: {component: one}}")),
-                Says("there is no Application steps-5/other yet"),
+                Says("Application steps-5/other does not exist yet"),
                 Gone("map/m"),
                 As("other"),
                 Up(flow(&objects("one", &map("o", "1")), "{name: one, type: apply-component, properties: {component: one}}")),

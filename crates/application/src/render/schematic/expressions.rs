@@ -116,7 +116,7 @@ fn parts(text: &str) -> Result<Vec<Part<'_>>, String> {
             parts.push(Part::Text(before));
         }
         let begin = text.len() - from.len() + 1;
-        let end = end(&from[2..]).ok_or_else(|| format!("there is no end of the expression that begins at {begin}"))?;
+        let end = end(&from[2..]).ok_or_else(|| format!("unterminated expression at offset {begin}"))?;
         parts.push(Part::Expression(&from[2..2 + end]));
         rest = &from[2 + end + 1..];
     }

@@ -47,7 +47,10 @@ pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Re
         match evaluated("isHealthy", text, &context)? {
             Ok(Value::Bool(is_healthy)) => healthy = is_healthy,
             Ok(other) => {
-                return Err(format!("schematic.health.isHealthy: gives no boolean but a {}", other.type_name()));
+                return Err(format!(
+                    "schematic.health.isHealthy: must evaluate to a boolean, not {}",
+                    other.type_name()
+                ));
             }
             Err(error) => (healthy, message) = (false, error),
         }

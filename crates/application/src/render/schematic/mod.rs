@@ -280,7 +280,7 @@ mod tests {
             (r#"{cel: {output: {a: "${parameter.num}"}}}"#, "definition web: schematic.cel.output.a: no such key: num"),
             (
                 r#"{cel: {output: {a: "${parameter.n"}}}"#,
-                "definition web: schematic.cel.output.a: there is no end of the expression that begins at 1",
+                "definition web: schematic.cel.output.a: unterminated expression at offset 1",
             ),
             (
                 r#"{template: {output: {a: {b: "{{ .parameter.num"}}}}"#,
@@ -288,7 +288,7 @@ mod tests {
             ),
             (
                 r#"{template: {outputs: {s: {includeWhen: "perhaps"}}}}"#,
-                "definition web: schematic.template.outputs.s.includeWhen: neither true nor false: \"perhaps\"",
+                "definition web: schematic.template.outputs.s.includeWhen: must be true or false, not \"perhaps\"",
             ),
         ] {
             let told = rendered(schematic, "{}").err().unwrap_or_default();

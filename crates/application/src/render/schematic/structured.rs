@@ -86,9 +86,9 @@ fn included(
         Value::String(text) => match text.as_str() {
             "true" => true,
             "" | "false" | "<no value>" => false,
-            other => return Err(format!("{place_of_when}: neither true nor false: {other:?}")),
+            other => return Err(format!("{place_of_when}: must be true or false, not {other:?}")),
         },
-        other => return Err(format!("{place_of_when}: neither true nor false: a {}", other.type_name())),
+        other => return Err(format!("{place_of_when}: must be true or false, not {}", other.type_name())),
     };
     if !is_included {
         return Ok(None);
