@@ -80,8 +80,6 @@ def record(cluster: Cluster) -> None:
     """Writes the fixture, owners first."""
     kinds = [(OAM, kind) for kind in [*OWN, "ApplicationRevision"]] + MANAGED
     items = [item for kind in kinds for item in cluster.items(*kind, "default")] + cluster.items(OAM, "ResourceTracker")
-    for item in items:
-        item["metadata"].pop("managedFields", None)
     (FIXTURE / "state.jsonl").write_text("".join(json.dumps(item, separators=(",", ":")) + "\n" for item in items))
 
 

@@ -308,7 +308,7 @@ async fn what_topologies_cannot_mean_is_told() {
         ("{clusterLabelSelector: eu}", "must be an object"),
         ("{clusterLabelSelector: {tier: none}}", "failed to find any cluster matches given labels"),
         ("{clusters: [asia]}", "failed to get cluster asia: no such cluster"),
-        ("{clusters: [eu], clusterLabelSelector: {tier: prod}}", "exclude each other"),
+        ("{clusters: [eu], clusterLabelSelector: {tier: prod}}", "are mutually exclusive"),
     ] {
         f.apply(&spec("a", "1", &format!("{{name: t, type: topology, properties: {policy}}}"))).await;
         f.app_is(message, |app| json::to_string(app).contains(message)).await;
@@ -516,7 +516,7 @@ async fn a_cluster_that_is_silent_holds_up_no_other() {
     f.is("", "a", r#"{"k":"1"}"#).await;
     // The first request is still waiting for its answer.
     assert_eq!(f.line("us").asked().len(), f.line("us").pending.load(Ordering::SeqCst));
-    f.app_is("us is told to be away", |app| json::to_string(app).contains("no answer within 10 s")).await;
+    f.app_is("us is told to be away", |app| json::to_string(app).contains("no response within 10 s")).await;
     f.line("us").set(State::Up);
     f.is("us", "a", r#"{"k":"1"}"#).await;
     f.ready().await;
@@ -549,7 +549,7 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     // Its Secret alone says nothing about what is there.
     f.delete_secret("us").await;
     f.delete_app().await;
-    let told = "cluster us is not known: there is no Secret vela-system/us";
+    let told = "cluster us is not registered: Secret vela-system/us not found";
     f.app_is("the cluster is told to be unknown", |app| condition(app, "Ready").1.contains(told)).await;
     let held = records::held(&f.hub, "us").await.unwrap();
     assert_eq!(held.iter().map(|(owner, all)| (owner.as_str(), all.len())).collect::<Vec<_>>(), [("default/app", 1)]);

@@ -356,3 +356,57 @@ fn a_leader_that_is_killed_in_a_dispatch_is_followed_and_nothing_is_done_twice()
     let records: Vec<String> = versions.iter().map(|version| format!("{version}-default")).collect();
     assert_eq!(names("resourcetrackers"), records);
 }
+
+/// Returns a ComponentDefinition named `thing`.
+fn definition(annotations: &str, spec: &str, template: &str) -> String {
+    format!(
+        "{{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {{name: thing, annotations: {{{annotations}}}}}, spec: {{schematic: {{cue: {{template: '{template}'}}}}, {spec}}}}}"
+    )
+}
+
+#[test]
+fn admission_defaults_workload_types_and_protects_named_revisions() {
+    let f = Fixture::new(&["--manager"]);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut client = Client::new(f.server.target.clone());
+    let mut wait_for = |object: &str| {
+        let request = Request::new("GET", format!("/apis/core.oam.dev/v1beta1/namespaces/default/{object}"));
+        let exists = (0..600).any(|_| {
+            std::thread::sleep(Duration::from_millis(50));
+            runtime.block_on(client.send(&request)).unwrap().code == 200
+        });
+        assert!(exists, "{object}");
+    };
+    let (job, pod) = ("definition: {apiVersion: batch/v1, kind: Job}", "definition: {apiVersion: v1, kind: Pod}");
+    let unserved = "definition: {apiVersion: a.example/v1, kind: A}";
+    for (workload, expected) in
+        [("", Some("autodetects.core.oam.dev")), (job, Some("jobs.batch")), (unserved, None), (pod, Some("pods"))]
+    {
+        f.cli.ok(&f.file(&definition("", &format!("workload: {{{workload}}}"), "output: {}")));
+        assert_eq!(f.json("def show thing").str_at(&["spec", "workload", "type"]), expected);
+    }
+    wait_for("workloaddefinitions/pods");
+    f.cli.fails(&f.file(&definition("", &format!("workload: {{type: other, {job}}}"), "")), "must be \"jobs.batch\"");
+    let named = "definitionrevision.oam.dev/name: stable";
+    f.cli.fails(&f.file(&definition(named, "version: 1.0.0", "")), "mutually exclusive");
+    f.cli.ok(&f.file(&definition(named, "", r#"output: {apiVersion: "a.example/v1", kind: "A"}"#)));
+    wait_for("definitionrevisions/thing-vstable");
+    f.cli.fails(&f.file(&definition(named, "", "output: {}")), "already exists with a different spec");
+}
+
+#[test]
+fn optional_checks_reject_unserved_kinds_and_missing_parameters() {
+    let f = Fixture::new(&["--manager", "--validate-resources-exist", "--validate-required-parameters"]);
+    for (field, version) in [("output", "a.example/v1"), ("outputs: a", "v1/namespaces/default")] {
+        let template = format!(r#"{field}: {{apiVersion: "{version}", kind: "A", metadata: name: context.name}}"#);
+        f.cli.fails(&f.file(&definition("", "", &template)), "resource type not found on cluster");
+    }
+    let template =
+        r#"parameter: {a: b: string, c: *1 | int, d?: int, e: int}, output: {apiVersion: "v1", kind: "ConfigMap"}"#;
+    f.cli.ok(&f.file(&definition("", "", template)));
+    let app = |rest: &str| {
+        f.file(&format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a}}, spec: {{components: [{{name: c, type: thing, {rest}}}]}}}}"))
+    };
+    f.cli.fails(&app(""), "missing parameters: a.b,e");
+    f.cli.ok(&app("properties: {e: 1}, inputs: [{from: x, parameterKey: a}]"));
+}

@@ -6,6 +6,7 @@ mod finalize;
 mod health;
 mod metadata;
 mod pipeline;
+mod post_dispatch;
 mod reconcile;
 mod resolve;
 mod restart;

@@ -130,6 +130,10 @@ impl Controller {
         if dispatcher.is_complete {
             // They were assessed before the digest was taken.
             fresh.clear();
+            if let Err(why) = Box::pin(self.refresh_traits(&declared, dispatcher, status)).await {
+                self.record_event(application, EventType::Warning, "FailedApply", &why);
+                *objects = None;
+            }
         }
         let is_healthy = self.assess(status, &declared, dispatcher, &fresh).await;
         if has_ended || dispatcher.is_complete && is_healthy && !status.has_condition("StateKeep") {

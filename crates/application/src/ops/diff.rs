@@ -16,10 +16,10 @@ use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change};
 use crate::multicluster::Fleet;
 use crate::policy::{Policies, Stage};
-use crate::render::upgrade;
 use crate::tracker::{Entry, ResourceKey, TrackerKind, Trackers};
 use crate::version::preview::Omission;
 use crate::version::{Version, pinned_revision, publish_version};
+use crate::workflow::upgrade;
 
 /// What the manager would do with an object.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ pub mod execute;
 mod providers;
 mod state;
 mod steps;
-mod upgrade;
+pub(crate) mod upgrade;
 
 pub(crate) use state::duration;
 pub use state::{Phase, Reason, Run, RunPhase, StepOutcome, StepState, backoff};

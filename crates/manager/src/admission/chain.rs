@@ -1,7 +1,7 @@
 //! The admission chain: tenancy, then Applications.
 
 use crate::families::Families;
-use application::admission::{identity, is_application};
+use application::admission::{Checks, definitions, identity, is_application};
 use client::Client;
 use client::cache::Monitor;
 use object::Value;
@@ -18,6 +18,7 @@ pub struct Admission {
     user: Arc<OnceLock<String>>,
     client: Arc<OnceLock<Client>>,
     authenticates: bool,
+    checks: Checks,
     pub(crate) families: Families,
     /// Supervises the caches, once the manager is opening.
     pub(crate) monitor: Arc<OnceLock<Monitor>>,
@@ -28,6 +29,11 @@ impl Admission {
     /// Sets whether an Application is deployed with the permissions of the user who wrote it. Disabled by default.
     pub fn authenticating(self, authenticates: bool) -> Self {
         Admission { authenticates, ..self }
+    }
+
+    /// Enables optional checks of Applications and definitions.
+    pub fn with_checks(self, checks: Checks) -> Self {
+        Admission { checks, ..self }
     }
 
     /// Returns whether an Application is deployed with the permissions of the user who wrote it.
@@ -67,14 +73,13 @@ impl Admission {
     /// Returns the mutating and validating webhooks that select the writes for this chain.
     pub(crate) fn webhooks(&self, user: &str) -> (Vec<Value>, Vec<Value>) {
         let (mut mutating, mut validating) = (Vec::new(), Vec::new());
-        if self.families.applications {
-            mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
-        }
+
         if self.families.tenancy {
             mutating.extend(tenancy::admission::webhooks::mutating(user));
             validating.extend(tenancy::admission::webhooks::validating(user));
         }
         if self.families.applications {
+            mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
             validating.extend(application::admission::validating_webhooks(user));
         }
         (mutating, validating)
@@ -85,16 +90,24 @@ impl Admission {
         self.user.get_or_init(|| user);
     }
 
+    fn client(&self) -> Result<&Client, &'static str> {
+        self.client.get().ok_or(STARTING)
+    }
+
     /// Runs all mutations. Returns whether the object changed.
     ///
     /// # Errors
     ///
     /// The reason for rejecting the write.
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-        if is_application(request) {
+        let is_definition = self.families.applications && definitions::is_definition(request);
+        if is_definition || is_application(request) {
             Box::pin(wait_until(|| self.is_ready())).await;
         }
         let changed = self.families.tenancy && self.tenancy.mutate_request(request, object).await?;
+        if is_definition {
+            return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);
+        }
         Ok(self.mutate_application(request, object)? || changed)
     }
 
@@ -113,9 +126,10 @@ impl Admission {
             self.tenancy.validate_request(request, object, context).await?;
         }
         if let Some(object) = object.filter(|_| self.families.applications) {
-            application::admission::definitions::validate(request, object).await?;
-            if is_application(request) {
-                application::admission::validate(self.client.get().ok_or(STARTING)?, request, object).await?;
+            if definitions::is_definition(request) {
+                Box::pin(definitions::validate(self.client()?, request, object, self.checks)).await?;
+            } else if is_application(request) {
+                Box::pin(application::admission::validate(self.client()?, request, object, self.checks)).await?;
             }
         }
         Ok(())

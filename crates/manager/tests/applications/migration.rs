@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use application::api::kinds::{APPLICATIONS, REVISIONS};
+use application::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS, REVISIONS};
 use application::ops;
 use application::ops::workflow::Control;
 use client::ListParams;
@@ -67,12 +67,16 @@ async fn runs_image(f: &Fixture, name: &str, image: &str) {
 async fn a_takeover_rewrites_nothing_then_heals_and_deletes() {
     let mut f = restore().await;
     let before = versions(&f).await;
+    let history = f.client.api(&DEFINITION_REVISIONS);
+    let history = async || history.list("default", &ListParams::default()).await.unwrap().items;
+    let definitions = history().await;
     f.running = Fixture::start(&f.client);
     for name in NAMES {
         f.phase(name, if name == "approval" { "workflowSuspending" } else { "running" }).await;
     }
     f.quiet().await;
     assert_eq!(versions(&f).await, before);
+    assert_eq!(history().await, definitions);
     f.delete(&DEPLOYMENTS, "plain").await;
     runs_image(&f, "plain", "web:2").await;
     for name in NAMES {

@@ -1,6 +1,7 @@
 //! Flags of the Application controller, named like KubeVela's.
 
 use super::rate_limit;
+use application::admission::Checks;
 use application::egress;
 use clap::Args as ClapArgs;
 use manager::application::Options;
@@ -32,19 +33,36 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER", default_value_t = 20, env = "STANCHION_DEFINITION_REVISION_LIMIT")]
     definition_revision_limit: u32,
 
-    /// Destinations that definitions may send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but link-local addresses]
+    /// Destinations that definitions may send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but loopback and link-local addresses]
     #[arg(long, value_name = "LIST", value_delimiter = ',', env = "STANCHION_WORKFLOW_EGRESS_ALLOW")]
     workflow_egress_allow: Vec<egress::Rule>,
 
     /// Deploy each Application with the permissions of the user who wrote it
     #[arg(long, env = "STANCHION_AUTHENTICATE_APPLICATIONS")]
-    pub authenticate_applications: bool,
+    authenticate_applications: bool,
+
+    /// Reject a CUE definition that outputs a kind which the cluster does not serve
+    #[arg(long, env = "STANCHION_VALIDATE_RESOURCES_EXIST")]
+    validate_resources_exist: bool,
+
+    /// Reject an Application if no property, input or override sets a required parameter of a CUE component
+    #[arg(long, env = "STANCHION_VALIDATE_REQUIRED_PARAMETERS")]
+    validate_required_parameters: bool,
 
     #[command(flatten)]
     pub(super) rate_limit: rate_limit::Args,
 }
 
 impl Args {
+    /// Returns the admission chain that the flags configure.
+    pub fn admission(&self) -> manager::Admission {
+        let checks = Checks {
+            resources_exist: self.validate_resources_exist,
+            required_parameters: self.validate_required_parameters,
+        };
+        manager::Admission::default().authenticating(self.authenticate_applications).with_checks(checks)
+    }
+
     /// How the controller runs.
     pub fn options(&self) -> Options {
         // The policy belongs to the process, not to one controller.

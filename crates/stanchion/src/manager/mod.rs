@@ -115,8 +115,9 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
     };
     let client = client.with_monitor(Monitor::new(args.informer_sync_period));
     let enabled = |family| args.manager_controllers.contains(&family);
-    let admission = manager::Admission::default()
-        .authenticating(args.applications.authenticate_applications)
+    let admission = args
+        .applications
+        .admission()
         .with_families(Families { tenancy: enabled(Family::Tenancy), applications: enabled(Family::Applications) });
     let metrics = manager::Metrics::default();
     let _probes = match args.metrics_listen {

@@ -249,7 +249,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?;
-    let managed = ::manager::Admission::default().authenticating(args.applications.authenticate_applications);
+    let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
     let admission = chain::chain(&args, plugins, &features, args.manager.then(|| managed.clone()), &webhooks);
     let audit = args.audit.open(&webhooks)?;

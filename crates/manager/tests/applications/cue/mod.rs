@@ -3,7 +3,9 @@
 mod cases;
 mod mocks;
 mod outgoing;
+mod policies;
 mod steps;
+mod traits;
 
 use manager::application::kinds::APPLICATIONS;
 use object::{Map, Value, map};

@@ -1,5 +1,5 @@
-# The input that state.jsonl corresponds to. That state is reconstructed from KubeVela's source (commit 5a44b5f);
-# `python3 -m bench.kubevela.migrate --record` replaces it with a recording. Each Application settles before the next document.
+# state.jsonl is what vela-core (commit 5a44b5f) left on kube-apiserver 1.33.4 for this input.
+# `python3 -m bench.kubevela.migrate --record` records it. Each Application settles before the next document.
 apiVersion: core.oam.dev/v1beta1
 kind: ComponentDefinition
 metadata: {name: k8s-objects}

@@ -1,0 +1,85 @@
+//! Keeps the outputs of `PostDispatch` traits in step with their live workload after the workflow has succeeded.
+
+use object::Value;
+
+use super::Controller;
+use super::resolve::Declared;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::{Component, bare, text};
+use crate::api::status::Status;
+use crate::definition::catalog::Known;
+use crate::dispatch::Dispatcher;
+use crate::health::observe::Look;
+use crate::policy::placement::{self, Placement};
+use crate::render::{Context, Definitions, Environment, Interruption, is_later, render_in};
+
+impl Controller {
+    /// Renders the traits of healthy components again, with the definitions of the revision.
+    pub(super) async fn refresh_traits(
+        &self,
+        declared: &Declared,
+        dispatcher: &mut Dispatcher<'_>,
+        status: &Status,
+    ) -> Result<(), String> {
+        let (version, application) = (&declared.version, &declared.version.application);
+        let has_later = |component: &&Component| !later_traits(component, &version.definitions).is_empty();
+        let components: Vec<&Component> = version.components.iter().filter(has_later).collect();
+        // Only the workflow knows the properties that result from overrides and inputs.
+        if components.is_empty()
+            || !placement::overriding(application).is_empty()
+            || version.plan.all().any(|step| !step.inputs.is_empty())
+        {
+            return Ok(());
+        }
+        let revision = Revision::fetch(&self.client, application.namespace(), &declared.revision.name).await;
+        let Some(revision) = revision.map_err(|error| error.to_string())? else { return Ok(()) };
+        let definitions = Known::read(&revision.object);
+        for service in status.fields.get("services").and_then(Value::as_array).unwrap_or_default() {
+            let cluster: String = self.fleet.name_now(&text(service, "cluster")).into();
+            let component = components.iter().find(|it| it.name == text(service, "name") && it.inputs.is_empty());
+            if let Some(component) = component.filter(|_| self.fleet.trouble(&cluster).is_none()) {
+                let context = Context { cluster, namespace: text(service, "namespace"), ..declared.context() };
+                refresh(application, component, &definitions, &context, dispatcher).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn later_traits<'a>(component: &'a Component, definitions: &Known) -> Vec<&'a str> {
+    let later = component.traits.iter().filter(|it| definitions.of_trait(&it.kind).is_some_and(is_later));
+    later.map(|it| bare(&it.kind)).collect()
+}
+
+/// Updates the tracked outputs of one component's traits. No object is added or removed, and no provider is called.
+async fn refresh(
+    application: &Value,
+    component: &Component,
+    definitions: &Known,
+    context: &Context,
+    dispatcher: &mut Dispatcher<'_>,
+) -> Result<(), String> {
+    let render = |live| match render_in(component, definitions, context, live, &Environment::online(application, None))
+    {
+        Ok(objects) => Ok(objects),
+        Err(Interruption::Call(_)) => Ok(Vec::new()),
+        Err(Interruption::Failed(message)) => Err(message),
+    };
+    let (definition, placement) = (definitions.component(&component.kind), &Placement::default());
+    let look = Look { component, definition, definitions, placement, context, wants_output: true };
+    let (service, live) = look.at(&render(None)?, dispatcher.writer).await?;
+    if !service.health.healthy {
+        return Ok(());
+    }
+    let (later, mut changed) = (later_traits(component, definitions), Vec::new());
+    for object in render(Some(&live))? {
+        let entry = dispatcher.writer.entry(object).await?;
+        let recorded = dispatcher.kept().get(&entry.key()).and_then(|known| known.raw.as_ref());
+        let is_outdated = |raw: &Value| raw.label(names::REPLICA_KEY).is_none() && Some(raw) != entry.raw.as_ref();
+        if later.contains(&entry.from_trait.as_str()) && recorded.is_some_and(is_outdated) {
+            changed.extend(entry.raw);
+        }
+    }
+    dispatcher.dispatch(changed).await
+}
