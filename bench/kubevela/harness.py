@@ -21,6 +21,10 @@ Object = dict[str, Any]
 OAM = "core.oam.dev/v1beta1"
 # The limits of KubeVela's chart.
 LIMITS = ["--kube-api-qps=400", "--kube-api-burst=600", "--concurrent-reconciles=4"]
+CHART_FLAGS = [
+    "--optimize-disable-component-revision",
+    "--feature-gates=ZstdResourceTracker=true,ZstdApplicationRevision=true,MultiStageComponentApply=true",
+]
 
 
 def arguments(description: str | None) -> argparse.ArgumentParser:
@@ -65,7 +69,8 @@ class Cluster:
     def __init__(self, args: argparse.Namespace, directory: Path, port: int) -> None:
         self.args, self.directory = args, directory
         self.address = f"127.0.0.1:{port}"
-        self.tls = ssl.create_default_context(cafile=directory / "pki/apiserver.crt")
+        tls = ssl.create_default_context(cafile=directory / "pki/apiserver.crt")
+        self.connection = http.client.HTTPSConnection(self.address, context=tls)
 
     def kubeconfig(self, user: str) -> str:
         """Writes a kubeconfig for a user and returns its path."""
@@ -80,10 +85,9 @@ class Cluster:
         """Sends a request as the administrator. A missing object is returned as an empty one."""
         content = patch if method == "PATCH" else "json"
         headers = {"Authorization": "Bearer admintoken", "Content-Type": f"application/{content}"}
-        with contextlib.closing(http.client.HTTPSConnection(self.address, context=self.tls)) as connection:
-            connection.request(method, target, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            text = response.read()
+        self.connection.request(method, target, None if body is None else json.dumps(body), headers)
+        response = self.connection.getresponse()
+        text = response.read()
         if response.status == 404 and method == "GET":
             return {}
         if response.status >= 300:
@@ -110,7 +114,7 @@ class Cluster:
         command.append("--manager-controllers=applications")
         if name == "kubevela":
             command = [self.args.vela_core, "--metrics-addr=127.0.0.1:0", "--health-addr=127.0.0.1:0"]
-            command += ["--feature-gates=ZstdResourceTracker=true,ZstdApplicationRevision=true"]
+            command += CHART_FLAGS
         environment = {"KUBECONFIG": self.kubeconfig("alice"), "HOME": str(self.directory)}
         log = self.directory / f"{name}.log"
         with log.open("a") as out, subprocess.Popen(command + LIMITS, env=environment, stdout=out, stderr=out) as child:

@@ -22,6 +22,10 @@ pub const REVISION_HASH: &str = "app.oam.dev/app-revision-hash";
 pub const WORKLOAD_TYPE: &str = "workload.oam.dev/type";
 /// Label: the trait's definition, or `AuxiliaryWorkload`.
 pub const TRAIT_TYPE: &str = "trait.oam.dev/type";
+/// Label: [`WORKLOAD_TYPE`] without its version, if it has one.
+pub const BARE_WORKLOAD_TYPE: &str = "app.stanchion.dev/workload-type";
+/// Label: [`TRAIT_TYPE`] without its version, if it has one.
+pub const BARE_TRAIT_TYPE: &str = "app.stanchion.dev/trait-type";
 /// Label: which of a template's outputs an object is.
 pub const TRAIT_RESOURCE: &str = "trait.oam.dev/resource";
 /// Label: a digest of what was rendered.

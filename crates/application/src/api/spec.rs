@@ -63,6 +63,11 @@ impl Component {
 }
 
 impl Attached {
+    /// Returns whether a trait type label names this trait. Release 0.1.0 omitted the version.
+    pub(crate) fn has_label(&self, label: &str) -> bool {
+        label == bare(&self.kind) || label == type_label(&self.kind)
+    }
+
     pub(crate) fn read(attached: &Value) -> Self {
         let properties = attached.get("properties").cloned().unwrap_or_default();
         Attached { kind: text(attached, "type"), properties }
@@ -153,6 +158,12 @@ pub(crate) fn filled(inputs: &[(String, String)], given: &Map, mut properties: V
 /// The name of a definition without the version that may follow it.
 pub(crate) fn bare(kind: &str) -> &str {
     kind.split('@').next().unwrap_or_default()
+}
+
+/// Returns a type as labels have it: `web-v2` for `web@v2`, unless that is too long.
+pub(crate) fn type_label(kind: &str) -> String {
+    let label = kind.replacen("@v", "-v", 1);
+    bare(if label.len() <= 63 { &label } else { kind }).to_owned()
 }
 
 /// The name of a definition, and the version that may follow it.

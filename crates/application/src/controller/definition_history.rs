@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{DeleteParams, Error, ListParams, Patch, PatchParams};
+use client::{Change, DeleteParams, Error, ListParams, Patch, PatchParams};
 use object::{Value, map};
 
 use super::Controller;
 use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::spec::{components, text, versioned};
 use crate::definition::kind::DefinitionKind;
-use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus};
+use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus, version_of};
 use crate::definition::{schema_config_map, validate, workload};
 use crate::render::schematic::Schematic;
 use runtime::runner::Reconciler;
@@ -21,6 +21,19 @@ use runtime::status::is_deleted;
 pub(super) struct Revisions(pub Arc<Controller>);
 
 impl Revisions {
+    /// Retains a named version that a change replaces. Applications can select it, however briefly it was current.
+    pub fn note_replaced(&self, key: &str, change: &Change) {
+        let (Some(old), Some(new)) = (&change.old, &change.new) else { return };
+        let Ok(Some(version)) = version_of(old) else { return };
+        let is_stored = old.str_at(&["status", "latestRevision", "name"]) == Some(&revision_name(old.name(), version));
+        if !is_stored && version_of(new) != Ok(Some(version)) {
+            let mut memory = self.0.memory.lock();
+            let replaced = memory.replaced.entry(key.to_owned()).or_default();
+            replaced.push(old.clone());
+            replaced.drain(..replaced.len().saturating_sub(self.0.options.definition_revision_limit));
+        }
+    }
+
     /// The revisions that applications name, in the form in which they are called.
     fn used(&self) -> BTreeSet<String> {
         let mut used = BTreeSet::new();
@@ -141,9 +154,13 @@ impl Reconciler for Revisions {
         let (kind, object) = key.split_once('/').unwrap_or_default();
         let of = DefinitionKind::ALL.into_iter().find(|of| of.name() == kind);
         let definition = of.and_then(|of| Some((of, self.0.catalogue.cache(of).get_key(object)?)));
+        let replaced = self.0.memory.lock().replaced.remove(key).unwrap_or_default();
         if let Some((of, definition)) = definition
             && !is_deleted(&definition)
         {
+            for old in replaced.iter().filter(|old| old.meta_str("uid") == definition.meta_str("uid")) {
+                self.reconcile(of, old).await?;
+            }
             self.reconcile(of, &definition).await?;
             workload::publish(&self.0.client, &definition).await?;
         }

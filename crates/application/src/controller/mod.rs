@@ -119,6 +119,8 @@ struct Memory {
     failures: HashMap<String, Vec<(String, u32)>>,
     /// The Applications whose running workflow depends on another Application.
     dependents: BTreeSet<String>,
+    /// The versions of each definition that were replaced since it was last reconciled.
+    replaced: HashMap<String, Vec<Arc<Value>>>,
     rounds: u64,
 }
 
@@ -224,7 +226,7 @@ impl Controller {
 
     /// The definitions that changed, for those who make their revisions. Applications that follow definitions, or wait
     /// for some, are put into `applications`.
-    fn follow_definitions(&self, applications: &Queue) -> Queue {
+    fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
         let queue = Queue::default();
         let (told, cache) = (applications.clone(), Arc::downgrade(&self.applications));
         let tell: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
@@ -234,8 +236,13 @@ impl Controller {
         self.catalogue.follow_outside(&tell);
         for of in DefinitionKind::ALL {
             let (own, told, cache) = (queue.clone(), applications.clone(), Arc::downgrade(&self.applications));
+            let controller = Arc::downgrade(self);
             self.catalogue.cache(of).subscribe(move |change| {
-                own.add(format!("{}/{}", of.name(), change.key()));
+                let key = format!("{}/{}", of.name(), change.key());
+                if let Some(controller) = controller.upgrade() {
+                    Revisions(controller).note_replaced(&key, change);
+                }
+                own.add(key);
                 let generation = |object: &Value| object.at(&["metadata", "generation"]).cloned();
                 let of_old = change.old.as_deref().map(generation);
                 let edited =

@@ -6,7 +6,7 @@ use super::Controller;
 use super::resolve::Declared;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::{Component, bare, text};
+use crate::api::spec::{Attached, Component, text};
 use crate::api::status::Status;
 use crate::definition::catalog::Known;
 use crate::dispatch::Dispatcher;
@@ -47,9 +47,8 @@ impl Controller {
     }
 }
 
-fn later_traits<'a>(component: &'a Component, definitions: &Known) -> Vec<&'a str> {
-    let later = component.traits.iter().filter(|it| definitions.of_trait(&it.kind).is_some_and(is_later));
-    later.map(|it| bare(&it.kind)).collect()
+fn later_traits<'a>(component: &'a Component, definitions: &Known) -> Vec<&'a Attached> {
+    component.traits.iter().filter(|it| definitions.of_trait(&it.kind).is_some_and(is_later)).collect()
 }
 
 /// Updates the tracked outputs of one component's traits. No object is added or removed, and no provider is called.
@@ -77,7 +76,7 @@ async fn refresh(
         let entry = dispatcher.writer.entry(object).await?;
         let recorded = dispatcher.kept().get(&entry.key()).and_then(|known| known.raw.as_ref());
         let is_outdated = |raw: &Value| raw.label(names::REPLICA_KEY).is_none() && Some(raw) != entry.raw.as_ref();
-        if later.contains(&entry.from_trait.as_str()) && recorded.is_some_and(is_outdated) {
+        if later.iter().any(|it| it.has_label(&entry.from_trait)) && recorded.is_some_and(is_outdated) {
             changed.extend(entry.raw);
         }
     }

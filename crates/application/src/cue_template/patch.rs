@@ -239,7 +239,7 @@ fn merge_list<'a>(
     // With `+patchKey=a,b`, an item is identified by the first of these fields that it has.
     let key = |item: &Node<'a>| paths.iter().find_map(|path| Some((path, item.key(path)?)));
     let keys: Vec<_> = patches.iter().map(|item| key(&Node::Cue(*item))).collect();
-    if keys.iter().any(Option::is_some) || (scope.key.is_some() && patches.is_empty()) {
+    if keys.iter().any(Option::is_some) || (scope.key.is_some() && patches.is_empty() && element(patch).is_none()) {
         let replaces = marker(patch, "patchStrategy") == Some("retainKeys");
         // Of several patch items with one key, the last takes effect.
         let mut unused: HashMap<_, usize> = keys.iter().cloned().zip(0..).filter(|(key, _)| key.is_some()).collect();

@@ -14,10 +14,8 @@ const MAX_NAME: usize = 32;
 
 /// Returns one compiled status template of a definition, if it has one.
 pub fn template(definition: &Value, field: &str) -> Result<Option<Arc<Template>>, String> {
-    let source = ["status", "extension"]
-        .into_iter()
-        .filter_map(|parent| definition.str_at(&["spec", parent, field]))
-        .find(|source| !source.trim().is_empty());
+    // As in KubeVela, those in `spec.extension` have no effect.
+    let source = definition.str_at(&["spec", "status", field]).filter(|source| !source.trim().is_empty());
     source.map(|source| Template::compile(field, source, Role::Plain)).transpose()
 }
 

@@ -4,7 +4,7 @@ use object::{Map, Value, map};
 
 use super::Health;
 use crate::api::names;
-use crate::api::spec::{Component, bare};
+use crate::api::spec::Component;
 use crate::dispatch::named;
 use crate::dispatch::write::Writer;
 use crate::health;
@@ -177,7 +177,11 @@ impl Look<'_> {
             let part = Part::of(object);
             let is_judged = match part {
                 Part::Workload | Part::Other(_) => judge.is_some(),
-                Part::Trait(kind, _) => judging(self.definitions.of_trait(kind)).is_some(),
+                Part::Trait(kind, _) => self
+                    .component
+                    .traits
+                    .iter()
+                    .any(|it| it.has_label(kind) && judging(self.definitions.of_trait(&it.kind)).is_some()),
             };
             // What has no status needs no look, unless somebody wants to take something from it.
             let live = if are_live.get(index) == Some(&true) {
@@ -237,9 +241,8 @@ impl Look<'_> {
         let of_workload =
             told(&|part| matches!(part, Part::Workload | Part::Other(_)), judge.as_ref(), &self.component.properties);
         let traits = self.component.traits.iter().map(|attached| {
-            let kind = bare(&attached.kind);
             let definition = self.definitions.of_trait(&attached.kind);
-            let is_own = |part: &Part<'_>| matches!(part, Part::Trait(of, _) if *of == kind);
+            let is_own = |part: &Part<'_>| matches!(part, Part::Trait(of, _) if attached.has_label(of));
             let is_pending = definition.is_some_and(is_later) && !seen.iter().any(|(part, _)| is_own(part));
             let told = if is_pending {
                 Told { health: Health::bad("Waiting for component to be healthy"), details: Map::new() }

@@ -20,15 +20,17 @@ pub struct Selector {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Field {
     Label(&'static str),
+    /// The labels of a type with and without its version.
+    Type([&'static str; 2]),
     Kind,
     Name,
 }
 
 const FIELDS: [(&str, Field); 6] = [
     ("componentNames", Field::Label(names::COMPONENT)),
-    ("componentTypes", Field::Label(names::WORKLOAD_TYPE)),
+    ("componentTypes", Field::Type([names::WORKLOAD_TYPE, names::BARE_WORKLOAD_TYPE])),
     ("oamTypes", Field::Label(names::RESOURCE_TYPE)),
-    ("traitTypes", Field::Label(names::TRAIT_TYPE)),
+    ("traitTypes", Field::Type([names::TRAIT_TYPE, names::BARE_TRAIT_TYPE])),
     ("resourceTypes", Field::Kind),
     ("resourceNames", Field::Name),
 ];
@@ -61,12 +63,14 @@ impl Selector {
     /// Whether an object is meant.
     pub fn matches(&self, object: &Value) -> bool {
         self.lists.iter().all(|(field, values)| {
-            let value = match field {
-                Field::Label(label) => object.label(label).unwrap_or_default(),
-                Field::Kind => object.str_at(&["kind"]).unwrap_or_default(),
-                Field::Name => object.name(),
-            };
-            !value.is_empty() && values.iter().any(|wanted| wanted == value)
+            let is_listed =
+                |value: Option<&str>| values.iter().any(|wanted| !wanted.is_empty() && Some(wanted.as_str()) == value);
+            match field {
+                Field::Label(label) => is_listed(object.label(label)),
+                Field::Type(labels) => labels.iter().any(|label| is_listed(object.label(label))),
+                Field::Kind => is_listed(object.str_at(&["kind"])),
+                Field::Name => is_listed(Some(object.name())),
+            }
         })
     }
 }

@@ -10,7 +10,7 @@ use super::environment::{Environment, Interruption};
 use super::metadata::{self, Origin};
 use super::schematic::Schematic;
 use super::{AUXILIARY, Context, hashes, pod_patch};
-use crate::api::spec::{Attached, Component, bare};
+use crate::api::spec::{Attached, Component, bare, type_label};
 use crate::api::{digest, field};
 use crate::cue_template::Template;
 use crate::cue_template::patch::{Node, from_source};
@@ -138,8 +138,13 @@ impl<'a, 'c> Assembly<'a, 'c> {
         for Output { name, object, kind, definition } in self.outputs {
             let mut object = object.into_json()?;
             if object.name().is_empty() {
-                let generated =
-                    hashes::output_name(&object, &context.app, &component.name, kind.unwrap_or(AUXILIARY), &name);
+                let generated = hashes::output_name(
+                    &object,
+                    &context.app,
+                    &component.name,
+                    &type_label(kind.unwrap_or(AUXILIARY)),
+                    &name,
+                );
                 object = named(object, &generated);
             }
             let setting = |key| definition.and_then(|definition| definition.at(&["spec", key]));
@@ -188,7 +193,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         attached: &'a Attached,
     ) -> Result<(), Interruption> {
         let root = self.environment.evaluate(self.cue, template, &attached.properties, &self.context)?;
-        self.add(cue_outputs(root), bare(&attached.kind), Some(definition));
+        self.add(cue_outputs(root), &attached.kind, Some(definition));
         if let (Some(workload), Some(patch)) = (&mut self.workload, root.get("patch")) {
             *workload = take(workload).apply(patch)?;
         }
@@ -240,7 +245,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         }
         let generated = format!("{}-{kind}-{:08x}", self.component.name, digest::of(&attached.properties) >> 32);
         let others = output.others.into_iter().map(|(name, object)| (name, Node::Json(named(object, &generated))));
-        self.add(others.collect(), kind, Some(definition));
+        self.add(others.collect(), &attached.kind, Some(definition));
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use object::Value;
 
 use super::Context;
-use crate::api::spec::{Component, bare};
+use crate::api::spec::{Component, bare, type_label};
 use crate::api::{digest, names};
 
 /// The part of a component that an object comes from.
@@ -45,6 +45,7 @@ pub(super) fn complete(
     for (key, value) in context.labels.iter().filter(|(key, _)| propagates(key, context)) {
         labels.get_or_insert(key, || value.clone());
     }
+    let (workload_type, trait_type) = (type_label(&component.kind), type_label(kind));
     let own = [
         (names::APP_NAME, context.app.as_str()),
         (names::APP_NAMESPACE, context.app_namespace.as_str()),
@@ -52,9 +53,11 @@ pub(super) fn complete(
         (names::COMPONENT, component.name.as_str()),
         (names::REPLICA_KEY, component.replica_key.as_str()),
         (names::CLUSTER, cluster),
-        (names::WORKLOAD_TYPE, bare(&component.kind)),
+        (names::WORKLOAD_TYPE, &workload_type),
+        (names::BARE_WORKLOAD_TYPE, if workload_type == component.kind { "" } else { bare(&component.kind) }),
         (names::RESOURCE_TYPE, role),
-        (names::TRAIT_TYPE, kind),
+        (names::TRAIT_TYPE, &trait_type),
+        (names::BARE_TRAIT_TYPE, if trait_type == kind { "" } else { bare(kind) }),
         (names::TRAIT_RESOURCE, output),
     ];
     for (key, value) in own.into_iter().filter(|(_, value)| !value.is_empty()) {

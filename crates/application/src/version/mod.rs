@@ -63,8 +63,8 @@ impl Version {
     ) -> Result<Self, Stopped> {
         let parsed = Stopped::at::<String>("Parsed");
         if auto_updates(application) && !publish_version(application).is_empty() {
-            let (follows, pins) = (names::AUTO_UPDATE, names::PUBLISH_VERSION);
-            return Err(parsed(format!("the annotations {follows} and {pins} are mutually exclusive")));
+            let message = "Application has both autoUpdate and publishVersion annotations. Only one can be present";
+            return Err(parsed(message.to_owned()));
         }
         let mut source = application.clone();
         source.remove_at(&["metadata", "annotations", names::ROLLBACK_TO]);

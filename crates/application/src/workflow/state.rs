@@ -459,6 +459,7 @@ impl Run {
             }
             StepOutcome::Suspended(_) => {
                 (state.phase, state.reason) = (Phase::Suspending, Reason::Suspend);
+                state.message = crate::api::spec::text(&step.properties, "message");
                 self.suspended = true;
             }
         }

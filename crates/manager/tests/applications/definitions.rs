@@ -41,7 +41,7 @@ fn rows() -> Vec<Row> {
                 Has("component/web", latest("web-v2")),
                 Has("defrev/web-v1", "{spec: {revision: 1, definitionType: Component, componentDefinition: {metadata: {name: web}}}}".into()),
                 Up(of("web@v1", "[]")),
-                Has("map/c", "{data: {k: one}, metadata: {labels: {workload.oam.dev/type: web}}}".into()),
+                Has("map/c", "{data: {k: one}, metadata: {labels: {workload.oam.dev/type: web-v1}}}".into()),
                 Ready,
                 Up(of("web@v2", "[]")),
                 Has("map/c", k("two")),
@@ -137,7 +137,7 @@ fn rows() -> Vec<Row> {
             "autoUpdate and publishVersion are mutually exclusive",
             vec![
                 Annotated("{app.oam.dev/autoUpdate: 'true', app.oam.dev/publishVersion: a}", of("web", "[]")),
-                Says("the annotations app.oam.dev/autoUpdate and app.oam.dev/publishVersion are mutually exclusive"),
+                Says("has both autoUpdate and publishVersion annotations"),
             ],
         ),
         (

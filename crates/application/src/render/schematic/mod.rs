@@ -182,7 +182,9 @@ impl<'a> Schematic<'a> {
         }
         let owner = if is_trait { self.definition.name() } else { super::AUXILIARY };
         let outputs = context.object_entry("outputs");
-        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(|kind| kind == owner));
+        let is_own =
+            |kind: &str| kind.strip_prefix(owner).is_some_and(|rest| rest.is_empty() || rest.starts_with("-v"));
+        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(is_own));
         if outputs.is_empty() {
             context.remove_at(&["outputs"]);
         }

@@ -24,6 +24,9 @@ cases:
   given-value-conflicts: {properties: {size: 3}, traits: ['patch: spec: size: 5']}
   default-keeps-its-type: {traits: ['patch: spec: mode: "other"']}
   wrong-parameter: {properties: {size: large}}
+  key-with-ellipsis: {traits: ["// +patchKey=name\npatch: spec: parts: [...{new: true}]"]}
+  key-inherited-by-ellipsis: {traits: ["// +patchKey=name\npatch: {spec: {parts: [...{new: true}]}}"]}
+  key-with-item-and-ellipsis: {traits: ["// +patchKey=name\npatch: spec: parts: [{name: \"one\", a: 1}, ...{new: true}]"]}
   retain-scalar: {properties: {size: 3}, traits: ["// +patchStrategy=retainKeys\npatch: spec: size: 5"]}
   retain-struct: {traits: ["// +patchStrategy=retainKeys\npatch: spec: limits: {c: 3}"]}
   retain-is-not-inherited: {traits: ["// +patchStrategy=retainKeys\npatch: {spec: limits: a: 3}"]}

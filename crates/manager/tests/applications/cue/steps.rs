@@ -130,3 +130,10 @@ async fn an_env_binding_policy_deploys_to_its_environments() {
     staging.data_is("m", r#"{"k":"b"}"#).await;
     assert_eq!(f.get(&CONFIG_MAPS, "m").await, None);
 }
+
+#[tokio::test]
+async fn a_suspended_step_shows_its_message() {
+    let f = Fixture::new().await;
+    run(&f, "app", "{name: wait, type: suspend, properties: {message: needs approval}}").await;
+    assert_eq!(reports(&f, "app", "approval").await, "needs approval");
+}

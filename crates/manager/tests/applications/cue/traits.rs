@@ -1,6 +1,6 @@
-//! Traits that are rendered from the live workload.
+//! The stages, labels and versions of traits.
 
-use application::api::kinds::TRAIT_DEFINITIONS;
+use application::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS, TRAIT_DEFINITIONS};
 use client::resources::CONFIG_MAPS;
 
 use super::{create, definition};
@@ -26,4 +26,50 @@ async fn post_dispatch_outputs_follow_the_workload_but_not_the_definition() {
     f.edit(&CONFIG_MAPS, "c", "{data: {b: '2'}}").await;
     f.data_is("copy", r#"{"a":"1","b":"2"}"#).await;
     f.quiet().await;
+}
+
+#[tokio::test]
+async fn versioned_types_are_labelled_and_selected_with_or_without_the_version() {
+    let f = Fixture::new().await;
+    let mut main = definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#);
+    // KubeVela ignores a health policy in this place.
+    main.set_at(&["spec", "extension", "healthPolicy"], "isHealth: false".into());
+    create(&f, main).await;
+    let template = r#"outputs: x: {apiVersion: "v1", kind: "ConfigMap", metadata: name: context.name + "-x"}"#;
+    let mut extra = definition("TraitDefinition", "extra", template);
+    extra.set_at(&["spec", "status", "healthPolicy"], "isHealth: context.outputs.x != _|_".into());
+    create(&f, extra).await;
+    for name in ["extra", "extra-v1"] {
+        let policy = format!(
+            "{{type: garbage-collect, properties: {{rules: [{{selector: {{traitTypes: [{name}]}}, strategy: never}}]}}}}"
+        );
+        f.apply(
+            name,
+            "{}",
+            &format!(
+                "{{components: [{{name: {name}, type: main@v1, traits: [{{type: extra@v1}}]}}], policies: [{policy}]}}"
+            ),
+        )
+        .await;
+        f.phase(name, "running").await;
+        f.delete(&APPLICATIONS, name).await;
+        f.gone(&APPLICATIONS, name).await;
+        assert_eq!(
+            f.get(&CONFIG_MAPS, &format!("{name}-x")).await.unwrap().label("trait.oam.dev/type"),
+            Some("extra-v1")
+        );
+    }
+}
+
+#[tokio::test]
+async fn versions_that_are_replaced_immediately_get_revisions() {
+    let f = Fixture::new().await;
+    create(&f, definition("TraitDefinition", "quick", "patch: {}")).await;
+    f.until("the controller runs", async |f: &Fixture| f.get(&DEFINITION_REVISIONS, "quick-v1").await).await;
+    for minor in 0..10 {
+        f.edit(&TRAIT_DEFINITIONS, "quick", &format!("{{spec: {{version: 1.{minor}.0}}}}")).await;
+    }
+    for name in (0..10).map(|minor| format!("quick-v1.{minor}.0")) {
+        f.until(&name, async |f: &Fixture| f.get(&DEFINITION_REVISIONS, &name).await).await;
+    }
 }

@@ -35,6 +35,7 @@ apiVersion: core.oam.dev/v1beta1
 kind: TraitDefinition
 metadata: {name: copies}
 spec:
+  version: 1.0.0
   schematic:
     cue:
       template: |
@@ -72,7 +73,7 @@ kind: Application
 metadata: {name: plain, annotations: {team: blue}}
 spec:
   components:
-  - {name: plain, type: server, properties: {image: "web:2"}, traits: [{type: copies, properties: {count: 2}}]}
+  - {name: plain, type: server, properties: {image: "web:2"}, traits: [{type: copies@v1.0.0, properties: {count: 2}}]}
 ---
 apiVersion: core.oam.dev/v1beta1
 kind: Application
