@@ -227,7 +227,8 @@ impl Controller {
     /// The definitions that changed, for those who make their revisions. Applications that follow definitions, or wait
     /// for some, are put into `applications`.
     fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
-        let queue = Queue::default();
+        // Installing a chart's definitions must not delay those of other namespaces.
+        let queue = Queue::fair(|key: &String| runner::namespace_lane(key.split_once('/').unwrap_or_default().1));
         let (told, cache) = (applications.clone(), Arc::downgrade(&self.applications));
         let tell: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
