@@ -42,7 +42,7 @@ fn rows() -> Vec<Row> {
                 Up(referring("{urls: ['https://x.io/a.yaml']}")),
                 Says("fetching objects from URLs is not supported"),
                 Up(referring("{objects: [{resource: configmap, name: x, cluster: eu}]}")),
-                Says("component r: cluster eu is not known"),
+                Says("component r: cluster eu is not registered"),
             ],
         ),
         (
