@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{DeleteParams, Error, ListParams, Patch, PatchParams};
+use client::{Change, DeleteParams, Error, ListParams, Patch, PatchParams};
 use object::{Value, map};
 
 use super::Controller;
 use crate::api::kinds::DEFINITION_REVISIONS;
 use crate::api::spec::{components, text, versioned};
 use crate::definition::kind::DefinitionKind;
-use crate::definition::revisions::{DefinitionRevision, new, revision_name, revision_of, surplus};
-use crate::definition::{schema_config_map, validate};
+use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus, version_of};
+use crate::definition::{schema_config_map, validate, workload};
 use crate::render::schematic::Schematic;
 use runtime::runner::Reconciler;
 use runtime::status::is_deleted;
@@ -21,6 +21,19 @@ use runtime::status::is_deleted;
 pub(super) struct Revisions(pub Arc<Controller>);
 
 impl Revisions {
+    /// Retains a named version that a change replaces. Applications can select it, however briefly it was current.
+    pub fn note_replaced(&self, key: &str, change: &Change) {
+        let (Some(old), Some(new)) = (&change.old, &change.new) else { return };
+        let Ok(Some(version)) = version_of(old) else { return };
+        let is_stored = old.str_at(&["status", "latestRevision", "name"]) == Some(&revision_name(old.name(), version));
+        if !is_stored && version_of(new) != Ok(Some(version)) {
+            let mut memory = self.0.memory.lock();
+            let replaced = memory.replaced.entry(key.to_owned()).or_default();
+            replaced.push(old.clone());
+            replaced.drain(..replaced.len().saturating_sub(self.0.options.definition_revision_limit));
+        }
+    }
+
     /// The revisions that applications name, in the form in which they are called.
     fn used(&self) -> BTreeSet<String> {
         let mut used = BTreeSet::new();
@@ -42,21 +55,22 @@ impl Revisions {
         used
     }
 
-    async fn look(&self, of: DefinitionKind, definition: &Value) -> Result<(), Error> {
+    async fn reconcile(&self, of: DefinitionKind, definition: &Value) -> Result<(), Error> {
         let client = &self.0.client;
         let (namespace, name) = (definition.namespace(), definition.name());
         let api = client.api(&DEFINITION_REVISIONS);
         let params = ListParams { label_selector: format!("{}={name}", of.label()), ..ListParams::default() };
-        let known: Vec<DefinitionRevision> =
-            api.list(namespace, &params).await?.items.iter().map(DefinitionRevision::read).collect();
-        let patch = match revision_of(definition, &known) {
+        let stored = api.list(namespace, &params).await?.items;
+        let known: Vec<DefinitionRevision> = stored.iter().map(DefinitionRevision::read).collect();
+        let same: Vec<&str> = stored.iter().filter(|it| holds(of, it, definition)).map(Value::name).collect();
+        let patch = match revision_of(definition, &known, &same) {
             Ok((revision, is_new)) => {
                 let schema = Schematic::of(definition).and_then(|schematic| schematic.parameter_schema());
                 if is_new {
                     match api.create(namespace, &new(of, definition, &revision)).await {
                         // Another definition of that name, but of another kind, has it.
                         Err(error) if error.is_already_exists() => {
-                            return self.say(of, definition, condition(false, &error.to_string())).await;
+                            return self.write_status(of, definition, condition(false, &error.to_string())).await;
                         }
                         made => drop(made?),
                     }
@@ -85,11 +99,11 @@ impl Revisions {
             }
             Err(why) => condition(false, &why),
         };
-        self.say(of, definition, patch).await
+        self.write_status(of, definition, patch).await
     }
 
     /// Writes what is new in a definition's status.
-    async fn say(&self, of: DefinitionKind, definition: &Value, mut status: object::Map) -> Result<(), Error> {
+    async fn write_status(&self, of: DefinitionKind, definition: &Value, mut status: object::Map) -> Result<(), Error> {
         let said = |key: &str| definition.at(&["status", key]);
         let is_said = |key: &str, value: &Value| match key {
             // The time is when it became so.
@@ -140,10 +154,15 @@ impl Reconciler for Revisions {
         let (kind, object) = key.split_once('/').unwrap_or_default();
         let of = DefinitionKind::ALL.into_iter().find(|of| of.name() == kind);
         let definition = of.and_then(|of| Some((of, self.0.catalogue.cache(of).get_key(object)?)));
+        let replaced = self.0.memory.lock().replaced.remove(key).unwrap_or_default();
         if let Some((of, definition)) = definition
             && !is_deleted(&definition)
         {
-            self.look(of, &definition).await?;
+            for old in replaced.iter().filter(|old| old.meta_str("uid") == definition.meta_str("uid")) {
+                self.reconcile(of, old).await?;
+            }
+            self.reconcile(of, &definition).await?;
+            workload::publish(&self.0.client, &definition).await?;
         }
         Ok(None)
     }

@@ -4,7 +4,9 @@ mod clusters;
 mod definition_history;
 mod finalize;
 mod health;
+mod metadata;
 mod pipeline;
+mod post_dispatch;
 mod reconcile;
 mod resolve;
 mod restart;
@@ -26,11 +28,11 @@ use tokio::task::JoinSet;
 
 use crate::api::kinds::{APPLICATIONS, REVISIONS, TRACKERS};
 use crate::api::names;
+use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
 use crate::api::spec::bare;
-use crate::definition::catalog::Catalogue;
+use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::DefinitionKind;
-use crate::dispatch::write::MANAGER;
 use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
 use crate::tracker::Trackers;
@@ -117,6 +119,8 @@ struct Memory {
     failures: HashMap<String, Vec<(String, u32)>>,
     /// The Applications whose running workflow depends on another Application.
     dependents: BTreeSet<String>,
+    /// The versions of each definition that were replaced since it was last reconciled.
+    replaced: HashMap<String, Vec<Arc<Value>>>,
     rounds: u64,
 }
 
@@ -222,8 +226,9 @@ impl Controller {
 
     /// The definitions that changed, for those who make their revisions. Applications that follow definitions, or wait
     /// for some, are put into `applications`.
-    fn follow_definitions(&self, applications: &Queue) -> Queue {
-        let queue = Queue::default();
+    fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
+        // Installing a chart's definitions must not delay those of other namespaces.
+        let queue = Queue::fair(|key: &String| runner::namespace_lane(key.split_once('/').unwrap_or_default().1));
         let (told, cache) = (applications.clone(), Arc::downgrade(&self.applications));
         let tell: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
@@ -232,15 +237,29 @@ impl Controller {
         self.catalogue.follow_outside(&tell);
         for of in DefinitionKind::ALL {
             let (own, told, cache) = (queue.clone(), applications.clone(), Arc::downgrade(&self.applications));
+            let controller = Arc::downgrade(self);
             self.catalogue.cache(of).subscribe(move |change| {
-                own.add(format!("{}/{}", of.name(), change.key()));
+                let key = format!("{}/{}", of.name(), change.key());
+                if let Some(controller) = controller.upgrade() {
+                    Revisions(controller).note_replaced(&key, change);
+                }
+                own.add(key);
                 let generation = |object: &Value| object.at(&["metadata", "generation"]).cloned();
                 let of_old = change.old.as_deref().map(generation);
                 let edited =
                     change.new.as_deref().filter(|new| of_old.as_ref().is_some_and(|old| *old != generation(new)));
+                let global =
+                    change.new.as_deref().filter(|new| new.at(&["spec", "global"]) == Some(&Value::Bool(true)));
+                let is_in_scope = |app: &Value| {
+                    global.is_some_and(|it| [app.namespace(), SYSTEM_NAMESPACE].contains(&it.namespace()))
+                };
                 let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
                 all.iter()
-                    .filter(|app| follows(app) || edited.is_some_and(|definition| uses(app, of, definition.name())))
+                    .filter(|app| {
+                        follows(app)
+                            || is_in_scope(app)
+                            || edited.is_some_and(|definition| uses(app, of, definition.name()))
+                    })
                     .for_each(|app| told.add(client::cache::key(app)));
             });
         }
@@ -498,5 +517,5 @@ fn is_to_be_seen(change: &Change) -> bool {
 
 /// The application of a tracker, as `NAMESPACE/NAME`.
 fn tracker_owner(tracker: &Value) -> Option<String> {
-    crate::dispatch::three_way::owner_of(tracker)
+    crate::merge::three_way::owner_of(tracker)
 }

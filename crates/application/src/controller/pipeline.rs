@@ -15,7 +15,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::depends;
 use crate::api::status::{AppPhase, Status};
-use crate::dispatch::Dispatcher;
+use crate::dispatch::{self, Dispatcher};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 
@@ -41,6 +41,12 @@ impl From<Error> for Interrupted {
     }
 }
 
+impl From<dispatch::Error> for Interrupted {
+    fn from(error: dispatch::Error) -> Self {
+        error.to_string().into()
+    }
+}
+
 impl From<String> for Interrupted {
     fn from(why: String) -> Self {
         Interrupted::Stopped(Stopped { stage: "Workflow", why })
@@ -61,6 +67,7 @@ impl Controller {
         let (now, key) = (self.now(), client::cache::key(application));
         let Some(restart) = self.restart(application, status, now).await? else { return Ok(Duration::ZERO) };
         announce(&declared, status);
+        self.store_policy_metadata(application, &declared).await;
         let mut selection = self.selection(&declared.version.application);
         let last = last_selection(status, &dispatcher.trackers);
         let is_moved = selection.is_some() && last.is_some() && last != selection;
@@ -123,6 +130,10 @@ impl Controller {
         if dispatcher.is_complete {
             // They were assessed before the digest was taken.
             fresh.clear();
+            if let Err(why) = Box::pin(self.refresh_traits(&declared, dispatcher, status)).await {
+                self.record_event(application, EventType::Warning, "FailedApply", &why);
+                *objects = None;
+            }
         }
         let is_healthy = self.assess(status, &declared, dispatcher, &fresh).await;
         if has_ended || dispatcher.is_complete && is_healthy && !status.has_condition("StateKeep") {
@@ -175,7 +186,7 @@ impl Controller {
     /// Heals the dispatched objects. A failure is reported and does not stop the reconciliation.
     pub(super) async fn keep(&self, application: &Value, dispatcher: &mut Dispatcher<'_>, status: &mut Status) {
         dispatcher.claim();
-        let recorded = dispatcher.sync_runs().await;
+        let recorded = dispatcher.sync_runs().await.map_err(String::from);
         match dispatcher.keep().await.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
             Err(why) => {

@@ -3,7 +3,6 @@
 use object::{Map, Value, map};
 
 use crate::api::spec::{Attached, Component, bare, list, text, texts};
-use crate::multicluster::Fleet;
 
 /// Where a component goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,20 +51,6 @@ pub trait Directory {
     fn select(&self, labels: &[(String, String)]) -> Vec<String>;
 }
 
-impl Directory for Fleet {
-    fn name_now(&self, name: &str) -> String {
-        Fleet::name_now(self, name).into()
-    }
-
-    fn has(&self, name: &str) -> bool {
-        Fleet::has(self, name)
-    }
-
-    fn select(&self, labels: &[(String, String)]) -> Vec<String> {
-        Fleet::select(self, labels)
-    }
-}
-
 /// The clusters and namespaces that topologies name, each once; without topologies the cluster and the namespace of the
 /// application.
 ///
@@ -101,7 +86,7 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
     let selector = policy.selector().filter(|selector| !selector.is_null());
     match (named, selector) {
         (Some(_), Some(_)) => {
-            Err(format!("topology policy {name}: clusters and clusterLabelSelector exclude each other"))
+            Err(format!("topology policy {name}: clusters and clusterLabelSelector are mutually exclusive"))
         }
         (Some(_), None) => {
             let named = texts(properties, "clusters");
@@ -451,7 +436,7 @@ mod tests {
             ),
             (
                 r#"{"clusters":["eu"],"clusterLabelSelector":{"tier":"prod"}}"#,
-                Err("topology policy t: clusters and clusterLabelSelector exclude each other"),
+                Err("topology policy t: clusters and clusterLabelSelector are mutually exclusive"),
             ),
             (r#"{"clusters":["eu","asia"]}"#, Err("failed to get cluster asia: no such cluster")),
             ("null", Err("topology policy t must not have empty properties")),

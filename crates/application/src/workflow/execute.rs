@@ -13,7 +13,7 @@ use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
 use super::providers::Session;
-use super::{Phase, Reason, Run, Step, StepOutcome, cue_step};
+use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::definition::catalog::BUILT_IN_STEPS;
@@ -24,7 +24,7 @@ use crate::health::{Health, NOT_APPLIED};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden, placements};
 use crate::render::schematic::Schematic;
-use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step, upgrade};
+use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step};
 use crate::tracker::Entry;
 
 /// How many components are brought to one place at a time (upstream's default for `parallelism`).
@@ -257,7 +257,7 @@ impl Executor<'_> {
                     wanted.set_at(&["metadata", "namespace"], context.namespace.as_str().into());
                 }
                 let site = writer.site(&context.cluster)?.cluster;
-                let mut entry = Entry::of(&wanted).ok_or("properties name no object")?;
+                let mut entry = Entry::of(&wanted).ok_or("properties must specify apiVersion, kind and name")?;
                 if site.scope(&entry.identity.kind).await.map_err(|error| error.to_string())? == Some(Scope::Cluster) {
                     entry.identity.namespace = CompactString::default();
                 }
@@ -273,7 +273,7 @@ impl Executor<'_> {
                 let phase = found.as_ref().and_then(|app| app.str_at(&["status", "status"]));
                 Ok(match (&found, phase) {
                     (_, Some("running")) => StepOutcome::Succeeded(Value::Null),
-                    (None, _) => StepOutcome::Waiting(format!("there is no Application {namespace}/{name} yet")),
+                    (None, _) => StepOutcome::Waiting(format!("Application {namespace}/{name} does not exist yet")),
                     (Some(dependency), phase) => StepOutcome::Waiting(match crate::api::status::failure(dependency) {
                         Some(why) => format!("dependency Application {namespace}/{name} has failed: {why}"),
                         None => format!("Application {namespace}/{name} is {}", phase.unwrap_or("not reconciled yet")),

@@ -182,7 +182,9 @@ impl<'a> Schematic<'a> {
         }
         let owner = if is_trait { self.definition.name() } else { super::AUXILIARY };
         let outputs = context.object_entry("outputs");
-        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(|kind| kind == owner));
+        let is_own =
+            |kind: &str| kind.strip_prefix(owner).is_some_and(|rest| rest.is_empty() || rest.starts_with("-v"));
+        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(is_own));
         if outputs.is_empty() {
             context.remove_at(&["outputs"]);
         }
@@ -280,7 +282,7 @@ mod tests {
             (r#"{cel: {output: {a: "${parameter.num}"}}}"#, "definition web: schematic.cel.output.a: no such key: num"),
             (
                 r#"{cel: {output: {a: "${parameter.n"}}}"#,
-                "definition web: schematic.cel.output.a: there is no end of the expression that begins at 1",
+                "definition web: schematic.cel.output.a: unterminated expression at offset 1",
             ),
             (
                 r#"{template: {output: {a: {b: "{{ .parameter.num"}}}}"#,
@@ -288,7 +290,7 @@ mod tests {
             ),
             (
                 r#"{template: {outputs: {s: {includeWhen: "perhaps"}}}}"#,
-                "definition web: schematic.template.outputs.s.includeWhen: neither true nor false: \"perhaps\"",
+                "definition web: schematic.template.outputs.s.includeWhen: must be true or false, not \"perhaps\"",
             ),
         ] {
             let told = rendered(schematic, "{}").err().unwrap_or_default();

@@ -1,5 +1,5 @@
-# The input that state.jsonl corresponds to. That state is reconstructed from KubeVela's source (commit 5a44b5f);
-# `python3 -m bench.kubevela.migrate --record` replaces it with a recording. Each Application settles before the next document.
+# state.jsonl is what vela-core (commit 5a44b5f) left on kube-apiserver 1.33.4 for this input.
+# `python3 -m bench.kubevela.migrate --record` records it. Each Application settles before the next document.
 apiVersion: core.oam.dev/v1beta1
 kind: ComponentDefinition
 metadata: {name: k8s-objects}
@@ -35,6 +35,7 @@ apiVersion: core.oam.dev/v1beta1
 kind: TraitDefinition
 metadata: {name: copies}
 spec:
+  version: 1.0.0
   schematic:
     cue:
       template: |
@@ -72,7 +73,7 @@ kind: Application
 metadata: {name: plain, annotations: {team: blue}}
 spec:
   components:
-  - {name: plain, type: server, properties: {image: "web:2"}, traits: [{type: copies, properties: {count: 2}}]}
+  - {name: plain, type: server, properties: {image: "web:2"}, traits: [{type: copies@v1.0.0, properties: {count: 2}}]}
 ---
 apiVersion: core.oam.dev/v1beta1
 kind: Application
