@@ -15,8 +15,8 @@ pub(super) struct Message {
 pub(super) struct Field {
     pub name: &'static str,
     pub tag: u32,
-    /// The tag of the embedded message that holds the field, where JSON inlines that message.
-    pub embedded_in: Option<u32>,
+    /// The tags of the embedded messages around the field, outermost first. JSON inlines them.
+    pub embedded_in: Vec<u32>,
     /// The position in the encoded message.
     pub order: usize,
     pub kind: Kind,
@@ -60,21 +60,20 @@ impl Message {
     pub fn fields(&self) -> Option<&[Field]> {
         let resolve = || {
             let mut fields = Vec::new();
-            self.collect(self.definition.name, None, &mut fields)?;
+            self.collect(self.definition.name, &[], &mut fields)?;
             fields.sort_by_key(|field| field.name);
             Some(fields)
         };
         self.fields.get_or_init(resolve).as_deref()
     }
 
-    fn collect(&self, message: &str, embedded_in: Option<u32>, out: &mut Vec<Field>) -> Option<()> {
+    fn collect(&self, message: &str, embedded_in: &[u32], out: &mut Vec<Field>) -> Option<()> {
         for &(tag, place) in tags(message)? {
             match place {
-                // No type embeds a message in an embedded message.
-                Place::Inline(_) if embedded_in.is_some() => return None,
-                Place::Inline(inner) => self.collect(inner, Some(tag), out)?,
+                Place::Inline(inner) => self.collect(inner, &[embedded_in, &[tag]].concat(), out)?,
                 Place::Field(name) => {
                     let Some(field) = self.definition.field(name) else { continue };
+                    let embedded_in = embedded_in.to_vec();
                     out.push(Field { name, tag, embedded_in, order: out.len(), kind: Kind::of(&field.schema.ty) });
                 }
             }

@@ -46,7 +46,7 @@ impl<'t> Transcoder<'t> {
             let (field, from) = (&fields[index], out.len());
             self.field(out, field)?;
             let follows = self.written[first..].last().is_none_or(|(last, _)| last.order < field.order);
-            in_place &= follows && field.embedded_in.is_none();
+            in_place &= follows && field.embedded_in.is_empty();
             self.written.push((field, from..out.len()));
         }
         if !in_place {
@@ -116,13 +116,18 @@ impl<'t> Transcoder<'t> {
 fn rearrange(out: &mut Writer, start: usize, written: &mut [(&Field, Range<usize>)]) {
     let end = out.len();
     written.sort_unstable_by_key(|(field, _)| field.order);
-    for group in written.chunk_by(|a, b| a.0.embedded_in == b.0.embedded_in) {
-        if let Some(tag) = group[0].0.embedded_in {
-            out.header(tag, group.iter().map(|(_, span)| span.len()).sum());
-        }
-        group.iter().for_each(|(_, span)| out.repeat(span.clone()));
-    }
+    append(out, written, 0);
     out.remove(start..end);
+}
+
+fn append(out: &mut Writer, written: &[(&Field, Range<usize>)], level: usize) -> Option<()> {
+    for group in written.chunk_by(|a, b| a.0.embedded_in.get(level) == b.0.embedded_in.get(level)) {
+        match group[0].0.embedded_in.get(level) {
+            Some(tag) => out.message(*tag, |out| append(out, group, level + 1))?,
+            None => group.iter().for_each(|(_, span)| out.repeat(span.clone())),
+        }
+    }
+    Some(())
 }
 
 /// Writes a small value from its parsed form.

@@ -97,7 +97,7 @@ fn partial_fields() -> &'static [Field] {
     static FIELDS: OnceLock<[Field; 1]> = OnceLock::new();
     FIELDS.get_or_init(|| {
         let kind = Message::named(&format!("{META}ObjectMeta")).map_or(Kind::Unsupported, Kind::Message);
-        [Field { name: "metadata", tag: 1, embedded_in: None, order: 0, kind }]
+        [Field { name: "metadata", tag: 1, embedded_in: Vec::new(), order: 0, kind }]
     })
 }
 
