@@ -113,7 +113,7 @@ mod tests {
             ),
             (Reviewable, "{}", waits("")),
             (Active, "{phase: Active, active: {until: x}}", done("active until x")),
-            (Active, "{phase: Failed, failure: {message: why}}", failed("it is Failed: why")),
+            (Active, "{phase: Failed, failure: {message: why}}", failed("the permit is Failed: why")),
             (
                 Active,
                 "{phase: Retrying, conditions: [{type: Ready, status: Unknown, message: m}]}",
