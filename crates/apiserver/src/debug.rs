@@ -1,6 +1,5 @@
 //! `/debug/flags/v`: how much is logged, changed while the server runs.
 
-use crate::Server;
 use crate::answer::{Response, bytes_of_type};
 use crate::request::RequestInfo;
 use bytes::Bytes;
@@ -11,8 +10,8 @@ use std::sync::Arc;
 pub type Verbosity = Arc<dyn Fn(&str) -> Result<(), String> + Send + Sync>;
 
 /// The answer, if the path is this page; with upstream's texts.
-pub(crate) fn respond(server: &Server, info: &RequestInfo, body: &Bytes) -> Option<Response> {
-    let set = server.options.verbosity.as_ref().filter(|_| info.path == "/debug/flags/v")?;
+pub(crate) fn respond(verbosity: Option<&Verbosity>, info: &RequestInfo, body: &Bytes) -> Option<Response> {
+    let set = verbosity.filter(|_| info.path == "/debug/flags/v")?;
     let text = String::from_utf8_lossy(body);
     let (code, said) = if info.method != Method::PUT {
         (406, "unsupported http method".to_owned())

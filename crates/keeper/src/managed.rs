@@ -3,7 +3,6 @@
 use object::{Map, Value};
 
 use crate::names;
-use crate::tracking;
 
 /// The entry of `manager` that came by apply, outside of subresources.
 pub fn applied<'a>(live: &'a Value, manager: &str) -> Option<&'a Value> {
@@ -22,7 +21,7 @@ pub(crate) fn position(live: &Value, manager: &str) -> Option<usize> {
 
 /// Whether `manager` owns the mark of who created the object: it came with the object, or was shared by who brought it.
 pub fn owns_provenance(live: &Value, manager: &str) -> bool {
-    applied(live, manager).is_some_and(|entry| keys(entry, "labels").iter().any(|key| key == tracking::CREATED_BY))
+    applied(live, manager).is_some_and(|entry| keys(entry, "labels").iter().any(|key| key == names::CREATED_BY))
 }
 
 /// Whether an object that `manager` just applied, and believed absent, was indeed made by that apply: then nobody else
@@ -90,7 +89,7 @@ fn has_content(entry: &Value) -> bool {
     let metadata = entry.at(&["fieldsV1", "f:metadata"]).and_then(Value::as_object);
     let labels = keys(entry, "labels");
     outside
-        || labels.iter().any(|key| !tracking::is_tracking_label(key))
+        || labels.iter().any(|key| !names::is_tracking_label(key))
         || metadata.is_some_and(|metadata| metadata.iter().any(|(key, value)| key != "f:labels" && members(value) > 0))
 }
 

@@ -31,6 +31,11 @@ pub const LIFECYCLE_MANAGER: &str = "projectcapsule.dev/resource/controller";
 /// The longest name of a field manager, in bytes.
 pub const MANAGER_LENGTH: usize = 128;
 
+/// Whether a label belongs to the tracking.
+pub fn is_tracking_label(key: &str) -> bool {
+    matches!(key, CREATED_BY | MANAGED_BY | PROTECTED_BY | LEGACY) || key.starts_with(PROTECTION_PREFIX)
+}
+
 /// The controllers that mark what they manage, each with its own value of the tracking labels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Family {
@@ -82,7 +87,7 @@ pub enum Naming {
 const PERMIT_PREFIX: &str = "projectcapsule.dev/resource/resourcepermit/";
 
 impl Naming {
-    /// The naming of a permit; one without uid is told apart by its namespace and name.
+    /// The naming of a permit; one without uid is identified by its namespace and name.
     pub fn permit(uid: &str, namespace: &str, name: &str) -> Self {
         let uid = if uid.is_empty() { hash(namespace, name) } else { uid.into() };
         Naming::Permit { uid }
@@ -90,8 +95,8 @@ impl Naming {
 
     /// The field manager for a target in `namespace` (empty for a cluster-scoped one) that was rendered for `tenant`.
     ///
-    /// It does not depend on the place of the item in its parent, only on `slot`, which tells the items of one parent
-    /// about the same object apart. It never exceeds [`MANAGER_LENGTH`]: what is too long is hashed.
+    /// It does not depend on the place of the item in its parent, only on `slot`, which distinguishes one parent's items
+    /// for the same object. It never exceeds [`MANAGER_LENGTH`]: what is too long is hashed.
     pub fn manager(&self, namespace: &str, tenant: &str, slot: u32) -> String {
         match self {
             Naming::Replication { namespace: parent, name } => {

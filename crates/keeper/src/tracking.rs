@@ -9,14 +9,10 @@ use object::{Map, Value, map};
 use crate::managed;
 use crate::names::Family;
 pub use crate::names::{
-    APPLICATION, CREATED_BY, LEGACY, MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX, SELECTOR, SERVICE_ACCOUNT,
+    APPLICATION, CREATED_BY, LEGACY, MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX, SELECTOR,
+    SERVICE_ACCOUNT, is_tracking_label,
 };
 use crate::parent::Parent;
-
-/// Whether a label belongs to the tracking.
-pub fn is_tracking_label(key: &str) -> bool {
-    matches!(key, CREATED_BY | MANAGED_BY | PROTECTED_BY | LEGACY) || key.starts_with(PROTECTION_PREFIX)
-}
 
 /// Whether a field, as errors write it (`.metadata.labels.KEY`), belongs to the tracking.
 pub(crate) fn is_tracking_field(field: &str) -> bool {

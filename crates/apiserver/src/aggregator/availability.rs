@@ -3,7 +3,7 @@
 use super::{Backend, Observed, PREFIX, proxy};
 use crate::Server;
 use crate::auth::{MASTERS, UserInfo};
-use crate::controllers::set_condition;
+use crate::conditions::set_condition;
 use crate::registry::Stored;
 use crate::webhooks::Resolver;
 use http::{Request, header};

@@ -3,10 +3,11 @@
 //! The work is done while the request that changes a definition is answered, so that its resource serves when the
 //! answer is sent. Only the instances of a deleted one are removed afterwards.
 
-use super::{naming, serving, set_condition};
+use super::{naming, serving};
 use crate::Server;
 use crate::answer::Failure;
 use crate::catalogue::Resource;
+use crate::conditions::set_condition;
 use crate::definition;
 use crate::generated::time;
 use crate::registry;

@@ -1,7 +1,7 @@
 //! Which names a definition gets: those that no other definition of its group has (upstream's naming and establishing
 //! controllers).
 
-use super::set_condition;
+use crate::conditions::set_condition;
 use object::{Map, Value, go};
 use std::collections::HashMap;
 

@@ -7,7 +7,7 @@ use super::reviews;
 use super::write;
 use crate::Server;
 use crate::answer::{Failure, Outcome, Response};
-use crate::controllers::set_condition;
+use crate::conditions::set_condition;
 use crate::registry::{self, Stored};
 use crate::request::delete::DeleteOptions;
 use crate::request::options::{self, WriteOptions};
