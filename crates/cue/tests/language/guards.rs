@@ -40,7 +40,7 @@ fn chain(forms: &'static [&'static str]) -> impl Strategy<Value = (String, Strin
                 (_, value) => ("== _|_", value.is_none()),
             };
             values.extend(has_default.then_some((path, "1")).into_iter().chain(holds.then_some((path, "2"))));
-            let (parent, name) = input.rsplit_once('.').unwrap();
+            let (parent, name) = input.rsplit_once('.').expect("the input is a path");
             let fill = |text: &str| {
                 text.replace("STRUCT", parent)
                     .replace("NAME", name)
