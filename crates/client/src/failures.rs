@@ -3,6 +3,7 @@
 use crate::Error;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 const WINDOW: Duration = Duration::from_secs(60);
@@ -10,10 +11,16 @@ const SUBJECTS_PER_WINDOW: usize = 100;
 
 static WINDOWS: Mutex<BTreeMap<&str, Window>> = Mutex::new(BTreeMap::new());
 static WATCH_ERRORS: Mutex<BTreeMap<String, u64>> = Mutex::new(BTreeMap::new());
+static EXITING: AtomicBool = AtomicBool::new(false);
+
+/// Suppresses all further warnings. The caches of admission outlive an in-process server, and fail once it has stopped.
+pub fn silence() {
+    EXITING.store(true, Ordering::Relaxed);
+}
 
 /// Returns whether to log a warning now. Each source may warn once a minute about each of up to 100 subjects.
 pub fn should_warn(source: &'static str, subject: &str) -> bool {
-    WINDOWS.lock().entry(source).or_default().admit(subject, Instant::now())
+    !EXITING.load(Ordering::Relaxed) && WINDOWS.lock().entry(source).or_default().admit(subject, Instant::now())
 }
 
 /// Counts a failed list or watch of a resource, and logs a rate-limited warning.

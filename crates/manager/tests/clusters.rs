@@ -466,7 +466,8 @@ async fn a_cluster_that_is_away_delays_only_itself_and_goes_on_when_it_is_back()
     f.ready().await;
     f.line("us").set(State::Down);
     // The broken watch says so, without anybody asking for it.
-    let app = f.app_is("us is told to be away", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
+    let app =
+        f.app_is("cluster us is reported unreachable", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
     let why = "cluster us is unreachable: connection refused";
     assert_eq!(condition(&app, "ClustersReachable"), ("False".into(), why.into()));
     let app = f.app_is("us is unknown", |app| services(app).len() == 3 && services(app)[2].contains("Unknown")).await;
@@ -500,7 +501,7 @@ async fn what_changed_while_a_cluster_was_away_is_put_right_when_it_is_back() {
     f.apply(&spec("a", "1", EVERYWHERE)).await;
     f.ready().await;
     f.line("us").set(State::Down);
-    f.app_is("us is told to be away", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
+    f.app_is("cluster us is reported unreachable", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
     f.of("us").api(&CONFIG_MAPS).delete("default", "a", &DeleteParams::default()).await.unwrap();
     f.line("us").set(State::Up);
     f.is("us", "a", r#"{"k":"1"}"#).await;
@@ -516,7 +517,8 @@ async fn a_cluster_that_is_silent_holds_up_no_other() {
     f.is("", "a", r#"{"k":"1"}"#).await;
     // The first request is still waiting for its answer.
     assert_eq!(f.line("us").asked().len(), f.line("us").pending.load(Ordering::SeqCst));
-    f.app_is("us is told to be away", |app| json::to_string(app).contains("no response within 10 s")).await;
+    f.app_is("cluster us is reported unreachable", |app| json::to_string(app).contains("no response within 10 s"))
+        .await;
     f.line("us").set(State::Up);
     f.is("us", "a", r#"{"k":"1"}"#).await;
     f.ready().await;

@@ -17,10 +17,10 @@ pub const LOOK: Duration = Duration::from_millis(250);
 /// Whether, and how long, to wait.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Wait {
-    /// Wait until it is done
+    /// Wait for the operation to complete
     #[arg(short, long)]
     pub wait: bool,
-    /// How long to wait: seconds, or a time like 5m
+    /// Maximum time to wait, in seconds or as a duration such as 5m
     #[arg(long, value_name = "TIME", default_value = "300", value_parser = seconds)]
     pub timeout: u64,
 }

@@ -46,7 +46,7 @@ enum Command {
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
     },
-    /// List the types of components and traits that come along, or show one of them
+    /// List the built-in component and trait types, or show one of them
     #[command(visible_alias = "def")]
     Definitions {
         /// Name of a type [default: all]
@@ -193,7 +193,7 @@ enum Action {
 enum AdoptMode {
     /// Only report their health
     ReadOnly,
-    /// Own, heal and delete them
+    /// Manage them, including drift correction and deletion
     TakeOver,
 }
 

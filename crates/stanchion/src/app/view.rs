@@ -217,9 +217,9 @@ pub fn progress(application: &Value) -> String {
         bad.next().map(|condition| text(condition, &["message"]))
     };
     match (step, phase) {
-        (Some(step), _) => {
-            format!("{phase}: step {} {}", text(step, &["name"]), text(step, &["message"])).trim_end().to_owned()
-        }
+        (Some(step), _) => format!("{phase}: step {} {}", text(step, &["name"]), text(step, &["message"]))
+            .trim_end_matches([':', ' '])
+            .to_owned(),
         (None, "unhealthy") => match service() {
             Some(service) => format!("{phase}: {}{}", text(service, &["name"]), said(service)),
             None => phase.to_owned(),

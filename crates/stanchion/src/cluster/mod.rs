@@ -27,7 +27,7 @@ pub struct ClusterArgs {
     #[arg(long, value_name = "NAME", global = true, env = "STANCHION_CONTEXT")]
     context: Option<String>,
 
-    /// Namespace of the object [default: that of the context, or default]
+    /// Namespace of the object [default: the context's namespace, or default]
     #[arg(short, long, value_name = "NAME", global = true, env = "STANCHION_NAMESPACE")]
     pub namespace: Option<String>,
 

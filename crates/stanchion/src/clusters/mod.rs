@@ -58,7 +58,7 @@ enum Command {
     Alias {
         /// Name of the cluster
         name: String,
-        /// Its alias; empty for none
+        /// Display name; an empty value removes it
         alias: String,
     },
     /// Change the labels by which topologies select clusters
@@ -76,13 +76,13 @@ struct Join {
     /// Name of the cluster [default: its name in the kubeconfig]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Context of the file [default: its current one]
+    /// Context to use from the cluster's kubeconfig [default: its current context]
     #[arg(long, value_name = "NAME")]
     from_context: Option<String>,
     /// Display name
     #[arg(long, value_name = "TEXT")]
     alias: Option<String>,
-    /// Labels, by which topologies select it
+    /// Labels by which topology policies select the cluster
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     labels: Vec<String>,
     /// Namespace to create in the cluster; empty for none
@@ -101,13 +101,13 @@ struct Detach {
     /// Leave the objects of Applications in place; also works if the cluster is unreachable
     #[arg(long, conflicts_with = "delete")]
     orphan: bool,
-    /// Delete the objects of Applications there first
+    /// Delete the objects that Applications manage in the cluster before detaching it
     #[arg(long)]
     delete: bool,
     /// Continue if objects cannot be deleted; without --delete the same as --orphan
     #[arg(long)]
     force: bool,
-    /// How long to wait for the deletion: seconds, or a time like 5m
+    /// Maximum time to wait for the deletion, in seconds or as a duration such as 5m
     #[arg(long, value_name = "TIME", default_value = "60", value_parser = crate::terminal::seconds)]
     timeout: u64,
 }
@@ -118,7 +118,7 @@ enum Labels {
     Add {
         /// Name of the cluster
         name: String,
-        /// The labels
+        /// Labels to set
         #[arg(value_name = "KEY=VALUE,...", value_delimiter = ',', required = true)]
         labels: Vec<String>,
     },
@@ -127,7 +127,7 @@ enum Labels {
     Del {
         /// Name of the cluster
         name: String,
-        /// Their keys
+        /// Keys of the labels to remove
         #[arg(value_name = "KEY,...", value_delimiter = ',', required = true)]
         keys: Vec<String>,
     },

@@ -19,7 +19,7 @@ use std::sync::Arc;
 #[derive(Debug, ClapArgs)]
 #[command(verbatim_doc_comment)]
 pub struct Args {
-    /// Resource (plural, singular, short name or kind, perhaps with .GROUP), as for kubectl get
+    /// Resource type, as for kubectl get: plural, singular, short name or kind, optionally with .GROUP
     #[arg(required_unless_present = "file", requires = "name")]
     resource: Option<String>,
 
@@ -30,15 +30,15 @@ pub struct Args {
     #[arg(short, long, value_name = "FILE", conflicts_with = "resource")]
     file: Option<PathBuf>,
 
-    /// Configuration to apply in thought
+    /// Configuration whose server-side apply is previewed
     #[arg(long, value_name = "FILE", requires = "manager")]
     apply: Option<PathBuf>,
 
-    /// Field manager that applies
+    /// Field manager of the previewed apply
     #[arg(long, value_name = "NAME")]
     manager: Option<String>,
 
-    /// Form of the output
+    /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
 

@@ -33,7 +33,7 @@ enum Command {
     Request {
         /// Template: NAME, or KIND/NAME with the kind ResourcePermitTemplate (rpt) or GlobalResourcePermitTemplate (grpt)
         template: String,
-        /// Name of the permit [default: the template's with something random]
+        /// Name of the permit [default: the template's name with a random suffix]
         #[arg(long)]
         name: Option<String>,
         #[command(flatten)]
@@ -46,16 +46,16 @@ enum Command {
     List {
         /// Names of permits [default: all]
         names: Vec<String>,
-        /// Those of all namespaces
+        /// List across all namespaces
         #[arg(short = 'A', long)]
         all_namespaces: bool,
-        /// Only those in a phase, such as Requested
+        /// Phase to filter on, such as Requested
         #[arg(long, value_name = "PHASE")]
         phase: Option<String>,
-        /// Only those that a label selector selects
+        /// Label selector to filter on
         #[arg(short = 'l', long, value_name = "SELECTOR", default_value = "")]
         selector: String,
-        /// Go on with every change
+        /// Watch for changes after listing
         #[arg(short, long)]
         watch: bool,
     },
@@ -73,13 +73,13 @@ enum Command {
         /// Names of permits
         #[arg(required = true)]
         names: Vec<String>,
-        /// Why
+        /// Reason to record in the permit
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
-        /// How long they last, within the template's limits; such as 30m
+        /// Duration to grant, such as 30m, within the template's limits
         #[arg(long, value_name = "DURATION")]
         duration: Option<String>,
-        /// When they begin, in RFC 3339
+        /// Start time in RFC 3339 format
         #[arg(long, value_name = "TIME")]
         start_time: Option<String>,
         /// Retention period after expiry, such as 7d
@@ -93,7 +93,7 @@ enum Command {
         /// Names of permits
         #[arg(required = true)]
         names: Vec<String>,
-        /// Why
+        /// Reason to record in the permit
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
     },
@@ -105,18 +105,18 @@ enum Command {
         #[command(flatten)]
         wait: Wait,
     },
-    /// End permits now
+    /// Expire permits immediately
     Expire {
         /// Names of permits
         #[arg(required = true)]
         names: Vec<String>,
-        /// Why
+        /// Reason to record in the permit
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
         #[command(flatten)]
         wait: Wait,
     },
-    /// Try the stage again in which permits failed
+    /// Retry failed permits
     Retry {
         /// Names of permits
         #[arg(required = true)]
@@ -129,19 +129,19 @@ enum Command {
 /// What a request asks for.
 #[derive(Debug, ClapArgs)]
 struct Ask {
-    /// Parameter; may be given several times. A value that is no JSON is a text; dots in the key lead into objects
+    /// Template parameter; can be repeated. VALUE is parsed as JSON, or else used as a string. Dots in KEY address nested fields
     #[arg(short, long = "param", value_name = "KEY=VALUE")]
     params: Vec<String>,
     /// File of parameters, in YAML or JSON; - for standard input
     #[arg(long = "params", value_name = "FILE")]
     params_file: Option<PathBuf>,
-    /// Why
+    /// Reason to record in the permit
     #[arg(short, long, value_name = "TEXT")]
     reason: Option<String>,
-    /// How long it is to last, such as 30m [default: the template's]
+    /// Duration of the permit, such as 30m [default: the template's]
     #[arg(long, value_name = "DURATION")]
     duration: Option<String>,
-    /// When it is to begin, in RFC 3339 [default: now]
+    /// Start time in RFC 3339 format [default: now]
     #[arg(long, value_name = "TIME")]
     start_time: Option<String>,
 }

@@ -66,6 +66,8 @@ pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
         (Goal::Active, Phase::Requested | Phase::Pending) => Look::Done("waiting for review".to_owned()),
         // The controller tries again by itself, but nothing becomes of it unless somebody changes something.
         (_, Phase::Created) if is_wrong => Look::Failed(format!("failed to prepare the permit: {message}")),
+        // Until the controller acts, the condition still describes the previous phase.
+        (_, Phase::Approved) if !is_wrong => Look::Waits("Approved: waiting for activation".to_owned()),
         _ => Look::Waits(told),
     }
 }
@@ -113,6 +115,11 @@ mod tests {
             ),
             (Reviewable, "{}", waits("")),
             (Active, "{phase: Active, active: {until: x}}", done("active until x")),
+            (
+                Active,
+                "{phase: Approved, conditions: [{type: Ready, status: 'True', message: stale}]}",
+                waits("Approved: waiting for activation"),
+            ),
             (Active, "{phase: Failed, failure: {message: why}}", failed("the permit is Failed: why")),
             (
                 Active,

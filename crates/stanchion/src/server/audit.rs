@@ -22,11 +22,11 @@ pub struct Args {
     #[arg(long, value_name = "FILE", env = "STANCHION_AUDIT_POLICY_FILE")]
     audit_policy_file: Option<PathBuf>,
 
-    /// File that audit events are appended to, a JSON object a line; - for standard output
+    /// Audit log file, with one JSON event per line; - for standard output
     #[arg(long, value_name = "FILE", requires = "audit_policy_file", env = "STANCHION_AUDIT_LOG_PATH")]
     audit_log_path: Option<PathBuf>,
 
-    /// Megabytes at which the audit log is put aside and a new file begun; 0 for never
+    /// Size in megabytes at which the audit log is rotated; 0 disables rotation
     #[arg(long, value_name = "MEGABYTES", default_value_t = 100, env = "STANCHION_AUDIT_LOG_MAXSIZE")]
     audit_log_maxsize: u64,
 
@@ -38,7 +38,7 @@ pub struct Args {
     #[arg(long, value_name = "DAYS", default_value_t = 0, env = "STANCHION_AUDIT_LOG_MAXAGE")]
     audit_log_maxage: u16,
 
-    /// Kubeconfig that says to which https URL audit events are sent, and with which credentials
+    /// Kubeconfig with the HTTPS URL of the audit webhook and the credentials for it
     #[arg(long, value_name = "FILE", requires = "audit_policy_file", env = "STANCHION_AUDIT_WEBHOOK_CONFIG_FILE")]
     audit_webhook_config_file: Option<PathBuf>,
 
@@ -46,27 +46,27 @@ pub struct Args {
     #[arg(long, value_enum, default_value_t = Mode::Batch, env = "STANCHION_AUDIT_WEBHOOK_MODE")]
     audit_webhook_mode: Mode,
 
-    /// How many audit events may wait for the webhook; those that find no room are lost, and counted
+    /// Number of audit events to buffer; further events are dropped and counted
     #[arg(long, value_name = "NUMBER", default_value_t = 10_000, env = "STANCHION_AUDIT_WEBHOOK_BATCH_BUFFER_SIZE")]
     audit_webhook_batch_buffer_size: usize,
 
-    /// The most audit events of a batch
+    /// Maximum number of audit events per batch
     #[arg(long, value_name = "NUMBER", default_value_t = 400, env = "STANCHION_AUDIT_WEBHOOK_BATCH_MAX_SIZE")]
     audit_webhook_batch_max_size: usize,
 
-    /// How long a batch waits for further audit events
+    /// Time after which an incomplete batch is sent
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = object::duration::go, env = "STANCHION_AUDIT_WEBHOOK_BATCH_MAX_WAIT")]
     audit_webhook_batch_max_wait: Duration,
 
-    /// How many batches are sent a second; 0 for any number
+    /// Maximum batches per second; 0 sets no limit
     #[arg(long, value_name = "NUMBER", default_value_t = 10.0, env = "STANCHION_AUDIT_WEBHOOK_BATCH_THROTTLE_QPS")]
     audit_webhook_batch_throttle_qps: f64,
 
-    /// How many batches may be sent at once after a quiet time
+    /// Batches that may be sent at once before the rate limit applies
     #[arg(long, value_name = "NUMBER", default_value_t = 15, env = "STANCHION_AUDIT_WEBHOOK_BATCH_THROTTLE_BURST")]
     audit_webhook_batch_throttle_burst: u32,
 
-    /// How long after a failure audit events are sent again; each further attempt waits half as long again
+    /// Delay before the first retry of a failed batch; it grows by 50% with each retry
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = object::duration::go, env = "STANCHION_AUDIT_WEBHOOK_INITIAL_BACKOFF")]
     audit_webhook_initial_backoff: Duration,
 }
@@ -74,9 +74,9 @@ pub struct Args {
 /// How events are sent to the webhook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Mode {
-    /// Several together; no request waits
+    /// Buffer events and send them asynchronously
     Batch,
-    /// Each by itself, before the request goes on
+    /// Block each request until its event is sent
     Blocking,
 }
 

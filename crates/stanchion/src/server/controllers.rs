@@ -10,7 +10,7 @@ pub enum Workloads {
     Off,
     /// Their controllers run: a Deployment gets its ReplicaSets and Pods, which wait for a scheduler
     Controllers,
-    /// Besides, pods are scheduled and run for show, without nodes
+    /// Pods are also scheduled to simulated nodes; no container runs
     Simulated,
 }
 

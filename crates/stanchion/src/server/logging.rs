@@ -12,7 +12,7 @@ use tracing_subscriber::reload::Handle;
 pub enum Format {
     /// Human-readable lines, coloured on a terminal
     Text,
-    /// A JSON object a line
+    /// One JSON object per line
     Json,
 }
 

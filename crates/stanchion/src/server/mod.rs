@@ -312,6 +312,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     if tokio::time::timeout(END, &mut working).await.is_err() {
         working.abort();
     }
+    client::failures::silence();
     server.shutdown();
     let finished = tokio::select! {
         finished = serving => finished.unwrap_or(false),
