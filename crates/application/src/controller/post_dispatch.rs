@@ -6,13 +6,15 @@ use super::Controller;
 use super::resolve::Declared;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::{Attached, Component, text};
+use crate::api::spec::{Attached, Component, bare, text};
 use crate::api::status::Status;
-use crate::definition::catalog::Known;
+use crate::cue_template;
+use crate::definition::catalog::{BUILT_IN_STEPS, Known};
 use crate::dispatch::Dispatcher;
 use crate::health::observe::Look;
-use crate::policy::placement::{self, Placement};
+use crate::policy::placement::Placement;
 use crate::render::{Context, Definitions, Environment, Interruption, is_later, render_in};
+use crate::version::Version;
 
 impl Controller {
     /// Renders the traits of healthy components again, with the definitions of the revision.
@@ -25,16 +27,15 @@ impl Controller {
         let (version, application) = (&declared.version, &declared.version.application);
         let has_later = |component: &&Component| !later_traits(component, &version.definitions).is_empty();
         let components: Vec<&Component> = version.components.iter().filter(has_later).collect();
-        // Only the workflow knows the properties that result from overrides and inputs.
-        if components.is_empty()
-            || !placement::overriding(application).is_empty()
-            || version.plan.all().any(|step| !step.inputs.is_empty())
-        {
+        if components.is_empty() {
             return Ok(());
         }
         let revision = Revision::fetch(&self.client, application.namespace(), &declared.revision.name).await;
         let Some(revision) = revision.map_err(|error| error.to_string())? else { return Ok(()) };
         let definitions = Known::read(&revision.object);
+        if may_alter_components(version, &definitions) {
+            return Ok(());
+        }
         for service in status.fields.get("services").and_then(Value::as_array).unwrap_or_default() {
             let cluster: String = self.fleet.name_now(&text(service, "cluster")).into();
             let component = components.iter().find(|it| it.name == text(service, "name") && it.inputs.is_empty());
@@ -45,6 +46,24 @@ impl Controller {
         }
         Ok(())
     }
+}
+
+/// Returns whether the workflow may have applied components that differ from the spec. Only it can render those.
+fn may_alter_components(version: &Version, recorded: &Known) -> bool {
+    const DELIVERING: [&str; 4] = ["vela/oam", "vela/multicluster", "vela/op", "#do"];
+    let has_patch = |policies: Option<&Value>| {
+        let mut policies = policies.and_then(Value::as_array).unwrap_or_default().iter();
+        policies.any(|policy| matches!(policy.str_at(&["type"]), Some("override" | "env-binding" | "envbinding")))
+    };
+    let delivers = |kind: &str| {
+        let source = recorded.step(kind).or(version.definitions.step(kind)).and_then(cue_template::source);
+        !BUILT_IN_STEPS.contains(&bare(kind))
+            && source.is_some_and(|source| DELIVERING.iter().any(|it| source.contains(it)))
+    };
+    has_patch(version.application.at(&["spec", "policies"]))
+        || version.plan.all().any(|step| {
+            !step.inputs.is_empty() || has_patch(step.properties.get("inlinePolicies")) || delivers(&step.kind)
+        })
 }
 
 fn later_traits<'a>(component: &'a Component, definitions: &Known) -> Vec<&'a Attached> {

@@ -29,6 +29,25 @@ async fn post_dispatch_outputs_follow_the_workload_but_not_the_definition() {
 }
 
 #[tokio::test]
+async fn post_dispatch_outputs_keep_the_properties_that_a_step_applied() {
+    let f = Fixture::new().await;
+    create(&f, definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#)).await;
+    let template = r#"outputs: x: {apiVersion: "v1", kind: "ConfigMap", metadata: name: "route", data: parameter}"#;
+    let mut route = definition("TraitDefinition", "route", template);
+    route.set_at(&["spec", "stage"], "PostDispatch".into());
+    create(&f, route).await;
+    let step = r#"import "vela/oam"
+        apply: oam.#ApplyComponent & {$params: value: {name: "c", type: "main", traits: [{type: "route", properties: host: "prod"}]}}"#;
+    create(&f, definition("WorkflowStepDefinition", "promote", step)).await;
+    let spec = "{components: [{name: c, type: main, traits: [{type: route, properties: {host: base}}]}],
+        workflow: {steps: [{name: s, type: promote}]}}";
+    f.apply("app", "{}", spec).await;
+    f.phase("app", "running").await;
+    f.quiet().await;
+    f.data_is("route", r#"{"host":"prod"}"#).await;
+}
+
+#[tokio::test]
 async fn versioned_types_are_labelled_and_selected_with_or_without_the_version() {
     let f = Fixture::new().await;
     let mut main = definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#);
