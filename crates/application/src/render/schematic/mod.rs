@@ -182,9 +182,12 @@ impl<'a> Schematic<'a> {
         }
         let owner = if is_trait { self.definition.name() } else { super::AUXILIARY };
         let outputs = context.object_entry("outputs");
-        let is_own =
-            |kind: &str| kind.strip_prefix(owner).is_some_and(|rest| rest.is_empty() || rest.starts_with("-v"));
-        outputs.retain(|_, object| object.label(names::TRAIT_TYPE).is_none_or(is_own));
+        let is_version =
+            |rest: &str| rest.strip_prefix("-v").is_some_and(|it| it.starts_with(|c: char| c.is_ascii_digit()));
+        let is_own = |kind: &str| kind.strip_prefix(owner).is_some_and(|rest| rest.is_empty() || is_version(rest));
+        outputs.retain(|_, object| {
+            object.label(names::BARE_TRAIT_TYPE).or(object.label(names::TRAIT_TYPE)).is_none_or(is_own)
+        });
         if outputs.is_empty() {
             context.remove_at(&["outputs"]);
         }

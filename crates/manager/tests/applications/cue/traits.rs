@@ -92,3 +92,17 @@ async fn versions_that_are_replaced_immediately_get_revisions() {
         f.until(&name, async |f: &Fixture| f.get(&DEFINITION_REVISIONS, &name).await).await;
     }
 }
+
+#[tokio::test]
+async fn a_health_policy_sees_only_the_outputs_of_its_own_trait() {
+    let f = Fixture::new().await;
+    create(&f, definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#)).await;
+    for name in ["disk", "disk-volume"] {
+        let template = format!(r#"outputs: "{name}": {{apiVersion: "v1", kind: "ConfigMap"}}"#);
+        let mut attached = definition("TraitDefinition", name, &template);
+        attached.set_at(&["spec", "status", "healthPolicy"], "isHealth: len(context.outputs) == 1".into());
+        create(&f, attached).await;
+    }
+    f.apply("app", "{}", "{components: [{name: c, type: main, traits: [{type: disk}, {type: disk-volume}]}]}").await;
+    f.phase("app", "running").await;
+}
