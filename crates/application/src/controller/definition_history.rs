@@ -34,6 +34,15 @@ impl Revisions {
         }
     }
 
+    fn forget_replaced(&self, key: &str, old: &Arc<Value>) {
+        let replaced = &mut self.0.memory.lock().replaced;
+        let Some(pending) = replaced.get_mut(key) else { return };
+        pending.retain(|it| !Arc::ptr_eq(it, old));
+        if pending.is_empty() {
+            replaced.remove(key);
+        }
+    }
+
     /// The revisions that applications name, in the form in which they are called.
     fn used(&self) -> BTreeSet<String> {
         let mut used = BTreeSet::new();
@@ -154,15 +163,26 @@ impl Reconciler for Revisions {
         let (kind, object) = key.split_once('/').unwrap_or_default();
         let of = DefinitionKind::ALL.into_iter().find(|of| of.name() == kind);
         let definition = of.and_then(|of| Some((of, self.0.catalogue.cache(of).get_key(object)?)));
-        let replaced = self.0.memory.lock().replaced.remove(key).unwrap_or_default();
+        let replaced = self.0.memory.lock().replaced.get(key).cloned().unwrap_or_default();
         if let Some((of, definition)) = definition
             && !is_deleted(&definition)
         {
-            for old in replaced.iter().filter(|old| old.meta_str("uid") == definition.meta_str("uid")) {
-                self.reconcile(of, old).await?;
+            for old in &replaced {
+                if old.meta_str("uid") == definition.meta_str("uid") {
+                    match self.reconcile(of, old).await {
+                        // An invalid old version must not block the current one.
+                        Err(error) if error.is_invalid() => {
+                            tracing::warn!(key, %error, "failed to store a replaced version")
+                        }
+                        outcome => outcome?,
+                    }
+                }
+                self.forget_replaced(key, old);
             }
             self.reconcile(of, &definition).await?;
             workload::publish(&self.0.client, &definition).await?;
+        } else {
+            replaced.iter().for_each(|old| self.forget_replaced(key, old));
         }
         Ok(None)
     }
