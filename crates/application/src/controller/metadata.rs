@@ -1,6 +1,7 @@
 //! Stores the labels and annotations that policies add to an Application.
 
 use client::events::EventType;
+use keeper::tracking::{PROTECTED_BY, PROTECTION_PREFIX};
 use object::{Map, Value};
 
 use super::Controller;
@@ -23,7 +24,8 @@ impl Controller {
                 }
             }
         }
-        if added.is_null() {
+        // Admission exempts the manager, so a policy could otherwise edit a protected Application.
+        if added.is_null() || is_protected(application) {
             return;
         }
         // A policy that reads what it writes could change the Application forever.
@@ -41,7 +43,14 @@ impl Controller {
     }
 }
 
-/// Returns whether a key instructs the controller. A policy must not choose, for example, the user to impersonate.
+/// Returns whether a key instructs a controller. A policy must not choose, for example, the user to impersonate.
 fn is_reserved(key: &str) -> bool {
-    key.contains("oam.dev/") || key.contains("stanchion.dev/")
+    ["oam.dev/", "stanchion.dev/", "projectcapsule.dev/", "capsule.clastix.io/"]
+        .iter()
+        .any(|domain| key.contains(domain))
+}
+
+fn is_protected(application: &Value) -> bool {
+    let labels = application.at(&["metadata", "labels"]).and_then(Value::as_object);
+    labels.into_iter().flat_map(Map::keys).any(|key| key == PROTECTED_BY || key.starts_with(PROTECTION_PREFIX))
 }

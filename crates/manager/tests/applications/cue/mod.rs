@@ -4,6 +4,7 @@ mod cases;
 mod mocks;
 mod outgoing;
 mod policies;
+mod policy_metadata;
 mod steps;
 mod traits;
 
