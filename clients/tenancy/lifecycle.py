@@ -57,8 +57,8 @@ def test_an_annotation_limits_the_number_of_objects(c: Cluster) -> None:
     assert len(admitted(c, "counted", [new("Role", f"counted-{i % 2 + 1}/r{i}") for i in range(8)])) == 2
 
 
-def ingress(key: str, host: str) -> Json:
-    paths = [{"path": "/", "pathType": "Prefix", "backend": {"service": {"name": "a", "port": {"number": 80}}}}]
+def ingress(key: str, host: str, count: int = 1) -> Json:
+    paths = [{"path": f"/{i}", "pathType": "Prefix", "backend": {"service": {"name": "a", "port": {"number": 80}}}} for i in range(count)]
     return new("Ingress", key, spec={"rules": [{"host": host, "http": {"paths": paths}}]})
 
 
@@ -71,6 +71,12 @@ def test_one_ingress_wins_a_hostname_in_parallel(c: Cluster) -> None:
             keys = [f"{name}-{place}/i{attempt}-{i}" for i in range(4) for place in ("a-1", "a-2", "b-1")]
             created = admitted(c, "", [ingress(key, f"{name}-{attempt}.example") for key in keys], "already used")
             assert len(created) == winners, (scope, len(created))
+
+
+def test_a_tenant_reserves_only_its_share_of_hostnames(c: Cluster) -> None:
+    c.tenant("greedy", ingressOptions={"hostnameCollisionScope": "Cluster"})
+    assert c.create(ingress("greedy-1/a", "greedy.example", 1000), dry_run=True).ok
+    assert "too many pending" in c.create(ingress("greedy-1/a", "greedy.example", 1100)).message
 
 
 def test_a_hostname_is_free_as_soon_as_it_is_unused(c: Cluster) -> None:

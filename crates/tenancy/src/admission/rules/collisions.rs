@@ -20,6 +20,8 @@ use std::collections::BTreeMap;
 pub const INGRESSES: Resource = Resource::known("networking.k8s.io", "v1", "ingresses", "Ingress", true);
 const SHARED_LEASE: &str = "stanchion-hostnames";
 const ANNOTATION: &str = "stanchion.dev/reservations";
+/// The bytes of the shared Lease that one tenant may reserve, out of the 256 KiB that annotations can hold.
+const TENANT_SHARE: usize = 24 << 10;
 
 /// Hosts by the digest of a host and a path.
 type Routes<'a> = BTreeMap<String, &'a str>;
@@ -49,7 +51,12 @@ pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -
         for entry in reservations.entries.iter().filter(|entry| competes(entry.text("namespace"), entry.text("name"))) {
             check_free(&added, entry.strings("routes"))?;
         }
-        reservations.insert(request, &added, shared.now().as_second() + LIFETIME.as_secs());
+        reservations.insert(request, tenant.name(), &added, shared.now().as_second() + LIFETIME.as_secs());
+        if lease == SHARED_LEASE && reservations.size_of(tenant.name()) > TENANT_SHARE {
+            let why =
+                "the tenant has too many pending Ingress paths; add at most 1,000 in one request, and retry later";
+            return deny("IngressHostnameCollision", why.to_owned());
+        }
         if dry_run || reservations.write(shared).await? {
             return Ok(());
         }
@@ -99,12 +106,19 @@ impl Reservations {
     }
 
     /// Reserves routes until `expires`, in Unix seconds.
-    fn insert(&mut self, request: &Request<'_>, routes: &Routes<'_>, expires: i64) {
+    fn insert(&mut self, request: &Request<'_>, tenant: &str, routes: &Routes<'_>, expires: i64) {
         let Request { namespace, name, .. } = *request;
         self.remove(namespace, name, routes);
         let routes: Vec<String> = routes.keys().cloned().collect();
-        let entry = map! { "namespace" => namespace, "name" => name, "routes" => routes, "expires" => expires };
+        let entry = map! {
+            "tenant" => tenant, "namespace" => namespace, "name" => name, "routes" => routes, "expires" => expires,
+        };
         self.entries.push(entry.into());
+    }
+
+    /// Returns the bytes that a tenant's reservations take.
+    fn size_of(&self, tenant: &str) -> usize {
+        self.entries.iter().filter(|entry| entry.text("tenant") == tenant).map(|entry| json::to_vec(entry).len()).sum()
     }
 
     /// Removes routes from the reservations of an Ingress. Returns whether it had any reservation.
