@@ -107,8 +107,14 @@ pub fn source(definition: &Value) -> Option<&str> {
 
 /// Runs one evaluation within the default budget. Other tasks of the runtime move to another thread meanwhile.
 pub fn evaluate<T, E: From<String>>(run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>) -> Result<T, E> {
-    runtime::runner::compute(|| budget::scope(|| cue::evaluate(Budget::default(), run)))
-        .map_err(|error| error.to_string())?
+    runtime::runner::compute(|| evaluate_inline(run))
+}
+
+/// Like [`evaluate`], for work that takes less time than moving the other tasks.
+pub(crate) fn evaluate_inline<T, E: From<String>>(
+    run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>,
+) -> Result<T, E> {
+    budget::scope(|| cue::evaluate(Budget::default(), run)).map_err(|error| error.to_string())?
 }
 
 /// Evaluates a CUE expression over the fields of `scope`.

@@ -114,7 +114,7 @@ pub(crate) fn render_in(
     environment: &Environment<'_>,
 ) -> Result<Vec<Value>, Interruption> {
     let kind = component.kind.as_str();
-    let rendered = cue_template::evaluate(|cue| {
+    let assemble = |cue: cue::Context<'_>| {
         let mut assembly = Assembly::new(cue, component, context, environment);
         match bare(kind) {
             "k8s-objects" => {
@@ -143,7 +143,12 @@ pub(crate) fn render_in(
             assembly.patch_for_step(patch)?;
         }
         Ok(assembly.finish(context)?)
-    });
+    };
+    let has_template = !matches!(bare(kind), "k8s-objects" | "ref-objects")
+        || !component.traits.is_empty()
+        || environment.patch.is_some();
+    let rendered =
+        if has_template { cue_template::evaluate(assemble) } else { cue_template::evaluate_inline(assemble) };
     rendered.map_err(|error| error.within("component", &component.name))
 }
 
