@@ -92,10 +92,9 @@ pub fn dns1035_label(s: &str) -> Vec<String> {
 pub fn qualified_name(s: &str) -> Vec<String> {
     let examples = ["MyName", "my.name", "123-abc"];
     let mut out = Vec::new();
-    let parts: Vec<&str> = s.split('/').collect();
-    let name = match parts[..] {
-        [name] => name,
-        [prefix, name] => {
+    let name = match s.split_once('/') {
+        None => s,
+        Some((prefix, name)) if !name.contains('/') => {
             if prefix.is_empty() {
                 out.push("prefix part must be non-empty".to_owned());
             } else {

@@ -218,7 +218,11 @@ impl Node {
 
     /// The property `name`.
     pub fn property(&self, name: &str) -> Option<&Node> {
-        let at = self.properties.binary_search_by(|(n, _)| n.as_str().cmp(name)).ok()?;
+        // Equality compares lengths first, so a short scan is faster than ordering strings.
+        let at = match self.properties.len() {
+            ..=16 => self.properties.iter().position(|(n, _)| n.as_str() == name)?,
+            _ => self.properties.binary_search_by(|(n, _)| n.as_str().cmp(name)).ok()?,
+        };
         self.properties.get(at).map(|(_, node)| &**node)
     }
 

@@ -71,7 +71,7 @@ impl<'t> Reader<'t> {
             valid: std::str::from_utf8(text).ok(),
             at: 0,
             depth: 0,
-            members: Vec::new(),
+            members: Vec::with_capacity((text.len() / 8).min(32)),
             items: Vec::new(),
             repeats: false,
         }
@@ -110,7 +110,7 @@ impl<'t> Reader<'t> {
             self.members.push((key, value));
             more = self.another(b'}', "after object key:value pair")?;
         }
-        let members: Vec<(CompactString, Value)> = self.members.drain(first..).collect();
+        let members = self.members.split_off(first);
         let count = members.len();
         let members = Map::from(members);
         self.repeats |= members.len() < count;
@@ -125,7 +125,7 @@ impl<'t> Reader<'t> {
             self.items.push(item);
             more = self.another(b']', "after array element")?;
         }
-        Ok(Value::Array(self.items.drain(first..).collect()))
+        Ok(Value::Array(self.items.split_off(first)))
     }
 
     /// Goes into a collection; tells whether there is anything in it before the bracket that ends it.
@@ -203,14 +203,16 @@ impl<'t> Reader<'t> {
     }
 
     fn string_with_escapes(&mut self, start: usize) -> Result<CompactString, Error> {
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(64);
         self.at = start;
         loop {
             let Some(&b) = self.text.get(self.at) else { return Err(self.end()) };
             match b {
                 b'"' => {
                     self.at += 1;
-                    return Ok(CompactString::from_utf8_lossy(&bytes));
+                    return Ok(
+                        str::from_utf8(&bytes).map_or_else(|_| CompactString::from_utf8_lossy(&bytes), Into::into)
+                    );
                 }
                 b'\\' => {
                     self.at += 1;
@@ -218,8 +220,10 @@ impl<'t> Reader<'t> {
                 }
                 0..0x20 => return Err(self.unexpected("in string literal")),
                 _ => {
-                    bytes.push(b);
-                    self.at += 1;
+                    let rest = &self.text[self.at..];
+                    let length = scan::position(rest, ends_plain_text).unwrap_or(rest.len());
+                    bytes.extend_from_slice(&rest[..length]);
+                    self.at += length;
                 }
             }
         }
@@ -366,7 +370,8 @@ impl<'t> Reader<'t> {
 
 /// The JSON text of a value: no spaces, keys sorted, `<`, `>`, `&` escaped as Go's encoder does.
 pub fn to_string(value: &Value) -> String {
-    let mut out = String::new();
+    // An API object would otherwise outgrow the buffer six times before it reaches this size.
+    let mut out = String::with_capacity(if value.get("metadata").is_some() { 512 } else { 0 });
     write(&mut out, value);
     out
 }
