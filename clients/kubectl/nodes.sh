@@ -81,7 +81,7 @@ works "debug a copy" k debug seen --image=busybox --copy-to=copy --container=deb
 works "the copy runs" k wait pod/copy --for=condition=Ready --timeout=120s
 says "debug a node" 'Creating debugging pod node-debugger-node-1-[a-z0-9]+ with container debugger on node node-1' k debug node/node-1 --image=busybox
 refused "debug no node" 'nodes "none" not found' k debug node/none --image=busybox
-k proxy --port=0 >"$work/proxy" 2>&1 &
+"$KUBECTL" proxy --port=0 >"$work/proxy" 2>&1 &
 works "a proxy starts" soon grep -q 'Starting to serve on 127.0.0.1:' "$work/proxy"
 says "and hands requests on" '"gitVersion": ?"v1\.33' python3 -c '
 import sys, urllib.request
