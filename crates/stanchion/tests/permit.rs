@@ -317,3 +317,13 @@ fn kubeconfigs_of_every_form_are_understood() {
         }
     }
 }
+
+#[test]
+fn a_review_counts_unreadable_objects_separately() {
+    let f = Fixture::new(&["--manager"]);
+    f.apply(TEMPLATE);
+    f.apply(&PEOPLE.replace("configmaps, secrets", "configmaps"));
+    f.permit("request access --name p -p name=x --as bob --wait");
+    let shown = f.permit("review p --as alice");
+    assert!(shown.contains("0 to create, 1 to change, 0 unchanged, 1 not compared\n"), "{shown}");
+}

@@ -11,7 +11,7 @@ use tenancy::ops::review::{Preview, for_display, preview};
 pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style: Style) -> Result<String, Failure> {
     let blocks = list(permit, &["status", "request", "resources"]);
     let mut out = String::new();
-    let mut counts = [0usize; 3];
+    let mut counts = [0usize; 4];
     for (i, block) in blocks.iter().enumerate() {
         out += &format!("\n{}\n", style.paint(Colour::Bold, &format!("Block {i}: {}", policy(block))));
         if let Some(condition) = block.str_at(&["policy", "condition"]) {
@@ -28,8 +28,9 @@ pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style
     if blocks.is_empty() {
         return Ok("\nThe resources have not been rendered yet.\n".to_owned());
     }
-    let [create, change, same] = counts;
-    out += &format!("\n{create} to create, {change} to change, {same} unchanged\n");
+    let [create, change, same, unknown] = counts;
+    let unknown = if unknown > 0 { format!(", {unknown} not compared") } else { String::new() };
+    out += &format!("\n{create} to create, {change} to change, {same} unchanged{unknown}\n");
     Ok(out)
 }
 
@@ -39,6 +40,7 @@ enum Effect {
     Create,
     Change,
     Same,
+    Unknown,
 }
 
 /// Formats the preview of one target.
@@ -58,7 +60,7 @@ fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) 
         }
         Preview::Forbidden(error) => {
             let note = format!("  failed to read the live object: {}\n", escape(&error.to_string()));
-            (Effect::Change, title("apply", Colour::Yellow) + &note + &added())
+            (Effect::Unknown, title("apply", Colour::Yellow) + &note + &added())
         }
         Preview::Update { live, applied, rejection, must_not_exist } => {
             let mut note = String::new();

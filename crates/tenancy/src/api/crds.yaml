@@ -150,9 +150,9 @@ parts:
 - &approvals
   type: object
   properties:
-    auto: {type: boolean, default: false}
-    approvers: {type: array, items: *approver}
-    conditions: {type: array, items: {type: string, minLength: 1}}
+    auto: {type: boolean, default: false, description: "Approves requests that meet the conditions without a reviewer."}
+    approvers: {type: array, items: *approver, description: "Who can approve. Defaults to everyone who can patch the permit's status."}
+    conditions: {type: array, items: {type: string, minLength: 1}, description: "CEL over request, requester and reviewer. One true expression is enough."}
 - &permitBlock
   type: object
   x-kubernetes-validations:
