@@ -1,0 +1,32 @@
+# shellcheck shell=bash
+# The jobs that test the binary in $STANCHION with real clients, for scripts/lib/jobs.sh. Each starts its own server.
+
+# What clients/install needs to provide kubectl and Helm.
+client_needs="linux-x86_64 npm python3 jq"
+control_plane_needs="etcd kube-apiserver kube-controller-manager"
+
+# The longest jobs start first.
+client_jobs() {
+    local page script minor major programs
+    job tenancy/webhooks "$client_needs $control_plane_needs" clients/tenancy/run webhooks
+    job tenancy/embedded "$client_needs" clients/tenancy/run
+    job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
+    job go/client go clients/go/run
+    job kube-rs "" clients/kube-rs/run
+    for page in README.md docs/*.md; do
+        programs=$(sed -nE 's/^(\$|>|<!-- run:) //p' "$page" | grep -owE 'curl|etcd|etcdctl|helm|node |openssl|venv' | sort -u) || true
+        [ "$page" = docs/SUMMARY.md ] || job "docs/${page#docs/}" "$client_needs ${programs/venv/python3-venv}" docs/run "${page#docs/}"
+    done
+    job docs/index "$client_needs" docs/run --index
+    job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
+    job node/client "node npm" clients/node/run
+    job python/client python3-venv clients/python/run
+    for minor in 1.33 1.32 1.31 1.30; do
+        for script in clients/kubectl/*.sh; do
+            job "kubectl-$minor/$(basename "$script" .sh)" "$client_needs curl openssl" clients/install/with kubectl "$minor" "$script"
+        done
+    done
+    for major in 3 4; do
+        job "helm-$major" "$client_needs" clients/install/with helm "$major" clients/helm/helm.sh
+    done
+}

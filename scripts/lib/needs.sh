@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# Finds the prerequisites of tests. Source it from the repository's root.
+
+# Where scripts/setup installs programs.
+export PATH=$PWD/target/tools/test/bin:$PWD/target/tools/debian/bin:$PATH
+
+# has NEED: returns whether a prerequisite is available. Any name that is not listed here is a program.
+has() {
+    case $1 in
+    "permission to mount a tmpfs") can_mount ;;
+    "the corpus in STANCHION_SHARED") [ -d "${STANCHION_SHARED:-../shared}/conformance" ] ;;
+    linux-x86_64) [ "$(uname -sm)" = "Linux x86_64" ] ;;
+    python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
+    *" "*) echo "scripts/lib/needs.sh does not know the prerequisite \"$1\"" >&2 && return 1 ;;
+    *) command -v "$1" >/dev/null ;;
+    esac
+}
+
+can_mount() {
+    local directory status=0
+    directory=$(mktemp -d)
+    { mount -t tmpfs -o size=1m tmpfs "$directory" && umount "$directory"; } 2>/dev/null || status=1
+    rmdir "$directory"
+    return "$status"
+}
+
+# missing_of NEED...: prints those that are not available, separated by commas.
+missing_of() {
+    local need missing=
+    for need in "$@"; do
+        has "$need" || missing+=${missing:+, }$need
+    done
+    echo "$missing"
+}
