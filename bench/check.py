@@ -94,7 +94,7 @@ def seconds(command: list[str]) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--stanchion", default="target/release/stanchion")
+    parser.add_argument("--stanchion", default="target/packaged/stanchion")
     parser.add_argument("--kubeconform", help="path of kubeconform")
     parser.add_argument("--kubectl-validate", help="path of kubectl-validate")
     parser.add_argument("--counts", type=int, nargs="+", default=[1, 10_000, 100_000])

@@ -30,7 +30,7 @@ CHART_FLAGS = [
 def arguments(description: str | None) -> argparse.ArgumentParser:
     """Returns a parser of the flags that locate the programs."""
     parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("--stanchion", default="target/release/stanchion")
+    parser.add_argument("--stanchion", default="target/packaged/stanchion")
     parser.add_argument("--vela-core", default="vela-core", help="KubeVela's controller binary")
     parser.add_argument("--chart", type=Path, required=True, help="directory of the vela-core chart")
     return parser

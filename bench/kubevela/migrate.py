@@ -10,7 +10,7 @@ from pathlib import Path
 
 from .harness import OAM, Cluster, Object, arguments, load, path, path_of, start, until
 
-FIXTURE = Path(__file__).resolve().parents[2] / "crates/manager/tests/applications/kubevela"
+FIXTURE = Path(__file__).resolve().parents[2] / "crates/manager/tests/integration/applications/kubevela"
 MANAGED = [("v1", "ConfigMap"), ("v1", "Secret"), ("v1", "ServiceAccount"), ("apps/v1", "Deployment")]
 OWN = ["ComponentDefinition", "TraitDefinition", "WorkflowStepDefinition", "DefinitionRevision", "Application"]
 

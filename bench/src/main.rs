@@ -1,6 +1,6 @@
 //! Measures server-side apply, CEL rules and watch latency on a temporary server. `compare` measures the common requests.
 //!
-//! `cargo run --release -p bench -- --help`
+//! `cargo run --release -p bench --bin bench -- --help`
 
 mod load;
 mod objects;
@@ -22,7 +22,7 @@ struct Args {
     what: Vec<What>,
 
     /// The program to measure
-    #[arg(long, default_value = "target/release/stanchion")]
+    #[arg(long, default_value = "target/packaged/stanchion")]
     program: PathBuf,
 
     /// Connections that send requests side by side

@@ -18,7 +18,7 @@ use compat::server::Server;
 #[derive(Clone, Debug, Parser)]
 struct Args {
     /// The program to measure
-    #[arg(long, default_value = "target/release/stanchion")]
+    #[arg(long, default_value = "target/packaged/stanchion")]
     program: PathBuf,
 
     /// Applications

@@ -12,7 +12,7 @@ use std::time::Duration;
 #[derive(Debug, Parser)]
 struct Args {
     /// The program to soak
-    #[arg(long, default_value = "target/release/stanchion")]
+    #[arg(long, default_value = "target/packaged/stanchion")]
     program: PathBuf,
 
     /// A flag for its server; may be given again

@@ -8,6 +8,7 @@ use crate::request::{Query, RequestInfo};
 use crate::server::Server;
 use crate::{aggregator, audit, handlers, metrics};
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::Request;
 use http_body_util::BodyExt;
 use object::status::Qualified;
@@ -20,6 +21,20 @@ use std::time::Instant;
 impl Server {
     /// Handles a request whose body has been read.
     pub async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
+        self.handle_erased(request, user).await
+    }
+
+    /// Erases the pipeline's type. Otherwise an optimized build compiles it again in every crate that awaits it.
+    #[inline(never)]
+    fn handle_erased<'s>(
+        self: &'s Arc<Self>,
+        request: Request<Bytes>,
+        user: UserInfo,
+    ) -> BoxFuture<'s, http::Response<Body>> {
+        Box::pin(self.run_pipeline(request, user))
+    }
+
+    async fn run_pipeline(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
         let (parts, body) = request.into_parts();
         let query = Query::of_request(&parts);
         let info = RequestInfo::new(&parts.method, parts.uri.path(), &query);

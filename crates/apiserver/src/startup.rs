@@ -5,6 +5,7 @@ use crate::controllers::{definitions, first_objects, namespaces, others, own_ser
 use crate::server::{Options, Server};
 use crate::settings::Settings;
 use crate::{builtin, rbac};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use store::Store;
 
@@ -31,6 +32,20 @@ impl Server {
         options: Options,
         settings: Settings,
     ) -> Result<Arc<Self>, StartError> {
+        Self::start_erased(store, options, settings).await
+    }
+
+    /// Erases the future's type, because bootstrapping includes the whole request pipeline.
+    #[inline(never)]
+    fn start_erased(
+        store: Arc<dyn Store>,
+        options: Options,
+        settings: Settings,
+    ) -> BoxFuture<'static, Result<Arc<Self>, StartError>> {
+        Box::pin(Self::start(store, options, settings))
+    }
+
+    async fn start(store: Arc<dyn Store>, options: Options, settings: Settings) -> Result<Arc<Self>, StartError> {
         let catalogue = builtin::restrict(builtin::catalogue(&options.optional), &settings.apis);
         let server = Arc::new(Server::unstarted(store, options, settings, catalogue));
         let after = server.store.revision();

@@ -178,3 +178,10 @@ fn client_config(authority: &Path) -> Result<Arc<rustls::ClientConfig>, String> 
         .with_no_client_auth();
     Ok(Arc::new(config))
 }
+
+/// Returns a command that passes its arguments to the shell's `kill`, because a minimal system has no such program.
+pub fn kill() -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"kill "$@""#, "kill"]);
+    command
+}

@@ -71,6 +71,16 @@ impl Manager {
 
     /// Runs the controllers until the future is dropped.
     pub async fn run(self) {
+        self.run_erased().await;
+    }
+
+    /// Erases the future's type, so that callers do not compile the controllers' tasks.
+    #[inline(never)]
+    fn run_erased(self) -> futures_util::future::BoxFuture<'static, ()> {
+        Box::pin(self.run_families())
+    }
+
+    async fn run_families(self) {
         let mut tasks = JoinSet::new();
         if let Some(options) = self.applications {
             tasks.spawn(application::Controller::new(&self.client, options).run());

@@ -2,7 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail the test")]
 
-#[path = "../../store/tests/suite/mod.rs"]
+#[macro_use]
+#[path = "../../store/tests/integration/suite/mod.rs"]
 mod suite;
 
 mod recovery;

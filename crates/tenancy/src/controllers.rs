@@ -136,8 +136,18 @@ impl Controllers {
         Controllers { shared, tenants, namespaces }
     }
 
-    /// Runs the controllers, until it is dropped.
+    /// Runs the controllers until the future is dropped.
     pub async fn run(self) {
+        self.run_erased().await;
+    }
+
+    /// Erases the future's type, so that only this crate compiles the controllers.
+    #[inline(never)]
+    fn run_erased(self) -> futures_util::future::BoxFuture<'static, ()> {
+        Box::pin(self.run_workers())
+    }
+
+    async fn run_workers(self) {
         let Controllers { shared, tenants, namespaces } = self;
         let mut tasks = JoinSet::new();
 

@@ -22,7 +22,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 #[derive(Parser)]
 struct Args {
     /// Stanchion binary
-    #[arg(long, default_value = "target/release/stanchion")]
+    #[arg(long, default_value = "target/packaged/stanchion")]
     program: PathBuf,
 
     /// Seconds of load per row and server

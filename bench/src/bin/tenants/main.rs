@@ -19,7 +19,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, Parser)]
 pub struct Args {
     /// The program to measure
-    #[arg(long, default_value = "target/release/stanchion")]
+    #[arg(long, default_value = "target/packaged/stanchion")]
     program: PathBuf,
 
     /// Tenants

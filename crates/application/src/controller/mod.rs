@@ -165,8 +165,18 @@ impl Controller {
         })
     }
 
-    /// Works until it is dropped.
+    /// Runs the controller until the future is dropped.
     pub async fn run(self: Arc<Self>) {
+        self.run_erased().await;
+    }
+
+    /// Erases the future's type, so that only this crate compiles the controller.
+    #[inline(never)]
+    fn run_erased(self: Arc<Self>) -> futures_util::future::BoxFuture<'static, ()> {
+        Box::pin(self.run_workers())
+    }
+
+    async fn run_workers(self: Arc<Self>) {
         self.applications.synced().await;
         self.trackers.synced().await;
         self.revisions.synced().await;

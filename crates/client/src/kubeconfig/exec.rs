@@ -1,7 +1,7 @@
 //! Credential plugins (`client.authentication.k8s.io`).
 
+use super::model::{ExecConfig, Interactive};
 use jiff::Timestamp;
-use kube_client::config::{ExecConfig, ExecInteractiveMode};
 use object::{Value, json, map};
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -19,14 +19,6 @@ pub struct Exec {
     hint: String,
     interactive: Interactive,
     wants_cluster: bool,
-}
-
-/// Whether a plugin may prompt the user.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Interactive {
-    Never,
-    IfAvailable,
-    Always,
 }
 
 /// The `status` of an ExecCredential.
@@ -51,10 +43,8 @@ impl Exec {
             return Err(format!("exec: apiVersion {api_version:?} is not supported: use {GROUP}/v1 or v1beta1"));
         }
         let interactive = match config.interactive_mode {
-            Some(ExecInteractiveMode::Never) => Interactive::Never,
-            Some(ExecInteractiveMode::Always) => Interactive::Always,
             None if version == Some("v1") => return Err("exec: interactiveMode must be specified".to_owned()),
-            Some(ExecInteractiveMode::IfAvailable) | None => Interactive::IfAvailable,
+            mode => mode.unwrap_or(Interactive::IfAvailable),
         };
         let env = config.env.into_iter().flatten();
         Ok(Exec {
@@ -63,7 +53,7 @@ impl Exec {
             env: env.filter_map(|mut e| Some((e.remove("name")?, e.remove("value").unwrap_or_default()))).collect(),
             hint: config.install_hint.unwrap_or_default(),
             interactive,
-            wants_cluster: config.provide_cluster_info,
+            wants_cluster: config.provide_cluster_info.unwrap_or(false),
             api_version,
         })
     }

@@ -1,10 +1,7 @@
 //! Finds, parses and merges kubeconfig files by kubectl's rules.
-//!
-//! kube-client supplies the file model and the merge. Its own loader is bypassed because, unlike kubectl, it fails on a
-//! missing `KUBECONFIG` entry and lets an empty string hide the value of a later file.
 
 use super::ConfigError;
-use kube_client::config::Kubeconfig as File;
+use super::model::File;
 use object::{Value, json, yaml};
 use std::path::{Path, PathBuf};
 
@@ -24,7 +21,7 @@ pub(super) fn merge(paths: &[PathBuf]) -> Result<File, ConfigError> {
     paths.iter().try_fold(File::default(), |merged, path| {
         let text = std::fs::read(path).map_err(ConfigError::reading(path))?;
         let file = parse(&text, path.parent().unwrap_or(Path::new("")));
-        let merged = file.and_then(|file| merged.merge(file).map_err(|error| error.to_string()));
+        let merged = file.and_then(|file| merged.merge(file));
         merged.map_err(|cause| ConfigError::Parse { path: path.clone(), cause })
     })
 }

@@ -5,6 +5,7 @@ mod error;
 mod exec;
 mod files;
 mod impersonation;
+mod model;
 
 pub use credentials::{Credential, Credentials};
 pub use error::ConfigError;
@@ -12,10 +13,9 @@ pub use exec::Exec;
 pub use impersonation::Impersonation;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use kube_client::config::{AuthInfo, Cluster, Kubeconfig as File};
+use model::{Cluster, File, User};
 use object::{Value, json, map};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
-use secrecy::ExposeSecret;
 use std::path::{Path, PathBuf};
 use tls_trust::Trust;
 
@@ -122,14 +122,15 @@ impl Kubeconfig {
         let missing = |entry: &str, name: &str| ConfigError::Invalid(format!("{entry} {name:?} does not exist"));
         let name = context.or(file.current_context.as_deref());
         let name = name.ok_or_else(|| ConfigError::invalid("current-context is not set"))?;
-        let context = file.contexts.into_iter().find(|entry| entry.name == name).and_then(|entry| entry.context);
+        let context =
+            file.contexts.into_iter().flatten().find(|entry| entry.name == name).and_then(|entry| entry.context);
         let context = context.ok_or_else(|| missing("context", name))?;
-        let cluster = file.clusters.into_iter().find(|entry| entry.name == context.cluster);
+        let cluster = file.clusters.into_iter().flatten().find(|entry| entry.name == context.cluster);
         let cluster = cluster.and_then(|entry| entry.cluster).ok_or_else(|| missing("cluster", &context.cluster))?;
         let name = context.user.unwrap_or_default();
-        let user = match file.auth_infos.into_iter().find(|entry| entry.name == name) {
+        let user = match file.users.into_iter().flatten().find(|entry| entry.name == name) {
             None if !name.is_empty() => return Err(missing("user", &name)),
-            entry => entry.and_then(|entry| entry.auth_info).unwrap_or_default(),
+            entry => entry.and_then(|entry| entry.user).unwrap_or_default(),
         };
         let namespace = context.namespace.unwrap_or_else(|| "default".to_owned());
         Kubeconfig { cluster: context.cluster, namespace, ..Self::of_cluster(cluster)? }.with_user(user)
@@ -151,20 +152,23 @@ impl Kubeconfig {
         })
     }
 
-    fn with_user(mut self, user: AuthInfo) -> Result<Self, ConfigError> {
+    fn with_user(mut self, user: User) -> Result<Self, ConfigError> {
         if user.username.is_some() {
             return Err(ConfigError::invalid("password authentication was removed in Kubernetes 1.19"));
         }
         let (data, file) = (user.client_certificate_data.as_deref(), user.client_certificate.as_deref());
         self.certificate = inline_or_file("client-certificate", data, file)?;
-        let data = user.client_key_data.as_ref().map(|key| key.expose_secret());
-        self.key = inline_or_file("client-key", data, user.client_key.as_deref())?;
+        self.key = inline_or_file("client-key", user.client_key_data.as_deref(), user.client_key.as_deref())?;
         self.token_file = user.token_file.map(PathBuf::from);
         self.token = match (&user.token, &self.token_file, &user.auth_provider) {
-            (Some(token), ..) => token.expose_secret().to_owned(),
+            (Some(token), ..) => token.clone(),
             (None, Some(path), _) => read_trimmed(path)?,
             (None, None, Some(provider)) => {
-                let token = provider.config.get("id-token").filter(|_| provider.name == "oidc").cloned();
+                let token = provider
+                    .config
+                    .as_ref()
+                    .filter(|_| provider.name == "oidc")
+                    .and_then(|config| config.get("id-token").cloned());
                 let cause = "auth-provider is supported only for oidc with an id-token: use an exec plugin";
                 token.ok_or_else(|| ConfigError::invalid(cause))?
             }
@@ -173,10 +177,10 @@ impl Kubeconfig {
         let exec = user.exec.map(Exec::new).transpose().map_err(ConfigError::Invalid)?;
         self.exec = exec.filter(|_| self.token.is_empty() && self.token_file.is_none() && self.certificate.is_empty());
         self.impersonation = Impersonation {
-            user: user.impersonate.unwrap_or_default(),
-            uid: user.impersonate_uid.unwrap_or_default(),
-            groups: user.impersonate_groups.unwrap_or_default(),
-            extra: user.impersonate_user_extra.into_iter().flatten().collect(),
+            user: user.as_user.unwrap_or_default(),
+            uid: user.as_uid.unwrap_or_default(),
+            groups: user.as_groups.unwrap_or_default(),
+            extra: user.as_user_extra.into_iter().flatten().collect(),
         };
         Ok(self)
     }

@@ -156,7 +156,7 @@ impl Admission {
         Ok(false)
     }
 
-    /// Runs the part of [`Admission::validate_request`] that needs no I/O, which excludes tenant rules and quotas.
+    /// Runs the part of [`Admission::validate_request`] that needs no I/O, which excludes tenant rules and shared quotas.
     ///
     /// # Errors
     ///

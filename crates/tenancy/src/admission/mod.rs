@@ -94,7 +94,7 @@ impl Admission {
                 .map_err(|e| e.to_string())?;
         }
         let request = &Request { kind: parent.as_ref().map_or(request.kind, |parent| &parent.kind), ..request };
-        self.validate(request, object)?;
+        self.validate_cached(request, object)?;
         if request.subresource == "scale" {
             Box::pin(autoscaling::validate(shared, request)).await?;
         }
@@ -130,13 +130,23 @@ impl Admission {
         Ok(namespaces::stamp(shared, request, object) | changed)
     }
 
-    /// Runs the checks that need no I/O: protection and tenant membership, but no tenant rules or shared quotas. Servers
-    /// call [`Admission::validate_request`].
+    /// Runs the checks that need no I/O: protection, tenant membership and the namespace quota, but no tenant rules or shared
+    /// quotas. It reserves nothing, so parallel requests can exceed the quota. Servers call [`Admission::validate_request`].
     ///
     /// # Errors
     ///
     /// The reason for rejecting the write.
     pub fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
+        self.validate_cached(request, object)?;
+        match (self.shared.get(), object) {
+            (Some(shared), Some(object)) => {
+                quota::check_namespace_count(shared, &normalize(request, Some(object)), object)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn validate_cached(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
         let request = &normalize(request, object);
         let Some(shared) = self.shared.get() else { return Ok(()) };
         protection::check(shared, request, object)?;

@@ -13,6 +13,23 @@ use kinds::read::Read;
 use object::{Value, map};
 use runtime::admission::Request;
 
+const TOO_MANY_NAMESPACES: &str = "Cannot exceed Namespace quota: please, reach out to the system administrators";
+
+/// Rejects a namespace that joins a tenant whose cached namespaces already fill `namespaceOptions.quota`.
+pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
+    if !is(request, &NAMESPACES) || is_superuser(request) || namespaces::is_exempt(shared, request) {
+        return Ok(());
+    }
+    let joined =
+        object.label(TENANT_LABEL).filter(|name| request.old.and_then(|old| old.label(TENANT_LABEL)) != Some(name));
+    let Some(tenant) = joined.and_then(|name| shared.tenancy.tenant(name)) else { return Ok(()) };
+    let count = i64::try_from(shared.tenancy.all_namespaces(tenant.name()).len()).unwrap_or(i64::MAX);
+    match tenant.at(&["spec", "namespaceOptions", "quota"]).and_then(Value::as_int) {
+        Some(limit) if count >= limit => Err(TOO_MANY_NAMESPACES.to_owned()),
+        _ => Ok(()),
+    }
+}
+
 pub(super) async fn admit(
     shared: &Shared,
     request: &Request<'_>,
@@ -99,8 +116,6 @@ fn exceeded(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> String {
         Source::Global => format!("resource exceeds GlobalResourceQuota {name:?}: {details}"),
         Source::Item(i) => format!("exceeded quota: capsule-{name}-{i}, shared by the tenant's namespaces: {details}"),
         Source::Count(resource) => format!("resource {resource} has reached quota limit: {details}"),
-        Source::Namespaces => {
-            "Cannot exceed Namespace quota: please, reach out to the system administrators".to_owned()
-        }
+        Source::Namespaces => TOO_MANY_NAMESPACES.to_owned(),
     }
 }

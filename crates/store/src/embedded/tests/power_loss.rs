@@ -208,6 +208,7 @@ impl Image {
 
 /// Runs puts, deletes, snapshots, a checkpoint and a restart, and checks every crash image. Returns the number of steps.
 async fn run(seed: u64, model: Model) -> usize {
+    let seed = test_seed::vary(seed);
     let context = format!("seed {seed}, {:?} at steps {:?}", model.error, model.failing);
     let dir = tempfile::tempdir().unwrap();
     let (random, allowed) = (Random(seed + model.failing.end as u64), std::array::from_fn(|_| vec![None]));

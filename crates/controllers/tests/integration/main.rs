@@ -1,0 +1,7 @@
+//! Integration tests of `controllers`, in one executable so that they link once and run in parallel.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
+
+mod policy_status;
+mod service_cidrs;
+mod simulated;

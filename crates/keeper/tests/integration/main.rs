@@ -1,0 +1,10 @@
+//! Integration tests of `keeper`, in one executable so that they link once and run in parallel.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
+
+mod common;
+mod crash;
+mod healing;
+mod model;
+mod races;
+mod targets;

@@ -1,0 +1,10 @@
+//! Integration tests of `kinds`, in one executable so that they link once and run in parallel.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
+
+mod disabled;
+mod protobuf;
+mod published;
+mod recorded;
+mod registries;
+mod robust;

@@ -1,0 +1,20 @@
+//! Applications against the real server, in process.
+
+mod cue;
+mod definitions;
+mod election;
+mod fixture;
+mod keeping;
+mod library;
+mod life;
+mod migration;
+mod model;
+mod referring;
+mod reported;
+mod running;
+mod safety;
+mod scenarios;
+mod schematics;
+mod script;
+mod steady;
+mod steps;

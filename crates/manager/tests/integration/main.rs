@@ -1,0 +1,13 @@
+//! Integration tests of `manager`, in one executable so that they link once and run in parallel.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
+
+mod applications;
+mod clusters;
+mod common;
+mod fairness;
+mod hostile;
+mod namespaces;
+mod permits;
+mod replications;
+mod tables;

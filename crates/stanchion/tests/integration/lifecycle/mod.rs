@@ -1,0 +1,6 @@
+//! The manager under failures and partial installations, and upgrades from earlier releases.
+
+mod failures;
+mod installation;
+mod releases;
+mod support;

@@ -1,0 +1,28 @@
+//! Integration tests of `stanchion`, in one executable so that they link once and run in parallel.
+
+#![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
+
+mod applications;
+mod attacks;
+mod audit;
+mod check;
+mod cli;
+mod clusters;
+mod crash;
+mod envtest;
+mod etcd;
+mod golden;
+mod hostile;
+mod kills;
+mod kubeconfig;
+mod lifecycle;
+mod manager;
+mod operations;
+mod packaging;
+mod permit;
+mod reference;
+mod scenarios;
+mod slow_watchers;
+mod soak;
+mod transfer;
+mod webhooks;
