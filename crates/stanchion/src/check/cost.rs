@@ -23,7 +23,7 @@ pub fn print<'s>(crds: impl Iterator<Item = &'s Manifest>, as_json: bool) {
     for costs in all.iter().filter(|c| !c.rules.is_empty()) {
         let total: u64 = costs.rules.iter().fold(0, |sum: u64, (_, r)| sum.saturating_add(r.total));
         let (name, share) = (costs.manifest.value.name(), share(total, SCHEMA_COST_LIMIT));
-        say!("{name} ({}): {share} of the CRD's budget", escape(costs.manifest.file()));
+        say!("{name} ({}): {share} the CRD's budget", escape(costs.manifest.file()));
         for (versions, rule) in &costs.rules {
             text(costs, versions, rule);
         }
@@ -55,7 +55,7 @@ fn text(costs: &Costs<'_>, versions: &str, rule: &RuleCost) {
     say!("  {}:{line} ({versions}) {expression}", escape(costs.manifest.file()));
     let times =
         if rule.times > 1 { format!(" = {} x {} times", number(rule.once), number(rule.times)) } else { String::new() };
-    say!("    cost {}{times}, {} of a rule's budget", number(rule.total), share(rule.total, RULE_COST_LIMIT));
+    say!("    cost {}{times}, {} a rule's budget", number(rule.total), share(rule.total, RULE_COST_LIMIT));
     for list in &rule.unbounded {
         say!("    {list} is unbounded: set maxItems or maxProperties");
     }
@@ -101,8 +101,8 @@ fn share(cost: u64, limit: u64) -> String {
     let percent = cost as f64 / limit as f64 * 100.0;
     match percent {
         p if p >= 10_000.0 => "more than 100 times".to_owned(),
-        p if p < 0.01 => "under 0.01 %".to_owned(),
-        p => format!("{p:.2} %"),
+        p if p < 0.01 => "under 0.01 % of".to_owned(),
+        p => format!("{p:.2} % of"),
     }
 }
 
