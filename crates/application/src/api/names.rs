@@ -78,6 +78,12 @@ pub const SELECTED_CLUSTERS: &str = "tracker.stanchion.dev/selected-clusters";
 pub const ROLLBACK_TO: &str = "app.stanchion.dev/rollback-to";
 /// Annotation of an object in the `referredObjects` of a revision: the component that refers to it.
 pub const REFERRED_BY: &str = "app.stanchion.dev/referred-by";
+/// Annotation of an Application or an object: `true` makes workflow steps wait for the health of plain objects.
+pub(crate) const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
+/// Annotation of an object: its manifest names its cluster, so the placement of its component does not apply.
+pub(crate) const OWN_CLUSTER: &str = "app.stanchion.dev/own-cluster";
+/// Annotation of a revision: the digest of the spec that the policies produced, without the definitions.
+pub(crate) const SPEC_HASH: &str = "app.stanchion.dev/spec-hash";
 /// Key in the `workflowContext` of a revision: when its workflow last ended, in nanosecond precision.
 pub const COMPLETED_AT: &str = "stanchion.dev/completed-at";
 

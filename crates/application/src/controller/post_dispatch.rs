@@ -41,7 +41,8 @@ impl Controller {
             let component = components.iter().find(|it| it.name == text(service, "name") && it.inputs.is_empty());
             if let Some(component) = component.filter(|_| self.fleet.trouble(&cluster).is_none()) {
                 let context = Context { cluster, namespace: text(service, "namespace"), ..declared.context() };
-                refresh(application, component, &definitions, &context, dispatcher).await?;
+                let (placement, is_deployed) = version.placement_of(&context, &*self.fleet);
+                refresh(application, component, &definitions, (&context, &placement, is_deployed), dispatcher).await?;
             }
         }
         Ok(())
@@ -75,16 +76,16 @@ async fn refresh(
     application: &Value,
     component: &Component,
     definitions: &Known,
-    context: &Context,
+    (context, placement, is_deployed): (&Context, &Placement, bool),
     dispatcher: &mut Dispatcher<'_>,
 ) -> Result<(), String> {
-    let render = |live| match render_in(component, definitions, context, live, &Environment::online(application, None))
-    {
+    let environment = Environment::online(application, None).at(placement).deployed(is_deployed);
+    let render = |live| match render_in(component, definitions, context, live, &environment) {
         Ok(objects) => Ok(objects),
         Err(Interruption::Call(_)) => Ok(Vec::new()),
         Err(Interruption::Failed(message)) => Err(message),
     };
-    let (definition, placement) = (definitions.component(&component.kind), &Placement::default());
+    let definition = definitions.component(&component.kind);
     let look = Look { component, definition, definitions, placement, context, wants_output: true };
     let (service, live) = look.at(&render(None)?, dispatcher.writer).await?;
     if !service.health.healthy {

@@ -94,8 +94,11 @@ impl Template {
         let fields = context.as_object().into_iter().flat_map(Map::iter).filter(|(name, _)| self.reads(name));
         let context = cue.new_struct(fields.map(|(name, value)| (name, cue.json(value))).collect::<Vec<_>>());
         let parameter = if properties.is_null() { cue.json(&Map::new().into()) } else { cue.json(properties) };
-        let root = self.load(cue).fill(&[cue::Selector::Field("parameter")], parameter);
-        root.fill(&[cue::Selector::Field("context")], context)
+        let root = self.load(cue).fill(&[cue::Selector::Field("context")], context);
+        let filled = root.fill(&[cue::Selector::Field("parameter")], parameter);
+        // A template without parameters may declare `parameter: null`.
+        let is_null = || root.get("parameter").is_some_and(|it| it.export().is_ok_and(|it| it.is_null()));
+        if properties.is_null() && self.program.source().contains("null") && is_null() { root } else { filled }
     }
 }
 

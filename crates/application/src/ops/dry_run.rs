@@ -25,7 +25,8 @@ pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Err
     let context = version.context(&format!("{}-v1", application.name()));
     let mut preview = version.preview(&context, &AnyCluster).map_err(Error::Rejected)?;
     preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();
-    preview.omissions.extend(version.warnings.into_iter().map(|message| Omission { component: None, message }));
+    let warnings = [version.placement_warnings(), version.warnings].concat();
+    preview.omissions.extend(warnings.into_iter().map(|message| Omission { component: None, message }));
     Ok(preview)
 }
 

@@ -1,8 +1,12 @@
-//! Where components go, and in which form: topologies, overrides, replications.
+//! The policies that determine where components are deployed, and in which form.
+
+pub(crate) mod overrides;
 
 use object::{Map, Value, map};
 
-use crate::api::spec::{Attached, Component, bare, list, text, texts};
+use crate::api::spec::{Component, bare, list, text, texts};
+
+pub use overrides::overridden;
 
 /// Where a component goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,8 +40,24 @@ impl Policy {
         self.kind == "topology"
     }
 
+    fn names_clusters(&self) -> bool {
+        self.properties.get("clusters").is_some_and(|clusters| !clusters.is_null())
+    }
+
+    fn declared_selector(&self) -> Option<&Value> {
+        let all = ["clusterLabelSelector", "clusterSelector"].map(|key| self.properties.get(key));
+        all.into_iter().flatten().find(|selector| !selector.is_null())
+    }
+
+    /// Returns the label selector of a topology, unless a list of clusters takes precedence.
     fn selector(&self) -> Option<&Value> {
-        ["clusterLabelSelector", "clusterSelector"].iter().find_map(|key| self.properties.get(key))
+        self.declared_selector().filter(|_| !self.names_clusters())
+    }
+
+    /// Returns a warning if a topology has a label selector without effect.
+    pub(crate) fn ignored_selector(&self) -> Option<String> {
+        (self.is_topology() && self.names_clusters() && self.declared_selector().is_some())
+            .then(|| format!("topology policy {}: clusterLabelSelector is ignored because clusters is set", self.name))
     }
 }
 
@@ -82,20 +102,15 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
     if properties.is_null() {
         return Err(format!("topology policy {name} must not have empty properties"));
     }
-    let named = properties.get("clusters").filter(|clusters| !clusters.is_null());
-    let selector = policy.selector().filter(|selector| !selector.is_null());
-    match (named, selector) {
-        (Some(_), Some(_)) => {
-            Err(format!("topology policy {name}: clusters and clusterLabelSelector are mutually exclusive"))
-        }
-        (Some(_), None) => {
+    match (policy.names_clusters(), policy.selector()) {
+        (true, _) => {
             let named = texts(properties, "clusters");
             match named.iter().find(|cluster| !directory.has(cluster)) {
                 Some(missing) => Err(format!("failed to get cluster {missing}: no such cluster")),
                 None => Ok(named),
             }
         }
-        (None, Some(selector)) => {
+        (false, Some(selector)) => {
             let found = directory.select(&labels(name, selector)?);
             let may_be_empty = properties.get("allowEmpty").and_then(Value::as_bool) == Some(true);
             if found.is_empty() && !may_be_empty {
@@ -103,7 +118,7 @@ fn clusters(policy: &Policy, directory: &dyn Directory) -> Result<Vec<String>, S
             }
             Ok(found)
         }
-        (None, None) => Ok(vec![String::new()]),
+        (false, None) => Ok(vec![String::new()]),
     }
 }
 
@@ -193,91 +208,6 @@ pub fn reach(application: &Value, directory: &dyn Directory) -> Vec<String> {
     all.iter().map(|cluster| directory.name_now(cluster)).collect()
 }
 
-/// The components, as override and replication policies change them: overrides first, in their order, then copies.
-///
-/// # Errors
-///
-/// If an override says nothing, or something that overrides do not know.
-pub fn overridden(mut all: Vec<Component>, policies: &[Policy]) -> Result<Vec<Component>, String> {
-    for Policy { name, properties, .. } in policies.iter().filter(|policy| policy.kind == "override") {
-        let members = properties.as_object().filter(|members| !members.is_empty());
-        let members = members.ok_or_else(|| format!("override policy {name} must not have empty properties"))?;
-        if let Some(unknown) = members.keys().find(|key| !["components", "selector"].contains(key)) {
-            return Err(format!("override policy {name}: unknown field {unknown:?}"));
-        }
-        for patch in properties.get("components").and_then(Value::as_array).unwrap_or_default() {
-            override_by(&mut all, patch);
-        }
-        let selector = texts(properties, "selector");
-        if !selector.is_empty() {
-            all.retain(|component| selector.contains(&component.name));
-        }
-    }
-    for Policy { properties, .. } in policies.iter().filter(|policy| policy.kind == "replication") {
-        let (keys, selector) = (texts(properties, "keys"), texts(properties, "selector"));
-        all = all
-            .into_iter()
-            .flat_map(|component| {
-                let is_meant = selector.is_empty() || selector.contains(&component.name);
-                let copies: Vec<Component> = if is_meant && !keys.is_empty() {
-                    keys.iter().map(|key| Component { replica_key: key.clone(), ..component.clone() }).collect()
-                } else {
-                    vec![component]
-                };
-                copies
-            })
-            .collect();
-    }
-    Ok(all)
-}
-
-/// Whether a name is what a pattern says, in which each `*` stands for anything.
-fn is_like(name: &str, pattern: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    for part in parts {
-        let Some(at) = rest.find(part) else { return false };
-        rest = &rest[at + part.len()..];
-    }
-    rest.ends_with(last)
-}
-
-fn override_by(all: &mut Vec<Component>, patch: &Value) {
-    let (name, kind) = (text(patch, "name"), text(patch, "type"));
-    let matches = |component: &Component| {
-        if name.is_empty() { kind.is_empty() || component.kind == kind } else { is_like(&component.name, &name) }
-    };
-    let mut is_met = false;
-    for component in all.iter_mut().filter(|component| matches(component)) {
-        is_met = true;
-        let properties = patch.get("properties").cloned();
-        if !kind.is_empty() && component.kind != kind {
-            component.kind.clone_from(&kind);
-            component.properties = properties.unwrap_or_default();
-        } else if let Some(properties) = properties {
-            component.properties = patch::merge::apply(std::mem::take(&mut component.properties), properties);
-        }
-        for changed in patch.get("traits").and_then(Value::as_array).unwrap_or_default() {
-            let attached = Attached::read(changed);
-            let known = component.traits.iter().position(|known| known.kind == attached.kind);
-            let is_off = changed.get("disable").and_then(Value::as_bool) == Some(true);
-            match (known, is_off) {
-                (Some(position), true) => _ = component.traits.remove(position),
-                (Some(position), false) => {
-                    let known = &mut component.traits[position].properties;
-                    *known = patch::merge::apply(std::mem::take(known), attached.properties);
-                }
-                (None, true) => {}
-                (None, false) => component.traits.push(attached),
-            }
-        }
-    }
-    if !is_met && !name.is_empty() && !name.contains('*') && !kind.is_empty() {
-        all.push(Component::read(patch));
-    }
-}
-
 /// Returns the policies that a `deploy` step names, followed by its inline policies.
 ///
 /// # Errors
@@ -300,7 +230,6 @@ pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Pol
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::spec::components;
     use object::json;
 
     fn parse(text: &str) -> Value {
@@ -339,78 +268,6 @@ mod tests {
     }
 
     #[test]
-    fn overrides_change_select_and_copy_components() {
-        let application = parse(
-            r#"{"spec":{"components":[{"name":"web","type":"t","properties":{"a":1,"b":{"c":1}},"traits":[{"type":"x"},{"type":"y"}]},{"name":"db","type":"t"}]}}"#,
-        );
-        let with = |text: &str| {
-            let all = overridden(components(&application).unwrap_or_default(), &policies(text))?;
-            let told = all.iter().map(|c| {
-                let traits: Vec<&str> = c.traits.iter().map(|t| t.kind.as_str()).collect();
-                format!("{}{}:{}:{}{}", c.name, c.replica_key, c.kind, json::to_string(&c.properties), traits.join(""))
-            });
-            Ok::<_, String>(told.collect::<Vec<_>>().join(" "))
-        };
-        for (policies, expected) in [
-            (
-                r#"[{"type":"override","properties":{"components":[{"name":"web","properties":{"b":{"c":2}}}]}}]"#,
-                r#"web:t:{"a":1,"b":{"c":2}}xy db:t:null"#,
-            ),
-            (
-                r#"[{"type":"override","properties":{"components":[{"properties":{"z":1}}],"selector":["db"]}}]"#,
-                r#"db:t:{"z":1}"#,
-            ),
-            (
-                r#"[{"type":"override","properties":{"components":[{"name":"w*","type":"u","properties":{"z":1}}]}}]"#,
-                r#"web:u:{"z":1}xy db:t:null"#,
-            ),
-            (
-                r#"[{"type":"override","properties":{"components":[{"name":"new","type":"u"}]}}]"#,
-                r#"web:t:{"a":1,"b":{"c":1}}xy db:t:null new:u:null"#,
-            ),
-            (
-                r#"[{"type":"override","properties":{"components":[{"name":"web","traits":[{"type":"x","disable":true},{"type":"z"}]}]}}]"#,
-                r#"web:t:{"a":1,"b":{"c":1}}yz db:t:null"#,
-            ),
-            (
-                r#"[{"type":"replication","properties":{"keys":["x","y"],"selector":["db"]}}]"#,
-                r#"web:t:{"a":1,"b":{"c":1}}xy dbx:t:null dby:t:null"#,
-            ),
-            // Copies are made of what overrides have left, in whichever order they are written.
-            (
-                r#"[{"type":"replication","properties":{"keys":["x"]}},{"type":"override","properties":{"selector":["db"]}}]"#,
-                "dbx:t:null",
-            ),
-        ] {
-            assert_eq!(with(policies), Ok(expected.to_owned()), "{policies}");
-        }
-        for (policies, expected) in [
-            (r#"[{"name":"o","type":"override"}]"#, "override policy o must not have empty properties"),
-            (
-                r#"[{"type":"override","properties":{"x":1}}]"#,
-                "override policy inline-override-policy-0: unknown field \"x\"",
-            ),
-        ] {
-            assert_eq!(with(policies), Err(expected.to_owned()), "{policies}");
-        }
-    }
-
-    #[test]
-    fn a_pattern_stands_for_names() {
-        for (name, pattern, expected) in [
-            ("web", "web", true),
-            ("web", "we", false),
-            ("web", "*", true),
-            ("web-a-1", "web-*-1", true),
-            ("web-1", "web-*-1", false),
-            ("a-b-c", "a*b*c", true),
-            ("a-c", "a*b*c", false),
-        ] {
-            assert_eq!(is_like(name, pattern), expected, "{name} {pattern}");
-        }
-    }
-
-    #[test]
     fn topologies_name_places() {
         let of = |properties: &str| {
             let text = format!(r#"[{{"name":"t","type":"topology","properties":{properties}}}]"#);
@@ -434,10 +291,7 @@ mod tests {
                 r#"{"clusterLabelSelector":{"tier":1}}"#,
                 Err("topology policy t: clusterLabelSelector[tier]: must be a string"),
             ),
-            (
-                r#"{"clusters":["eu"],"clusterLabelSelector":{"tier":"prod"}}"#,
-                Err("topology policy t: clusters and clusterLabelSelector are mutually exclusive"),
-            ),
+            (r#"{"clusters":["eu"],"clusterLabelSelector":{"tier":"prod"}}"#, Ok("eu/")),
             (r#"{"clusters":["eu","asia"]}"#, Err("failed to get cluster asia: no such cluster")),
             ("null", Err("topology policy t must not have empty properties")),
         ] {

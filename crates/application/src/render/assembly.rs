@@ -7,7 +7,7 @@ use patch::json_patch::JsonPatch;
 
 use super::Live;
 use super::environment::{Environment, Interruption};
-use super::metadata::{self, Origin};
+use super::metadata::{self, Origin, Precedence};
 use super::schematic::Schematic;
 use super::{AUXILIARY, Context, hashes, pod_patch};
 use crate::api::spec::{Attached, Component, bare, type_label};
@@ -47,7 +47,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
     ) -> Self {
         // The context hashes the properties, which is costly for a long list of objects that no template reads.
         let is_literal = bare(&component.kind) == "k8s-objects" && component.traits.is_empty();
-        let context = if is_literal { Value::Null } else { context.to_value(component) };
+        let context = if is_literal { Value::Null } else { context.with_hash(component, environment.hash) };
         Assembly {
             cue,
             component,
@@ -124,7 +124,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
     }
 
     /// Returns the objects with their names, namespaces and labels, the workload first.
-    pub fn finish(self, context: &Context) -> Result<Vec<Value>, String> {
+    pub fn finish(self, context: &Context, precedence: Precedence<'_>) -> Result<Vec<Value>, String> {
         let component = self.component;
         let workload = self.workload.map(Node::into_json).transpose()?.map(|workload| named(workload, &component.name));
         let reference = workload.as_ref().map(|workload| {
@@ -133,7 +133,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
         });
         let mut objects = Vec::with_capacity(self.outputs.len() + 1);
         if let Some(workload) = workload.filter(|_| !self.is_workload_delegated) {
-            objects.push(metadata::complete(workload, Origin::Workload, component, context)?);
+            objects.push(metadata::complete(workload, Origin::Workload, precedence, component, context)?);
         }
         for Output { name, object, kind, definition } in self.outputs {
             let mut object = object.into_json()?;
@@ -154,7 +154,7 @@ impl<'a, 'c> Assembly<'a, 'c> {
             }
             let is_local = setting("controlPlaneOnly") == Some(&Value::Bool(true));
             let origin = kind.map_or(Origin::Workload, |kind| Origin::Trait { kind, output: &name, is_local });
-            objects.push(metadata::complete(object, origin, component, context)?);
+            objects.push(metadata::complete(object, origin, precedence, component, context)?);
         }
         objects.iter().try_for_each(budget::charge_value)?;
         Ok(objects)

@@ -3,7 +3,7 @@
 use object::{Map, Value, json, map, yaml};
 
 use super::schematic::Schematic;
-use super::{Context, render};
+use super::{Context, Environment, render_in};
 use crate::api::spec::{Component, list};
 use crate::definition::catalog::Known;
 
@@ -43,7 +43,10 @@ fn outcome(name: &str, case: &Value, template: &Value) -> Result<Value, String> 
     let definitions = map! { "componentDefinitions" => map! { "main" => main.clone() }, "traitDefinitions" => traits };
     let context =
         Context { app: "app".into(), namespace: "default".into(), revision: "app-v1".into(), ..Context::default() };
-    let objects = render(&component, &Known::read(&map! { "spec" => definitions }.into()), &context, None)?;
+    // The hashes were recorded for a component as the API server returns it.
+    let (definitions, environment) =
+        (Known::read(&map! { "spec" => definitions }.into()), Environment::default().deployed(true));
+    let objects = render_in(&component, &definitions, &context, None, &environment)?;
     if name == "status" {
         let live = map! { "output" => objects[0].clone(), "outputs" => map! { "extra" => objects[1].clone() } };
         let verdict = Schematic::of(&main)?.health(&component.properties, live.into()).unwrap();

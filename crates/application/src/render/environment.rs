@@ -2,9 +2,11 @@
 
 use object::{Value, json, map};
 
+use super::HashInput;
 use crate::cue_template::calls::{Progress, Results};
 use crate::cue_template::registry::Io;
 use crate::cue_template::{self, Call, Template};
+use crate::policy::placement::Placement;
 
 /// The end of the error for a template that cannot be rendered without executing a provider call.
 const DEFERRED: &str = "the template calls a provider, which happens only while the workflow runs";
@@ -21,6 +23,12 @@ pub(crate) struct Environment<'a> {
     pub application: Option<&'a Value>,
     /// The `patch` argument of `#ApplyComponent`, as CUE source.
     pub patch: Option<&'a str>,
+    /// How `context.revision` is computed.
+    pub hash: HashInput,
+    /// The namespace that replaces that of every object; empty for none.
+    pub(super) namespace: &'a str,
+    /// Whether the result is only inspected. It then includes the `PostDispatch` traits that need no live objects.
+    pub(super) is_preview: bool,
     /// The calls that have been executed; `None` if the caller executes none.
     answers: Option<Vec<(Call, Value)>>,
 }
@@ -61,12 +69,22 @@ impl Interruption {
 impl<'a> Environment<'a> {
     /// Returns an environment in which provider calls fail.
     pub fn offline(application: &'a Value) -> Self {
-        Environment { application: Some(application), patch: None, answers: None }
+        Environment { application: Some(application), is_preview: true, ..Environment::default() }
     }
 
     /// Returns an environment whose owner executes provider calls.
     pub fn online(application: &'a Value, patch: Option<&'a str>) -> Self {
-        Environment { application: Some(application), patch, answers: Some(Vec::new()) }
+        Environment { application: Some(application), patch, answers: Some(Vec::new()), ..Environment::default() }
+    }
+
+    /// Puts every object into the namespace of a placement, if it names one.
+    pub fn at(self, placement: &'a Placement) -> Self {
+        Environment { namespace: &placement.namespace, ..self }
+    }
+
+    /// Sets whether a `deploy` step applies the component.
+    pub fn deployed(self, is_deployed: bool) -> Self {
+        Environment { hash: if is_deployed { HashInput::Deployed } else { HashInput::Applied }, ..self }
     }
 
     /// Records the result of a call.

@@ -5,27 +5,45 @@ use object::{Value, go, json};
 use crate::api::names;
 use crate::api::spec::Component;
 
+/// The form of a component that is hashed. In KubeVela it depends on the step that applies the component.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum HashInput {
+    /// The component has passed through CUE, which does not escape HTML, and its step has taken over its dependencies.
+    #[default]
+    Applied,
+    /// A `deploy` step uses the component as the API server returned it.
+    Deployed,
+    /// Release 0.2.0 escaped HTML and omitted the dependencies for every step.
+    Released,
+}
+
 /// Returns `context.revision`: the hash of a component, as Go's `hashstructure` computes it for KubeVela's struct.
-pub(super) fn component_revision(component: &Component) -> String {
+pub(crate) fn component_revision(component: &Component, input: HashInput) -> String {
     let nil = fnv64(&[0; 8]);
     let properties = |value: &Value| match value {
         Value::Null => nil,
         value => {
-            let raw = list(json::to_vec(value).into_iter().map(|byte| fnv64(&[byte])));
+            let raw = json::to_string(value);
+            let raw = if input == HashInput::Applied { unescape_html(&raw) } else { raw };
+            let raw = list(raw.bytes().map(|byte| fnv64(&[byte])));
             record("RawExtension", &[("Raw", raw), ("Object", nil)])
         }
     };
     let traits = component.traits.iter().map(|attached| {
         record("ApplicationTrait", &[("Type", text(&attached.kind)), ("Properties", properties(&attached.properties))])
     });
+    let if_deployed = |hash| if input == HashInput::Deployed { hash } else { 0 };
+    let items = |name, [first, second]: [&str; 2], pairs: &[(String, String)]| {
+        if_deployed(list(pairs.iter().map(|pair| record(name, &[(first, text(&pair.1)), (second, text(&pair.0))]))))
+    };
     let fields = [
         ("Name", text(&component.name)),
         ("Type", text(&component.kind)),
         ("ExternalRevision", text("")),
         ("Properties", properties(&component.properties)),
-        ("DependsOn", 0),
-        ("Inputs", 0),
-        ("Outputs", 0),
+        ("DependsOn", if_deployed(list(component.depends_on.iter().map(|name| text(name))))),
+        ("Inputs", items("InputItem", ["ParameterKey", "From"], &component.inputs)),
+        ("Outputs", items("OutputItem", ["ValueFrom", "Name"], &component.outputs)),
         ("Traits", list(traits)),
         ("Scopes", nil),
         ("ReplicaKey", text(&component.replica_key)),
@@ -50,6 +68,11 @@ pub(super) fn output_name(object: &Value, app: &str, component: &str, kind: &str
     let suffix: String =
         hash.to_string().bytes().map(|digit| char::from(b"456789bcdf"[usize::from(digit - b'0')])).collect();
     format!("{component}-{}-{suffix}", kind.to_lowercase())
+}
+
+fn unescape_html(json: &str) -> String {
+    let unescape = |part: &str| part.replace(r"\u003c", "<").replace(r"\u003e", ">").replace(r"\u0026", "&");
+    json.split(r"\\").map(unescape).collect::<Vec<_>>().join(r"\\")
 }
 
 fn dump(value: &Value) -> String {

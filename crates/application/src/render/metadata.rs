@@ -1,10 +1,33 @@
 //! The namespace, labels and annotations that every rendered object receives.
 
-use object::Value;
+use object::{Map, Value};
 
 use super::Context;
 use crate::api::spec::{Component, bare, type_label};
 use crate::api::{digest, names};
+
+/// The prefixes of keys that instruct the controller, or describe the Application itself.
+const INTERNAL: [&str; 9] = [
+    "app.oam.dev/",
+    "app.stanchion.dev/",
+    "controller.core.oam.dev/",
+    "filter.oam.dev/",
+    "kubectl.kubernetes.io/",
+    "oam.dev/",
+    "prune.stanchion.dev/",
+    "trait.oam.dev/",
+    "workload.oam.dev/",
+];
+
+/// The internal keys that propagate nevertheless.
+const PROPAGATED: [&str; 6] = [
+    names::AUTO_UPDATE,
+    names::PUBLISH_VERSION,
+    names::WAIT_FOR_HEALTH,
+    "app.oam.dev/deployVersion",
+    "app.oam.dev/disable-health-check",
+    "app.oam.dev/workflowName",
+];
 
 /// The part of a component that an object comes from.
 pub(super) enum Origin<'a> {
@@ -17,10 +40,20 @@ pub(super) enum Origin<'a> {
     },
 }
 
+/// What takes precedence over the metadata in a manifest.
+#[derive(Clone, Copy)]
+pub(super) enum Precedence<'a> {
+    /// Nothing: the manifest is the output of a workflow step or a policy.
+    Manifest,
+    /// The labels and annotations of the Application, and the namespace of the placement unless it is empty.
+    Application { namespace: &'a str },
+}
+
 /// Returns an object with its namespace, labels and annotations.
 pub(super) fn complete(
     mut object: Value,
     origin: Origin<'_>,
+    precedence: Precedence<'_>,
     component: &Component,
     context: &Context,
 ) -> Result<Value, String> {
@@ -28,23 +61,39 @@ pub(super) fn complete(
         Origin::Workload => ("WORKLOAD", "", "", false),
         Origin::Trait { kind, output, is_local } => ("TRAIT", kind, output, is_local),
     };
-    let (cluster, namespace) =
-        if is_local { ("", &context.app_namespace) } else { (context.cluster.as_str(), &context.namespace) };
-    if object.namespace().is_empty() || is_local {
-        object.set_at(&["metadata", "namespace"], namespace.as_str().into());
+    let namespace = match precedence {
+        _ if is_local => Some(context.app_namespace.as_str()),
+        Precedence::Application { namespace } if !namespace.is_empty() => Some(namespace),
+        _ => object.namespace().is_empty().then_some(context.namespace.as_str()),
+    };
+    if let Some(namespace) = namespace {
+        object.set_at(&["metadata", "namespace"], namespace.into());
     }
+    if is_local {
+        object.remove_at(&["metadata", "labels", names::CLUSTER]);
+    }
+    let has_own_cluster = object.label(names::CLUSTER).is_some_and(|cluster| !cluster.is_empty());
+    let cluster = if is_local || has_own_cluster { "" } else { context.cluster.as_str() };
+    let inherit = |own: &mut Map, inherited: &Map| {
+        for (key, value) in inherited.iter().filter(|(key, value)| propagates(key, value, context)) {
+            // An object can always opt out of waiting.
+            let keeps_own = matches!(precedence, Precedence::Manifest) || key == names::WAIT_FOR_HEALTH;
+            if !keeps_own || !own.contains_key(key) {
+                own.insert(key, value.clone());
+            }
+        }
+    };
     let metadata = object.object_entry("metadata");
     let annotations = metadata.object_entry("annotations");
-    for (key, value) in context.annotations.iter().filter(|(key, _)| propagates(key, context)) {
-        annotations.get_or_insert(key, || value.clone());
+    inherit(annotations, &context.annotations);
+    if has_own_cluster {
+        annotations.insert(names::OWN_CLUSTER, "true");
     }
     if annotations.is_empty() {
         metadata.remove("annotations");
     }
     let labels = metadata.object_entry("labels");
-    for (key, value) in context.labels.iter().filter(|(key, _)| propagates(key, context)) {
-        labels.get_or_insert(key, || value.clone());
-    }
+    inherit(labels, &context.labels);
     let (workload_type, trait_type) = (type_label(&component.kind), type_label(kind));
     let own = [
         (names::APP_NAME, context.app.as_str()),
@@ -70,15 +119,14 @@ pub(super) fn complete(
 }
 
 /// Returns whether a label or annotation of the Application propagates to its objects.
-fn propagates(key: &str, context: &Context) -> bool {
+fn propagates(key: &str, value: &Value, context: &Context) -> bool {
     let is_filtered = ["filter.oam.dev/label-keys", "filter.oam.dev/annotation-keys"]
         .iter()
         .filter_map(|filter| context.annotations.get(filter).and_then(Value::as_str))
         .flat_map(|keys| keys.split(','))
         .any(|kept| kept.trim() == key);
-    let is_internal =
-        ["app.oam.dev/", "filter.oam.dev/", "controller.core.oam.dev/", "kubectl.kubernetes.io/", "oam.dev/"]
-            .iter()
-            .any(|prefix| key.starts_with(prefix));
-    !is_filtered && (!is_internal || key == names::PUBLISH_VERSION)
+    let is_internal = INTERNAL.iter().any(|prefix| key.starts_with(prefix));
+    // An Application that another one manages has its own manifest in this annotation.
+    let skips_record = key == names::LAST_APPLIED && matches!(value.as_str(), Some("-" | "skip"));
+    !is_filtered && (!is_internal || skips_record || PROPAGATED.contains(&key))
 }

@@ -17,11 +17,12 @@ use crate::api::names;
 use crate::api::spec::{Component, bare};
 use crate::cue_template;
 use assembly::Assembly;
-use metadata::Origin;
+use metadata::{Origin, Precedence};
 use schematic::Schematic;
 
 pub use environment::is_deferred;
 pub(crate) use environment::{Environment, Interruption, cluster_version};
+pub(crate) use hashes::{HashInput, component_revision};
 pub use live::Live;
 
 /// The Application and the placement for which a component is rendered.
@@ -50,7 +51,11 @@ pub struct Context {
 impl Context {
     /// Returns the `context` of templates.
     pub(crate) fn to_value(&self, component: &Component) -> Value {
-        map! {
+        self.with_hash(component, HashInput::default())
+    }
+
+    fn with_hash(&self, component: &Component, hash: HashInput) -> Value {
+        let mut context = map! {
             "name" => component.name.as_str(),
             "componentType" => component.kind.as_str(),
             "replicaKey" => component.replica_key.as_str(),
@@ -58,15 +63,18 @@ impl Context {
             "namespace" => self.namespace.as_str(),
             "appRevision" => self.revision.as_str(),
             "appRevisionNum" => self.revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok()).unwrap_or_default(),
-            "revision" => hashes::component_revision(component),
+            "revision" => component_revision(component, hash),
             "workflowName" => self.annotations.get("app.oam.dev/workflowName").and_then(Value::as_str).unwrap_or_default(),
             "publishVersion" => self.publish_version.as_str(),
             "cluster" => if self.cluster.is_empty() { "local" } else { &self.cluster },
             "appLabels" => self.labels.clone(),
             "appAnnotations" => self.annotations.clone(),
             "custom" => self.custom.clone(),
+        };
+        if !component.properties.is_null() {
+            context.insert("parameter", component.properties.clone());
         }
-        .into()
+        context.into()
     }
 }
 
@@ -88,6 +96,11 @@ pub(crate) const AUXILIARY: &str = "AuxiliaryWorkload";
 /// Returns whether a trait is applied only after its component has become healthy.
 pub fn is_later(definition: &Value) -> bool {
     definition.str_at(&["spec", "stage"]) == Some("PostDispatch")
+}
+
+/// Returns whether a trait can only be rendered from the live objects, so that a preview has to omit it.
+pub(crate) fn needs_live(definition: &Value) -> bool {
+    is_later(definition) && Schematic::of(definition).is_ok_and(|schematic| schematic.reads_objects())
 }
 
 /// Returns the labeled objects of a component, the workload first. `PostDispatch` traits are included only with the
@@ -135,14 +148,14 @@ pub(crate) fn render_in(
         for attached in &component.traits {
             let definition = definitions.of_trait(&attached.kind);
             let definition = definition.ok_or_else(|| format!("trait definition {} not found", attached.kind))?;
-            if live.is_some() || !is_later(definition) {
+            if live.is_some() || !is_later(definition) || environment.is_preview && !needs_live(definition) {
                 assembly.attach(definition, attached, live.filter(|_| is_later(definition)))?;
             }
         }
         if let Some(patch) = environment.patch {
             assembly.patch_for_step(patch)?;
         }
-        Ok(assembly.finish(context)?)
+        Ok(assembly.finish(context, Precedence::Application { namespace: environment.namespace })?)
     };
     let has_template = !matches!(bare(kind), "k8s-objects" | "ref-objects")
         || !component.traits.is_empty()
@@ -162,7 +175,7 @@ pub fn render_step(step: &Component, definition: &Value, context: &Context) -> R
         let environment = Environment::default();
         let mut assembly = Assembly::new(cue, step, context, &environment);
         assembly.start_with_definition(definition)?;
-        assembly.finish(context)
+        assembly.finish(context, Precedence::Manifest)
     });
     rendered.map_err(|error| format!("step {}: {error}", step.name))
 }
@@ -183,7 +196,7 @@ pub(crate) fn render_policy(
         let mut assembly = Assembly::new(cue, policy, context, &environment);
         assembly.context.set_at(&["artifacts"], artifacts.into());
         assembly.start_with_definition(definition)?;
-        assembly.finish(context)
+        assembly.finish(context, Precedence::Manifest)
     });
     rendered.map_err(|error| format!("policy {}: {error}", policy.name))
 }
@@ -210,7 +223,8 @@ fn artifacts(application: &Value, definitions: &dyn Definitions, context: &Conte
 ///
 /// If it has no apiVersion, kind or name.
 pub fn object_of_step(step: &Component, object: Value, context: &Context) -> Result<Value, String> {
-    metadata::complete(object, Origin::Workload, step, context).map_err(|error| format!("step {}: {error}", step.name))
+    metadata::complete(object, Origin::Workload, Precedence::Manifest, step, context)
+        .map_err(|error| format!("step {}: {error}", step.name))
 }
 
 #[cfg(test)]

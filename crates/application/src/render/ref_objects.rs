@@ -30,6 +30,10 @@ pub(crate) async fn referred(
     let wanted = wanted.ok_or_else(|| told(&"properties.objects: Required value"))?;
     let mut found = Vec::new();
     for one in wanted {
+        let restrictions = &fleet.limits().restrictions;
+        restrictions
+            .check_reference(namespace, &text(one, "cluster"), &text(one, "namespace"))
+            .map_err(|why| told(&why))?;
         let client = &fleet.client_as(&text(one, "cluster"), actor).map_err(|why| told(&why))?;
         let resource = resource_of(client, one).await.map_err(|why| told(&why))?;
         let of = |why: &dyn std::fmt::Display| told(&format!("{}: {why}", resource.kind));
@@ -149,7 +153,8 @@ pub(crate) fn portable(source: &Value) -> Value {
     object.remove_at(&["status"]);
     object.metadata_mut().retain(|key, _| ["name", "labels", "annotations"].contains(&key));
     let kubectl = "kubectl.kubernetes.io/last-applied-configuration";
-    for key in [kubectl, "deployment.kubernetes.io/revision", names::SHARED_BY, names::REFERRED_BY] {
+    for key in [kubectl, "deployment.kubernetes.io/revision", names::SHARED_BY, names::REFERRED_BY, names::OWN_CLUSTER]
+    {
         object.remove_at(&["metadata", "annotations", key]);
     }
     object.remove_at(&["metadata", "labels", names::CLUSTER]);

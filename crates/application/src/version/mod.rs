@@ -2,7 +2,9 @@
 //!
 //! The controller, admission and the previews all resolve and validate a spec here, so they agree on what is valid.
 
+mod deploy_steps;
 pub(crate) mod preview;
+pub(crate) mod removal;
 mod transform;
 mod validate;
 
@@ -39,6 +41,8 @@ pub(crate) struct Version {
     pub application: Value,
     /// The digest of the spec and of the external policies and workflow.
     pub hash: String,
+    /// The value of `hash` before `autoUpdate` adds the definitions to it.
+    pub spec_hash: String,
     /// The entries of `status.appliedApplicationPolicies`.
     pub applied: Vec<Map>,
     /// The errors of the global policies that were skipped.
@@ -51,6 +55,8 @@ pub(crate) struct Version {
     pub plan: Plan,
     /// The components, before overrides.
     pub components: Vec<Component>,
+    /// The inputs that `definitions` lacks: the policies that transformed the spec, and the recorded Application's metadata.
+    pub sources: Vec<std::sync::Arc<Value>>,
     custom: Map,
 }
 
@@ -81,7 +87,12 @@ impl Version {
         }
         definitions.load_policies(catalogue, &source).await.map_err(&parsed)?;
         let shaped = transform::shaped(catalogue, source, &definitions.transforms()).map_err(Stopped::at("Policy"))?;
-        let Shaped { application: mut shaped, custom, applied, warnings } = shaped;
+        let Shaped { application: mut shaped, custom, applied, warnings, mut sources } = shaped;
+        sources.extend(recorded.map(|revision| {
+            let labels = revision.application().at(&["metadata", "labels"]).cloned();
+            let metadata = object::map! { "name" => revision.name.as_str(), "labels" => labels };
+            std::sync::Arc::new(object::map! { "kind" => "ApplicationRevision", "metadata" => metadata }.into())
+        }));
         let outside = match recorded {
             Some(_) => definitions.policies().clone(),
             None => catalogue.policies_of(&shaped, workflow.as_ref()).await.map_err(&parsed)?,
@@ -94,7 +105,20 @@ impl Version {
         let components = components(&shaped).map_err(&parsed)?;
         let plan = workflow::plan(&shaped, workflow.as_ref()).map_err(Stopped::at("Render"))?;
         let (definitions, is_recorded) = (definitions.with(outside, workflow.as_ref()), recorded.is_some());
-        Ok(Version { application: shaped, hash, applied, warnings, definitions, is_recorded, plan, components, custom })
+        let spec_hash = hash.clone();
+        Ok(Version {
+            application: shaped,
+            hash,
+            spec_hash,
+            applied,
+            warnings,
+            definitions,
+            is_recorded,
+            plan,
+            components,
+            sources,
+            custom,
+        })
     }
 
     /// Loads the component and trait definitions that exist. With `is_new`, a cache miss is confirmed by a request.
@@ -156,7 +180,13 @@ impl Version {
     /// Returns whether a revision holds this version. KubeVela's digests differ from ours, so content is compared.
     pub fn is_held_by(&self, application: &Value, revision: &Revision) -> bool {
         let recorded = Known::read(&revision.object);
+        let is_transformed_alike = || match revision.object.annotation(names::SPEC_HASH) {
+            Some(hash) => hash == self.spec_hash,
+            None => self.definitions.has_same_transforms(&recorded),
+        };
+        let follows_transforms = application.annotation(names::AUTO_REVISION) == Some("true");
         (has_spec_of(application, revision) || has_spec_of(&self.application, revision))
+            && (!follows_transforms || is_transformed_alike())
             && self.definitions.has_same_references(&recorded)
             && (!auto_updates(application) || self.definitions.has_same_templates(&recorded))
     }

@@ -5,7 +5,7 @@ use object::Value;
 use super::Version;
 use crate::api::spec::{Component, bare, text};
 use crate::policy::placement::{self, Directory, Placement};
-use crate::render::{Context, Definitions, Environment, is_deferred, is_later, object_of_step, render_in};
+use crate::render::{Context, Definitions, Environment, is_deferred, needs_live, object_of_step, render_in};
 use crate::workflow::Step;
 use crate::workflow::builtin::{self, StepAction};
 use crate::workflow::execute::is_skipped_by_deploy;
@@ -79,7 +79,7 @@ impl Version {
                         continue;
                     };
                     let component = Component { inputs: step.inputs.clone(), ..component.clone() };
-                    self.preview_component(&component, &target, context, &mut preview)?;
+                    self.preview_component(&component, &target, false, context, &mut preview)?;
                 }
                 _ if has_parameters(&step.inputs) => {
                     preview.omit(None, format!("step {name} takes inputs from other steps"))
@@ -90,7 +90,7 @@ impl Version {
                     components.retain(|component| !is_skipped_by_deploy(component, properties, &self.definitions));
                     for target in placement::placements(&policies, directory)? {
                         for component in &components {
-                            self.preview_component(component, &target, context, &mut preview)?;
+                            self.preview_component(component, &target, true, context, &mut preview)?;
                         }
                     }
                 }
@@ -111,6 +111,7 @@ impl Version {
         &self,
         component: &Component,
         target: &Placement,
+        is_deploy: bool,
         context: &Context,
         preview: &mut Preview,
     ) -> Result<(), String> {
@@ -123,14 +124,14 @@ impl Version {
             preview.omit(Some(name), format!("component {name} refers to objects in a cluster"));
             return Ok(());
         }
-        for later in component.traits.iter().filter(|it| self.definitions.of_trait(&it.kind).is_some_and(is_later)) {
+        for later in component.traits.iter().filter(|it| self.definitions.of_trait(&it.kind).is_some_and(needs_live)) {
             preview.omit(Some(name), format!("trait {} is rendered after component {name} is healthy", later.kind));
         }
         let mut context = Context { cluster: target.cluster.clone(), ..context.clone() };
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
-        let environment = Environment::offline(&self.application);
+        let environment = Environment::offline(&self.application).at(target).deployed(is_deploy);
         match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
             Err(message) if is_deferred(&message) => preview.omit(Some(name), message),
             rendered => preview.objects.extend(rendered?),

@@ -109,6 +109,11 @@ impl Attempt<'_> {
         if template.reads("clusterVersion") {
             context.set_at(&["clusterVersion"], cluster_version(&executor.fleet.version("").await?));
         }
+        if let Some(components) = executor.application.at(&["spec", "components"])
+            && template.reads("components")
+        {
+            context.set_at(&["components"], components.clone());
+        }
         let mut sources = self.variables.clone();
         sources.get_or_insert("context", || context.clone());
         let properties = filled(&self.step.inputs, &sources, self.step.properties.clone());
@@ -130,7 +135,14 @@ impl Attempt<'_> {
                 Ok(None) => return Ok(End::Complete),
                 Err(message) => return Err(message.into()),
             };
-            match self.call(executor, &session, &call).await.map_err(|error| format!("{}: {error}", call.field()))? {
+            let called = self.call(executor, &session, &call).await;
+            if let Err(Error::Dispatch(error)) = &called
+                && error.is_transient()
+            {
+                self.message = format!("{}: {error}", call.field());
+                return Ok(End::Wait);
+            }
+            match called.map_err(|error| format!("{}: {error}", call.field()))? {
                 Continue(result) => results.record(call, result),
                 Break(end @ (End::Wait | End::Suspend)) => return Ok(end),
                 Break(end) => {

@@ -37,9 +37,8 @@ impl Executor<'_> {
             }
             Delivery::RenderComponent => {
                 let session = Session { context: &self.context_at(&placement), ..*session };
-                let objects = session
-                    .render(&component, self.definitions, None, &mut Environment::online(self.application, patch))
-                    .await?;
+                let mut environment = Environment::online(self.application, patch).at(&placement);
+                let objects = session.render(&component, self.definitions, None, &mut environment).await?;
                 let outputs = objects.iter().enumerate().skip(1).map(|(index, object)| {
                     (
                         object.label(names::TRAIT_RESOURCE).map_or_else(|| format!("objects-{index}"), str::to_owned),
@@ -49,7 +48,7 @@ impl Executor<'_> {
                 map! { "output" => objects.first().cloned(), "outputs" => outputs.collect::<Map>() }
             }
             Delivery::ApplyComponent => {
-                let request = Request { wants_output: true, patch };
+                let request = Request { wants_output: true, patch, ..Request::default() };
                 let (service, live) =
                     self.bring(&component, &placement, request, session.writer, session.dispatcher).await?;
                 let result = live.to_value();
@@ -112,7 +111,7 @@ fn environment(application: &Value, arguments: &Value) -> Result<Value, String> 
     };
     let changes = map! {
         "components" => items(found, &["patch", "components"]).to_vec(),
-        "selector" => items(found, &["selector", "components"]).to_vec(),
+        "selector" => found.at(&["selector", "components"]).cloned(),
     };
     let policies = [("topology", topology), ("override", changes)]
         .map(|(kind, properties)| map! { "name" => name, "type" => kind, "properties" => properties });

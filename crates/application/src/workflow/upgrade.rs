@@ -1,12 +1,12 @@
 //! Keeps the workloads that earlier releases of the built-in types deployed, so that an upgrade of Stanchion neither
 //! runs a Job again nor restarts pods.
 
-use object::Value;
+use object::{Value, json};
 
 use crate::api::spec::Component;
 use crate::api::{digest, names};
 use crate::definition::library;
-use crate::render::Definitions;
+use crate::render::{Definitions, HashInput, component_revision};
 use crate::tracker::{Entry, Trackers};
 
 const POD_REVISION: [&str; 5] = ["spec", "template", "metadata", "labels", "app.oam.dev/revision"];
@@ -16,6 +16,23 @@ pub fn concerns(component: &Component, definitions: &dyn Definitions) -> bool {
     let has_changed =
         component.kind == "task" || component.properties.get("addRevisionLabel") == Some(&Value::Bool(true));
     has_changed && definitions.component(&component.kind).is_some_and(library::is_built_in)
+}
+
+/// Returns how to compute `context.revision`. A revision that release 0.2.0 has rendered keeps its hash, which may be
+/// part of a Pod template or a name.
+pub fn hash_input(component: &Component, wanted: HashInput, revision: &str, trackers: &Trackers) -> HashInput {
+    let entries = trackers.iter().flat_map(|tracker| &tracker.entries).filter(|it| it.component == component.name);
+    let mut manifests = entries.filter_map(|entry| entry.raw.as_ref()).peekable();
+    if manifests.peek().is_none() || component.kind == "k8s-objects" && component.traits.is_empty() {
+        return wanted;
+    }
+    let released = component_revision(component, HashInput::Released);
+    let has_released =
+        |raw: &Value| raw.label(names::APP_REVISION) == Some(revision) && json::to_string(raw).contains(&released);
+    if released != component_revision(component, wanted) && manifests.any(has_released) {
+        return HashInput::Released;
+    }
+    wanted
 }
 
 /// Adjusts the rendered workload, the first of `objects`, to the tracked one:

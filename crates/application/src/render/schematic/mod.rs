@@ -144,7 +144,8 @@ impl<'a> Schematic<'a> {
 
     /// Returns the health of the live objects in `context.output` and `context.outputs`, or `None` if the definition
     /// leaves that to the rules for their kinds.
-    pub fn health(&self, properties: &Value, context: Value) -> Option<Verdict> {
+    pub fn health(&self, properties: &Value, mut context: Value) -> Option<Verdict> {
+        context.set_at(&["parameter"], properties.clone());
         let verdict = match &self.language {
             Language::Cue(_) => self.cue_health(properties, context),
             Language::Structured(structured) => {
@@ -163,6 +164,14 @@ impl<'a> Schematic<'a> {
     /// Returns the compiled template, if it is written in CUE.
     pub(crate) fn cue(&self) -> Option<&Arc<Template>> {
         if let Language::Cue(template) = &self.language { Some(template) } else { None }
+    }
+
+    /// Returns whether the template may read `context.output` or `context.outputs`.
+    pub(super) fn reads_objects(&self) -> bool {
+        match &self.language {
+            Language::Cue(template) => template.reads("output") || template.reads("outputs"),
+            Language::Structured(structured) => structured.reads_objects(),
+        }
     }
 
     /// Returns whether `patch` may only add values, not change them.

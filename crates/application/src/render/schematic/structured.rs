@@ -31,6 +31,13 @@ impl<'a> Structured<'a> {
         parameters::complete(self.schematic.get("parameterSchema"), properties)
     }
 
+    /// Returns whether any string uses the context in another way than by selecting a field that is not an output.
+    pub fn reads_objects(&self) -> bool {
+        let source = object::json::to_string(self.template);
+        let mut fields = source.split("context").skip(1).map(|rest| rest.strip_prefix('.'));
+        fields.any(|field| field.is_none_or(|field| field.trim_start_matches('?').starts_with("output")))
+    }
+
     pub fn render(&self, properties: &Value, context: &Value) -> Result<Output, String> {
         budget::scope(|| {
             let parameter = self.parameters(properties)?;

@@ -72,6 +72,9 @@ impl Session<'_, '_, '_> {
         live: Option<&Live>,
         environment: &mut Environment<'_>,
     ) -> Result<Vec<Value>, String> {
+        let revision = &self.context.revision;
+        environment.hash =
+            upgrade::hash_input(component, environment.hash, revision, &self.dispatcher.lock().await.trackers);
         loop {
             match render_in(component, definitions, self.context, live, environment) {
                 Ok(mut objects) => {
