@@ -22,13 +22,22 @@ impl Controller {
         fresh: &[Service],
     ) -> bool {
         let version = &declared.version;
+        if dispatcher.is_complete && version.definitions.delegates_health() {
+            return true;
+        }
         let namespace = version.application.namespace();
         let fresh: Vec<Identity> = fresh.iter().map(|service| identity(&service.to_value(namespace))).collect();
         let components = [version.components.clone(), placement::overriding(&version.application)].concat();
-        let component = |name: &str| components.iter().find(|component| component.name == name).cloned();
+        let overridden = version.overridden_components(&*self.fleet);
         let place = |cluster: &str, at: &str| Placement {
             cluster: self.fleet.name_now(cluster).into(),
             namespace: if at == namespace { String::new() } else { at.to_owned() },
+        };
+        let component = |name: &str, placement: Placement| {
+            let is_here = |at: &Placement| place(&at.cluster, &at.namespace) == placement;
+            let here = overridden.iter().filter(|(placements, _)| placements.iter().any(is_here));
+            let found = here.flat_map(|(_, components)| components).chain(&components).find(|it| it.name == name);
+            found.cloned().map(|component| (component, placement))
         };
         let reported = status.fields.get("services").and_then(Value::as_array).unwrap_or_default().to_vec();
         let mut placed: Vec<(Component, Placement)> = Vec::new();
@@ -36,7 +45,7 @@ impl Controller {
             // No step reported the services of a version that was restored from its tracker.
             for entry in dispatcher.kept().into_values() {
                 let at = Some(entry.identity.namespace.as_str()).filter(|at| !at.is_empty()).unwrap_or(namespace);
-                let found = component(&entry.component).map(|component| (component, place(&entry.cluster, at)));
+                let found = component(&entry.component, place(&entry.cluster, at));
                 placed.extend(found.filter(|found| !placed.contains(found)));
             }
         }
@@ -46,7 +55,7 @@ impl Controller {
             fresh.contains(&identity(service)) || !dispatcher.is_complete && is_unapplied
         });
         for (name, cluster, at) in stale.iter().map(identity) {
-            placed.extend(component(&name).map(|component| (component, place(&cluster, &at))));
+            placed.extend(component(&name, place(&cluster, &at)));
         }
         let mut executor = Executor {
             application: &version.application,

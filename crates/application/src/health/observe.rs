@@ -4,7 +4,8 @@ use object::{Map, Value, map};
 
 use super::Health;
 use crate::api::names;
-use crate::api::spec::Component;
+use crate::api::spec::{Component, bare};
+use crate::definition::library;
 use crate::dispatch::named;
 use crate::dispatch::write::Writer;
 use crate::health;
@@ -50,9 +51,21 @@ pub struct Service {
     told: Told,
     /// Its traits.
     pub traits: Vec<TraitHealth>,
+    /// The health of the parts that workflow steps wait for.
+    awaited: Health,
 }
 
 impl Service {
+    /// Returns why a workflow step has to wait for the component, if it has to.
+    pub(crate) fn blocker(&self) -> Option<&str> {
+        (!self.awaited.healthy).then_some(&self.awaited.message)
+    }
+
+    /// Makes a step wait for every part of the component if `is_strict` is set.
+    pub(crate) fn strict_if(self, is_strict: bool) -> Self {
+        if is_strict { Service { awaited: self.health.clone(), ..self } } else { self }
+    }
+
     /// A component of which nothing can be known, and why.
     pub fn unknown(component: &Component, placement: &Placement, workload: Option<&Value>, why: &str) -> Self {
         Service::unhealthy(component, placement, workload, Health::unknown(why))
@@ -82,15 +95,12 @@ impl Service {
         traits: Vec<TraitHealth>,
     ) -> Self {
         let of = |key: &str| workload.and_then(|workload| workload.str_at(&[key])).unwrap_or_default().to_owned();
-        let ailing = traits.iter().find(|of_trait| !of_trait.is_pending && !of_trait.told.health.healthy);
-        let health = match ailing {
-            Some(ailing) if told.health.healthy => ailing.told.health.clone(),
-            _ => told.health.clone(),
-        };
+        let health = with_traits(&told.health, &traits);
         Service {
             name: component.name.clone(),
             placement: placement.clone(),
             workload: (of("apiVersion"), of("kind")),
+            awaited: health.clone(),
             health,
             told,
             traits,
@@ -121,6 +131,12 @@ impl Service {
         }
         out.into()
     }
+}
+
+/// Returns the health of a workload or, if that is healthy, of its first unhealthy trait.
+fn with_traits(workload: &Health, traits: &[TraitHealth]) -> Health {
+    let mut applied = traits.iter().filter(|it| !it.is_pending).map(|it| &it.told.health);
+    applied.find(|health| workload.healthy && !health.healthy).unwrap_or(workload).clone()
 }
 
 impl TraitHealth {
@@ -251,9 +267,35 @@ impl Look<'_> {
             };
             TraitHealth { kind: attached.kind.clone(), told, is_pending }
         });
-        let service = Service::of(self.component, self.placement, workload, of_workload, traits.collect());
+        let mut service = Service::of(self.component, self.placement, workload, of_workload, traits.collect());
+        if self.is_plain() {
+            let own =
+                seen.iter().zip(objects).enumerate().filter(|(_, ((part, _), _))| !matches!(part, Part::Trait(..)));
+            let mut awaited = own.filter_map(|(index, ((_, live), object))| match live.as_ref()? {
+                Ok(live) => self.is_awaited(index, object).then(|| health::of(live)),
+                Err(missing) => Some(Health::bad(missing)),
+            });
+            let first = awaited.find(|health| !health.healthy).unwrap_or_else(Health::good);
+            service.awaited = with_traits(&first, &service.traits);
+        }
         drop(context);
         Ok((service, all))
+    }
+
+    /// Returns whether the component consists of literal objects. KubeVela considers those healthy once they exist, so
+    /// a workflow may apply what they need only in a later step.
+    fn is_plain(&self) -> bool {
+        self.definition.is_none_or(|definition| definition.name() == "raw" && library::is_built_in(definition))
+    }
+
+    /// Returns whether steps wait for a plain object. KubeVela waits for a leading Deployment of `ref-objects`.
+    fn is_awaited(&self, index: usize, object: &Value) -> bool {
+        match object.annotation(names::WAIT_FOR_HEALTH) {
+            Some(requested) => requested == "true",
+            None => {
+                (index, bare(&self.component.kind), object.str_at(&["kind"])) == (0, "ref-objects", Some("Deployment"))
+            }
+        }
     }
 }
 

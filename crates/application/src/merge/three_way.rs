@@ -6,8 +6,8 @@ use object::{Map, Value, json, map};
 use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
 
 use super::foreign::{self, Owners};
-use super::list_order;
 use super::normalize::{self, BOOKKEEPING, is_core};
+use super::{last_applied, list_order};
 use crate::api::{field, names};
 
 const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -48,8 +48,8 @@ pub struct Strategy {
 pub fn change(live: Option<&Value>, desired: &Value, declared: &Value, strategy: &Strategy) -> Result<Change, String> {
     let mut modified = normalize::manifest(desired.clone());
     modified.remove_at(&["metadata", "annotations", names::LAST_APPLIED_TIME]);
-    if let Some(recorded) = recorded(declared) {
-        modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], json::to_string(&recorded).into());
+    if let Some(recorded) = recorded(declared).and_then(last_applied::encode) {
+        modified.set_at(&["metadata", "annotations", names::LAST_APPLIED], recorded.into());
     }
     let Some(live) = live else { return Ok(Change::Create(modified)) };
     let (mut patch, merged) = merge(live, &modified)?;

@@ -15,12 +15,13 @@ use super::builtin::{self, StepAction};
 use super::providers::Session;
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::names;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
-use crate::dispatch::{Dispatcher, dispatch, named, side_by_side};
+use crate::dispatch::{Dispatcher, dispatch, named, side_by_side, try_dispatch};
+use crate::health::NOT_APPLIED;
 use crate::health::observe::{Brought, Live, Look, Service};
-use crate::health::{Health, NOT_APPLIED};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden, placements};
 use crate::render::schematic::Schematic;
@@ -49,8 +50,20 @@ pub struct Executor<'a> {
 pub(super) struct Request<'a> {
     /// Whether the live objects are needed, whatever their health.
     pub wants_output: bool,
+    /// Whether a status is needed, so that even plain objects must be healthy.
+    pub wants_status: bool,
+    /// Whether the step is a `deploy` step.
+    pub is_deploy: bool,
     /// A patch of the rendered objects, as CUE source.
     pub patch: Option<&'a str>,
+}
+
+impl Request<'_> {
+    /// Returns the request for a step or a component with these outputs.
+    fn giving(outputs: &[(String, String)]) -> Self {
+        let wants_status = outputs.iter().any(|(_, source)| source.contains("status"));
+        Request { wants_output: !outputs.is_empty(), wants_status, ..Request::default() }
+    }
 }
 
 impl Executor<'_> {
@@ -141,8 +154,10 @@ impl Executor<'_> {
             return;
         }
         // A component that needs a provider call fails here and is left to its step.
-        let environment = Environment::online(self.application, None);
         let rendered = components.iter().map(|component| {
+            let mut environment = Environment::online(self.application, None);
+            environment.hash =
+                upgrade::hash_input(component, environment.hash, &self.context.revision, &dispatcher.trackers);
             let mut objects = render_in(component, self.definitions, &self.context, None, &environment)?;
             if upgrade::concerns(component, self.definitions) {
                 upgrade::preserve(&mut objects, &dispatcher.trackers);
@@ -169,15 +184,8 @@ impl Executor<'_> {
         component.properties = run.filled(step, component.properties);
         let placement = Placement { cluster: self.cluster_of(properties)?, namespace: text(properties, "namespace") };
         let writer = dispatcher.writer;
-        let brought = self
-            .bring(
-                &component,
-                &placement,
-                Request { wants_output: !step.outputs.is_empty(), patch: None },
-                writer,
-                &Mutex::new(dispatcher),
-            )
-            .await;
+        let brought =
+            self.bring(&component, &placement, Request::giving(&step.outputs), writer, &Mutex::new(dispatcher)).await;
         self.note(brought)
     }
 
@@ -196,7 +204,9 @@ impl Executor<'_> {
             Component { name: step.name.clone(), kind: kind.to_owned(), properties, ..Component::default() };
         let objects = render_step(&component, definition, &self.context)?;
         let writer = dispatcher.writer;
-        dispatch(writer, &Mutex::new(dispatcher), objects.clone()).await?;
+        if let Some(why) = postponed(writer, &Mutex::new(dispatcher), objects.clone()).await? {
+            return Ok(StepOutcome::Waiting(why));
+        }
         let look = Look {
             component: &component,
             definition: Some(definition),
@@ -243,8 +253,11 @@ impl Executor<'_> {
                     context: &context,
                     wants_output: !step.outputs.is_empty(),
                 };
-                dispatch(writer, &Mutex::new(dispatcher), vec![object.clone()]).await?;
+                if let Some(why) = postponed(writer, &Mutex::new(dispatcher), vec![object.clone()]).await? {
+                    return Ok(StepOutcome::Waiting(why));
+                }
                 let (service, live) = look.at(&[object], writer).await?;
+                let service = service.strict_if(Request::giving(&step.outputs).wants_status);
                 let mut outcome = outcome(&service, &live);
                 if let StepOutcome::Succeeded(output) = &mut outcome {
                     // KubeVela's definitions of these steps return the object here.
@@ -268,7 +281,8 @@ impl Executor<'_> {
             }
             StepAction::DependOn { namespace, name } => {
                 let namespace = if namespace.is_empty() { &context.app_namespace } else { &namespace };
-                let found = dispatcher.client.api(&APPLICATIONS).find(namespace, &name).await;
+                let client = writer.fleet.client_as("", writer.actor.filter(|actor| actor.is_confined()))?;
+                let found = client.api(&APPLICATIONS).find(namespace, &name).await;
                 let found = found.map_err(|error| error.to_string())?;
                 let phase = found.as_ref().and_then(|app| app.str_at(&["status", "status"]));
                 Ok(match (&found, phase) {
@@ -298,7 +312,7 @@ impl Executor<'_> {
         &self,
         component: &Component,
         placement: &Placement,
-        Request { wants_output, patch }: Request<'_>,
+        Request { wants_output, wants_status, is_deploy, patch }: Request<'_>,
         writer: Writer<'_>,
         dispatcher: &Mutex<&mut Dispatcher<'_>>,
     ) -> Brought {
@@ -319,17 +333,23 @@ impl Executor<'_> {
         };
         let work = async {
             let session = Session { context: &context, writer, dispatcher, started: Instant::now() };
-            let mut environment = Environment::online(self.application, patch);
+            let mut environment = Environment::online(self.application, patch).at(placement).deployed(is_deploy);
             let objects = session.render(component, self.definitions, None, &mut environment).await?;
-            dispatch(writer, dispatcher, objects.clone()).await?;
+            if let Some(why) = postponed(writer, dispatcher, objects.clone()).await? {
+                return away(why);
+            }
             let (service, live) = look.at(&objects, writer).await?;
-            if !has_later || !service.health.healthy {
+            let service = service.strict_if(wants_status);
+            if !has_later || service.blocker().is_some() {
                 return Ok((service, live));
             }
             // What waited for the component.
             let objects = session.render(component, self.definitions, Some(&live), &mut environment).await?;
-            dispatch(writer, dispatcher, objects.clone()).await?;
-            look.at(&objects, writer).await
+            if let Some(why) = postponed(writer, dispatcher, objects.clone()).await? {
+                return away(why);
+            }
+            let (service, live) = look.at(&objects, writer).await?;
+            Ok::<_, String>((service.strict_if(wants_status), live))
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
@@ -424,21 +444,20 @@ impl Executor<'_> {
             }
             let taken = &given;
             let work = ready.into_iter().map(|component| async move {
-                let wants_output = !component.outputs.is_empty();
+                let request = Request { is_deploy: true, ..Request::giving(&component.outputs) };
                 let mut taking = Cow::Borrowed(component);
                 if !component.inputs.is_empty() {
                     let properties = filled(&component.inputs, taken, component.properties.clone());
                     taking.to_mut().properties = properties;
                 }
-                (
-                    component,
-                    self.bring(&taking, placement, Request { wants_output, patch: None }, writer, dispatcher).await,
-                )
+                (component, self.bring(&taking, placement, request, writer, dispatcher).await)
             });
             let work: Vec<BoxFuture<'_, _>> = work.map(FutureExt::boxed).collect();
             let done: Vec<(&Component, Brought)> = stream::iter(work).buffered(width).collect().await;
             for (component, brought) in done {
-                if let Ok((Service { health: Health { healthy: true, .. }, .. }, live)) = &brought {
+                if let Ok((service, live)) = &brought
+                    && service.blocker().is_none()
+                {
                     healthy.push((&component.name, &component.replica_key));
                     let mut output = live.to_value();
                     if !component.outputs.is_empty() {
@@ -458,17 +477,22 @@ impl Executor<'_> {
     pub async fn look(&mut self, placements: &[(Component, Placement)], dispatcher: &Dispatcher<'_>) {
         let kept = dispatcher.kept();
         let (fleet, definitions) = (self.fleet, self.definitions);
-        let context = &self.context;
+        let this = &*self;
         let work = placements.iter().map(|(component, placement)| {
-            let entries: Vec<&Entry> = kept
-                .values()
-                .filter(|entry| entry.component == component.name && entry.cluster == placement.cluster)
-                .filter(|entry| {
-                    let namespace = &entry.identity.namespace;
-                    [placement.namespace.as_str(), ""].contains(&namespace.as_str()) || placement.namespace.is_empty()
-                })
-                .copied()
-                .collect();
+            let is_elsewhere = |namespace: &str| match placement.namespace.as_str() {
+                "" => placements.iter().any(|(other, at)| {
+                    (&other.name, &at.cluster, at.namespace.as_str())
+                        == (&component.name, &placement.cluster, namespace)
+                }),
+                own => own != namespace,
+            };
+            let is_here = |entry: &Entry| {
+                let namespace = entry.identity.namespace.as_str();
+                entry.cluster == placement.cluster && (namespace.is_empty() || !is_elsewhere(namespace))
+            };
+            let entries = kept.values().copied().filter(|entry| entry.component == component.name);
+            let entries: Vec<&Entry> =
+                entries.filter(|entry| is_here(entry) || is_fixed(entry, component, definitions)).collect();
             // What has nothing in another cluster any more is not there.
             let is_there = !entries.is_empty() || placement.cluster.is_empty();
             let work = async move {
@@ -483,8 +507,7 @@ impl Executor<'_> {
                 let seen = match objects {
                     Err(why) => Err(why),
                     Ok((objects, are_live)) => {
-                        let mut context = context.clone();
-                        placement.cluster.clone_into(&mut context.cluster);
+                        let context = this.context_at(placement);
                         let definition = definitions.component(&component.kind);
                         let context = &context;
                         let look = Look { component, definition, definitions, placement, context, wants_output: false };
@@ -506,6 +529,26 @@ impl Executor<'_> {
     }
 }
 
+/// Returns whether an object has the same cluster in every placement of its component.
+fn is_fixed(entry: &Entry, component: &Component, definitions: &dyn Definitions) -> bool {
+    let attached = component.traits.iter().find(|attached| attached.has_label(&entry.from_trait));
+    let definition = attached.and_then(|attached| definitions.of_trait(&attached.kind));
+    definition.is_some_and(|definition| definition.at(&["spec", "controlPlaneOnly"]) == Some(&Value::Bool(true)))
+        || entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::OWN_CLUSTER).is_some())
+}
+
+/// Dispatches objects. A transient error, such as a timeout, is no failure of the step: it is returned as a reason to wait.
+async fn postponed(
+    writer: Writer<'_>,
+    dispatcher: &Mutex<&mut Dispatcher<'_>>,
+    objects: Vec<Value>,
+) -> Result<Option<String>, String> {
+    match try_dispatch(writer, dispatcher, objects).await {
+        Err(error) if error.is_transient() => Ok(Some(error.to_string())),
+        outcome => Ok(outcome.map(|()| None)?),
+    }
+}
+
 /// The objects of entries as they were declared; where only what they are is recorded, as they live, and which these are.
 async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Value>, Vec<bool>), String> {
     let mut objects = Vec::with_capacity(entries.len());
@@ -521,11 +564,11 @@ async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Valu
     Ok((objects, are_live))
 }
 
-/// What a step comes to whose objects are as they are.
+/// Returns the outcome of a step that has applied a component.
 fn outcome(service: &Service, live: &Live) -> StepOutcome {
-    match &service.health {
-        Health { healthy: true, .. } => StepOutcome::Succeeded(live.to_value()),
-        Health { message, .. } => StepOutcome::Waiting(format!("wait healthy: {message}")),
+    match service.blocker() {
+        None => StepOutcome::Succeeded(live.to_value()),
+        Some(message) => StepOutcome::Waiting(format!("wait healthy: {message}")),
     }
 }
 
