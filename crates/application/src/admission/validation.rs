@@ -8,7 +8,7 @@ use runtime::status::is_deleted;
 use super::{Checks, is_application};
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::definition::catalog::Catalogue;
+use crate::definition::catalog::{Catalogue, Known};
 use crate::version::{self, Version};
 
 /// Validates a write of an Application by resolving and rendering it. Other writes pass.
@@ -25,18 +25,36 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
     }
     let mut application = object.clone();
     application.set_at(&["metadata", "namespace"], request.namespace.into());
-    let unreadable = |error: client::Error| format!("failed to validate the Application: {error}");
     let mut pinned = None;
     if request.old.is_some() {
-        // A rollback uses the recorded definitions, which may no longer exist in the cluster.
         let revisions = Revision::list(client, &application).await.map_err(unreadable)?;
         pinned = version::pinned_revision(client, &application, &revisions).await.map_err(unreadable)?;
-        let keeps_spec = request.old.is_some_and(|old| old.get("spec") == object.get("spec"));
-        pinned = pinned.filter(|revision| keeps_spec || version::has_spec_of(object, revision));
     }
-    let catalogue = Catalogue::uncached(client, request.namespace, &[]).await.map_err(unreadable)?;
-    let mut version =
-        Version::resolve(&catalogue, &application, pinned.as_ref()).await.map_err(|stopped| stopped.why)?;
+    let Some(pinned) = pinned else { return check(client, &application, None, &[], checks).await };
+    // A rollback uses the recorded definitions, which may no longer exist in the cluster.
+    if request.old.is_some_and(|old| old.get("spec") == object.get("spec")) || version::has_spec_of(object, &pinned) {
+        return check(client, &application, Some(&pinned), &[], checks).await;
+    }
+    // The edit has no effect before the next publish version, which is validated again. Until then, it may still refer
+    // to what the revision recorded.
+    let Err(error) = check(client, &application, None, &[], checks).await else { return Ok(()) };
+    check(client, &application, None, &Known::read(&pinned.object).sources(), checks).await.map_err(|_| error)
+}
+
+fn unreadable(error: client::Error) -> String {
+    format!("failed to validate the Application: {error}")
+}
+
+/// Resolves and renders an Application. `sources` take precedence over the objects in the cluster.
+async fn check(
+    client: &Client,
+    application: &Value,
+    recorded: Option<&Revision>,
+    sources: &[Value],
+    checks: Checks,
+) -> Result<(), String> {
+    let catalogue = Catalogue::uncached(client, application.namespace(), sources).await.map_err(unreadable)?;
+    let mut version = Version::resolve(&catalogue, application, recorded).await.map_err(|stopped| stopped.why)?;
     if version.is_recorded {
         return Ok(());
     }

@@ -9,7 +9,8 @@ use object::{Value, map};
 
 use super::Controller;
 use crate::api::kinds::DEFINITION_REVISIONS;
-use crate::api::spec::{components, text, versioned};
+use crate::api::spec::{bare, components, list, text, versioned};
+use crate::definition::catalog::SYSTEM_NAMESPACE;
 use crate::definition::kind::DefinitionKind;
 use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus, version_of};
 use crate::definition::{schema_config_map, validate, workload};
@@ -135,6 +136,15 @@ impl Revisions {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns whether an Application may use a PolicyDefinition that was created, changed or deleted.
+pub(super) fn concerns(application: &Value, change: &Change) -> bool {
+    let names = |name| list(application, &["spec", "policies"]).iter().any(|it| bare(&text(it, "type")) == name);
+    [&change.old, &change.new].into_iter().flatten().any(|definition| {
+        [application.namespace(), SYSTEM_NAMESPACE].contains(&definition.namespace())
+            && (definition.at(&["spec", "global"]) == Some(&Value::Bool(true)) || names(definition.name()))
+    })
 }
 
 fn condition(is_good: bool, message: &str) -> object::Map {

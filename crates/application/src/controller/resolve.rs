@@ -9,7 +9,6 @@ use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::list;
 use crate::api::{digest, names};
-use crate::multicluster::actor::Actor;
 use crate::render::Context;
 use crate::version::{self, Stopped, Version, auto_updates, publish_version};
 
@@ -37,6 +36,7 @@ impl Controller {
         self.expire_rollback(application, pinned.as_ref(), &revisions).await.map_err(&unrevised)?;
         if let Some(revision) = pinned {
             let version = Version::resolve(&self.catalogue, application, Some(&revision)).await?;
+            self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
         let (mut version, known) = self.unpinned(application, &revisions).await?;
@@ -45,6 +45,7 @@ impl Controller {
         }
         if let Some(revision) = known.clone().filter(|revision| is_run(application, revision)) {
             version.load_components(&self.catalogue, false).await.map_err(&parsed)?;
+            self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
         self.make_runnable(application, &mut version, true).await.map_err(&parsed)?;
@@ -52,6 +53,9 @@ impl Controller {
         if list(application, &["spec", "policies"]).iter().any(|policy| policy.str_at(&["type"]) == Some("debug")) {
             let message = "the debug policy has no effect; use `stanchion app dry-run` to inspect rendered objects";
             self.record_event(application, EventType::Warning, "PolicySkipped", message);
+        }
+        for warning in version.placement_warnings() {
+            self.record_event(application, EventType::Warning, "PlacementWarning", &warning);
         }
         let revision = match known {
             Some(revision) => revision,
@@ -68,8 +72,9 @@ impl Controller {
         is_new: bool,
     ) -> Result<(), String> {
         version.load_definitions(&self.catalogue, is_new).await?;
+        self.check_sources(application, version).await?;
         // An Application must not reveal objects that its author may not read.
-        let actor = Actor::of(application);
+        let actor = self.fleet.actor_of(application);
         version
             .definitions
             .load_referred(&self.fleet, actor.as_ref(), application.namespace(), &version.components)
@@ -169,7 +174,10 @@ impl Controller {
         let number = known.iter().map(|revision| revision.number).chain(reported).max().unwrap_or_default();
         let mut source = application.clone();
         source.get_mut("spec").into_iter().for_each(crate::api::spec::name_policies);
-        let object = revision::new(&source, number.saturating_add(1), &version.hash, version.definitions.to_map());
+        let mut object = revision::new(&source, number.saturating_add(1), &version.hash, version.definitions.to_map());
+        if application.annotation(names::AUTO_REVISION) == Some("true") {
+            object.set_at(&["metadata", "annotations", names::SPEC_HASH], version.spec_hash.as_str().into());
+        }
         let api = self.client.api(&REVISIONS);
         let created = match api.create(application.namespace(), &object).await {
             // An interrupted reconciliation may have created it.

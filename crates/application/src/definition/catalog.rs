@@ -340,6 +340,13 @@ impl Known {
         self.workflow.as_ref()
     }
 
+    /// Returns every definition, Policy and Workflow that has been loaded for rendering.
+    pub(crate) fn loaded(&self) -> impl Iterator<Item = &Value> {
+        let definitions = [&self.components, &self.traits, &self.steps, &self.policy_definitions];
+        let definitions = definitions.into_iter().flat_map(BTreeMap::values).map(Arc::as_ref);
+        definitions.chain(self.policies.values()).chain(&self.workflow)
+    }
+
     /// Loads the component and trait definitions that exist.
     pub(crate) async fn load_components(
         &mut self,
@@ -445,6 +452,37 @@ impl Known {
         definition.filter(|definition| !is_shaping(definition) && !policy::BUILT_IN.contains(&bare(kind)))
     }
 
+    /// Returns whether a policy takes over the health checks that follow the workflow.
+    pub(crate) fn delegates_health(&self) -> bool {
+        self.policy_definitions.values().any(|it| it.at(&["spec", "manageHealthCheck"]) == Some(&Value::Bool(true)))
+    }
+
+    /// Returns the definitions of the policies that output objects.
+    fn output_policies(&self) -> BTreeMap<String, Arc<Value>> {
+        self.policy_definitions.clone().into_iter().filter(|(kind, _)| self.output_policy(kind).is_some()).collect()
+    }
+
+    /// Returns the Workflow, Policies and definitions that came from a cluster, as objects.
+    pub(crate) fn sources(&self) -> Vec<Value> {
+        let typed = |resource: &Resource, object: &Value| {
+            let mut object = object.clone();
+            object.set_at(&["apiVersion"], resource.api_version().into());
+            object.set_at(&["kind"], resource.kind.to_string().into());
+            object
+        };
+        let mut all: Vec<Value> = self.workflow.iter().map(|workflow| typed(&WORKFLOWS, workflow)).collect();
+        all.extend(self.policies.values().map(|policy| typed(&POLICIES, policy)));
+        for (resource, definitions) in [
+            (&COMPONENT_DEFINITIONS, &self.components),
+            (&TRAIT_DEFINITIONS, &self.traits),
+            (&POLICY_DEFINITIONS, &self.policy_definitions),
+            (&WORKFLOW_STEP_DEFINITIONS, &self.steps),
+        ] {
+            all.extend(definitions.values().filter(|it| !library::is_built_in(it)).map(|it| typed(resource, it)));
+        }
+        all
+    }
+
     /// Returns whether the external policies and the external workflow equal those of `other`.
     pub(crate) fn has_same_references(&self, other: &Known) -> bool {
         let content = |known: &Known| -> Value {
@@ -456,16 +494,16 @@ impl Known {
         spec::equivalent(&content(self), &content(other))
     }
 
-    /// Returns whether `other` has the same component and trait definitions.
+    /// Returns whether `other` has the same definitions of components, traits and policies that output objects.
     pub(crate) fn has_same_templates(&self, other: &Known) -> bool {
-        // An upgrade of Stanchion does not count as a change of the built-in definitions.
-        let content = |definition: &Value| {
-            recorded(definition).get("spec").filter(|_| !library::is_built_in(definition)).cloned().unwrap_or_default()
-        };
-        [(&self.components, &other.components), (&self.traits, &other.traits)].iter().all(|(ours, theirs)| {
-            ours.iter()
-                .all(|(kind, it)| theirs.get(kind).is_some_and(|other| spec::equivalent(&content(it), &content(other))))
-        })
+        are_among(&self.components, &other.components)
+            && are_among(&self.traits, &other.traits)
+            && are_among(&self.output_policies(), &other.policy_definitions)
+    }
+
+    /// Returns whether `other` has the same definitions of the named policies that transform the Application.
+    pub(crate) fn has_same_transforms(&self, other: &Known) -> bool {
+        are_among(&self.transforms(), &other.policy_definitions)
     }
 
     /// Checks that every component and trait has a definition.
@@ -483,13 +521,18 @@ impl Known {
         Ok(())
     }
 
-    /// A digest of what the definitions say.
+    /// Returns a digest of the definitions that render objects.
     pub fn digest(&self) -> String {
         let of = |all: &BTreeMap<String, Arc<Value>>| -> Map {
             let specs = all.iter().map(|(name, one)| (name.as_str(), one.get("spec").cloned().unwrap_or_default()));
             specs.collect()
         };
-        digest::hex(&map! { "components" => of(&self.components), "traits" => of(&self.traits) }.into())
+        let mut all = map! { "components" => of(&self.components), "traits" => of(&self.traits) };
+        // Without such policies, the digest equals that of earlier releases.
+        if let Some(policies) = Some(of(&self.output_policies())).filter(|policies| !policies.is_empty()) {
+            all.insert("policies", policies);
+        }
+        digest::hex(&all.into())
     }
 
     /// Reads what a revision holds.
@@ -556,6 +599,16 @@ impl Known {
         }
         spec
     }
+}
+
+/// Returns whether a revision has recorded each of the definitions with the same content.
+fn are_among(definitions: &BTreeMap<String, Arc<Value>>, known: &BTreeMap<String, Arc<Value>>) -> bool {
+    // An upgrade of Stanchion does not count as a change of the built-in definitions.
+    let content = |definition: &Value| {
+        recorded(definition).get("spec").filter(|_| !library::is_built_in(definition)).cloned().unwrap_or_default()
+    };
+    let is_same = |one: &Value, other: &Value| spec::equivalent(&content(one), &content(other));
+    definitions.iter().all(|(kind, it)| known.get(kind).is_some_and(|other| is_same(it, other)))
 }
 
 /// Returns a definition in a form that KubeVela's CRD for revisions accepts and does not prune.

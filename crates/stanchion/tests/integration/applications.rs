@@ -47,6 +47,25 @@ spec:
 }
 
 #[test]
+fn a_pinned_application_can_be_edited_after_its_workflow_was_deleted() {
+    let f = Fixture::new(&["--manager"]);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut client = Client::new(f.server.target.clone());
+    let mut send = |request: Request| runtime.block_on(client.send(&request)).unwrap().code;
+    let path = "/apis/core.oam.dev/v1alpha1/namespaces/default/workflows";
+    let workflow = r#"{"apiVersion":"core.oam.dev/v1alpha1","kind":"Workflow","metadata":{"name":"w"},"steps":[{"name":"d","type":"deploy"}]}"#;
+    f.cli.ok("app list");
+    assert_eq!(send(Request::new("POST", path).body("application/json", workflow)), 201);
+    let up = |value, rest, version| format!("{} --publish-version {version}", f.app(value, rest));
+    let referring = "  workflow: {ref: w}";
+    f.cli.ok(&format!("{} --wait", up("1", referring, "one")));
+    assert_eq!(send(Request::new("DELETE", format!("{path}/w"))), 200);
+    f.cli.ok(&up("2", referring, "one"));
+    f.cli.fails(&up("2", "  workflow: {ref: typo}", "one"), "workflow typo not found");
+    f.cli.fails(&up("2", referring, "two"), "workflow w not found");
+}
+
+#[test]
 fn an_application_is_carried_out_as_whoever_declares_it() {
     let f = Fixture::new(&["--manager", "--authenticate-applications"]);
     let rights = r#"
