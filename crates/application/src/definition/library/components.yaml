@@ -364,3 +364,17 @@ definitions:
                     containers: [{<<: *container, volumeMounts: *mounts}]
                     hostAliases: "${parameter.?hostAliases}"
                     volumes: *volumesOfPod
+- apiVersion: core.oam.dev/v1beta1
+  kind: ComponentDefinition
+  metadata:
+    name: raw
+    annotations: {definition.oam.dev/description: "One Kubernetes object; deprecated in favor of k8s-objects"}
+  spec:
+    workload: {type: autodetects.core.oam.dev}
+    schematic:
+      parameterSchema:
+        type: object
+        required: [apiVersion, kind]
+        properties: {apiVersion: {type: string}, kind: {type: string}}
+      cel:
+        output: "${parameter}"

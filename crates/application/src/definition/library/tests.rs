@@ -70,7 +70,7 @@ fn check(rows: &[(&str, &[String])]) {
 
 #[test]
 fn every_definition_is_read_and_its_schema_holds() {
-    assert_eq!((COMPONENTS.len(), TRAITS.len()), (6, 19));
+    assert_eq!((COMPONENTS.len(), TRAITS.len()), (7, 21));
     assert_eq!((super::CUE_TRAITS.len(), super::STEPS.len()), (super::TRAIT_FILES.len(), super::STEP_FILES.len()));
     assert_eq!(super::native().len(), 20);
     for definition in all() {
@@ -348,4 +348,43 @@ fn traits_in_cue_patch_the_workload() {
         let text = json::to_string(&rendered(&format!("{{name: web, {}}}", with(kind, properties))).unwrap()[0]);
         assert!(text.contains(expected) && text.contains(r#""image":"nginx""#), "{text}");
     }
+}
+
+#[test]
+fn deprecated_types_render_for_current_clusters() {
+    let object = "{apiVersion: v1, kind: ConfigMap, metadata: {name: own}, data: {k: '${not.evaluated}'}}";
+    let service = |ports| {
+        format!(
+            "{{apiVersion: v1, kind: Service, metadata: {{name: web}}, spec: {{selector: {{app.oam.dev/component: web}}, ports: [{ports}]}}}}"
+        )
+    };
+    let path = |path, port| {
+        format!(
+            "{{path: {path}, pathType: ImplementationSpecific, backend: {{service: {{name: web, port: {{number: {port}}}}}}}}}"
+        )
+    };
+    let ingress = |metadata, paths: &[String]| {
+        let paths = paths.join(", ");
+        format!(
+            "{{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: web{metadata}}}, spec: {{rules: [{{host: a.example, http: {{paths: [{paths}]}}}}]}}}}"
+        )
+    };
+    let web = "type: webservice, properties: {image: nginx}";
+    check(&[
+        (&format!("type: raw, properties: {object}"), &[object.to_owned()]),
+        (
+            &format!("{web}, traits: [{{type: ingress, properties: {{domain: a.example, http: {{/: 80, /b: 80}}}}}}]"),
+            &[deployment(NGINX), ingress("", &[path("/", 80), path("/b", 80)]), service("{port: 80, targetPort: 80}")],
+        ),
+        (
+            &format!(
+                "{web}, traits: [{{type: ingress-1-20, properties: {{domain: a.example, http: {{/: 80, /b: 81}}}}}}]"
+            ),
+            &[
+                deployment(NGINX),
+                ingress(", annotations: {kubernetes.io/ingress.class: nginx}", &[path("/", 80), path("/b", 81)]),
+                service("{name: port-80, port: 80, targetPort: 80}, {name: port-81, port: 81, targetPort: 81}"),
+            ],
+        ),
+    ]);
 }

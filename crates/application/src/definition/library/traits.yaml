@@ -663,13 +663,74 @@ definitions:
                         'name': dyn(parameter.?existingServiceName.orValue(context.name + (has(parameter.name) ? '-' + parameter.name : ''))),
                         'port': {'number': v}}}
                     })}
-      health:
+      health: &ingressHealth
         isHealthy: has(context.outputs.ingress)
         message: >-
           context.outputs.ingress.?status.?loadBalancer.?ingress.orValue([]).size() == 0
           ? 'No loadBalancer found, visiting by using kubectl port-forward'
           : 'Visiting URL: ' + context.outputs.ingress.spec.rules[0].?host.orValue('')
             + (has(context.outputs.ingress.status.loadBalancer.ingress[0].ip) ? ', IP: ' + context.outputs.ingress.status.loadBalancer.ingress[0].ip : '')
+- apiVersion: core.oam.dev/v1beta1
+  kind: TraitDefinition
+  metadata:
+    name: ingress
+    annotations: {definition.oam.dev/description: "Creates a Service and an Ingress without a class; deprecated in favor of gateway"}
+  spec:
+    appliesToWorkloads: ["*"]
+    schematic:
+      parameterSchema:
+        type: object
+        required: [domain, http]
+        properties: &route
+          domain: {type: string, description: Host name}
+          http: {type: object, description: Port for each path, additionalProperties: {type: integer}}
+      cel:
+        outputs:
+          service: &routedService
+            apiVersion: v1
+            kind: Service
+            metadata: {name: "${context.name}"}
+            spec:
+              selector: {app.oam.dev/component: "${context.name}"}
+              # The API server requires names only if there are several ports.
+              ports: >-
+                ${[parameter.http.transformList(k, v, v)]
+                  .map(all, all.transformList(i, v, !all.exists(j, w, j < i && w == v), v))
+                  .map(ports, ports.map(v, {'port': v, 'targetPort': v, ?'name': size(ports) > 1 ? optional.of(dyn('port-' + string(v))) : optional.none()}))[0]}
+          ingress: &routingIngress
+            apiVersion: networking.k8s.io/v1
+            kind: Ingress
+            metadata: {name: "${context.name}"}
+            spec:
+              rules:
+              - host: "${parameter.domain}"
+                http:
+                  paths: >-
+                    ${parameter.http.transformList(k, v, {
+                      'path': dyn(k),
+                      'pathType': 'ImplementationSpecific',
+                      'backend': {'service': {'name': dyn(context.name), 'port': {'number': v}}}
+                    })}
+      health: *ingressHealth
+- apiVersion: core.oam.dev/v1beta1
+  kind: TraitDefinition
+  metadata:
+    name: ingress-1-20
+    annotations: {definition.oam.dev/description: "Creates a Service and an Ingress; deprecated in favor of gateway"}
+  spec:
+    appliesToWorkloads: ["*"]
+    schematic:
+      parameterSchema:
+        type: object
+        required: [domain, http]
+        properties: {<<: *route, class: {type: string, default: nginx, description: Ingress class}}
+      cel:
+        outputs:
+          service: *routedService
+          ingress:
+            <<: *routingIngress
+            metadata: {name: "${context.name}", annotations: {kubernetes.io/ingress.class: "${parameter.class}"}}
+      health: *ingressHealth
 - apiVersion: core.oam.dev/v1beta1
   kind: TraitDefinition
   metadata:
