@@ -51,7 +51,7 @@ impl Session {
         Ok(())
     }
 
-    /// Joins a cluster: tries it, notes who it is, makes the namespace there, and writes its Secret.
+    /// Verifies the access to a cluster, creates the namespace there, and creates or replaces its Secret.
     pub async fn join(&self, join: Join) -> Result<(), Failure> {
         let config = Kubeconfig::read(&join.file, join.from_context.as_deref())?;
         let name = join.name.unwrap_or_else(|| config.cluster.clone());
@@ -59,9 +59,18 @@ impl Session {
         let labels = pairs(&join.labels)?;
         let secrets = self.secrets().await?;
         let former = secrets.iter().find(|other| former_names(other).any(|former| former == name));
-        if secrets.iter().any(|other| other.name() == name) {
-            return Err(format!("cluster {name} already exists").into());
+        let joined = secrets.iter().find(|other| other.name() == name);
+        match (joined, join.replace) {
+            (Some(_), false) => {
+                return Err(format!(
+                    "cluster {name} already exists; use --replace to change its credential or address"
+                )
+                .into());
+            }
+            (None, true) => return Err(format!("cluster {name} not found").into()),
+            _ => {}
         }
+        let former = former.filter(|_| joined.is_none());
         if let Some(other) = former.filter(|_| !join.take_name) {
             let other = other.name();
             return Err(format!(
@@ -79,9 +88,19 @@ impl Session {
             if self::identity(&self.client).await?.as_ref() == Some(identity) {
                 return Err("this is the control plane cluster, which is already available as local".into());
             }
-            if let Some(same) = secrets.iter().find(|other| other.annotation(names::IDENTITY) == Some(identity)) {
+            let mut others = secrets.iter().filter(|other| other.name() != name);
+            if let Some(same) = others.find(|other| other.annotation(names::IDENTITY) == Some(identity)) {
                 return Err(format!("this cluster is already joined as {}", same.name()).into());
             }
+        }
+        let known = joined.and_then(|joined| joined.annotation(names::IDENTITY));
+        if known.zip(identity.as_deref()).is_some_and(|(known, new)| known != new) {
+            return Err(format!("the kubeconfig is for another cluster than {name}; detach {name} first").into());
+        }
+        let namespace = self.client.api(&NAMESPACES).find("", &self.namespace).await?.unwrap_or_default();
+        if let Some(tenant) = namespace.label(tenancy::index::TENANT_LABEL) {
+            let name = &self.namespace;
+            return Err(format!("namespace {name} belongs to tenant {tenant}, which could read the credentials").into());
         }
         if !join.create_namespace.is_empty() {
             make_namespace(&client, &join.create_namespace).await?;
@@ -103,9 +122,13 @@ impl Session {
                 secret.set_at(&["metadata", "annotations", key], value.into());
             }
         }
-        self.client.api(&SECRETS).create(&self.namespace, &secret).await?;
+        let api = self.client.api(&SECRETS);
+        let done = match joined {
+            Some(joined) => api.update(&replaced(joined, &secret)).await.map(|_| "updated")?,
+            None => api.create(&self.namespace, &secret).await.map(|_| "joined")?,
+        };
         let version = version.str_at(&["gitVersion"]).unwrap_or_default();
-        say!("cluster {name} joined: {} ({version})", access.endpoint);
+        say!("cluster {name} {done}: {} ({version})", access.endpoint);
         Ok(())
     }
 
@@ -185,7 +208,7 @@ impl Session {
         if let Some(old) = old {
             self.remove(&old).await?;
         }
-        say!("cluster {name} renamed to {to}; {changed} ResourceTrackers updated");
+        say!("cluster {name} renamed to {to}; {} updated", counted(changed, "ResourceTracker"));
         Ok(())
     }
 
@@ -237,7 +260,24 @@ impl Session {
     }
 }
 
-/// What is found where the kind is not there: nothing.
+/// Returns the Secret of a joined cluster with the data of `new`, whose labels and annotations are added.
+fn replaced(joined: &Value, new: &Value) -> Value {
+    let mut secret = joined.clone();
+    secret.set_at(&["data"], new.get("data").cloned().unwrap_or_default());
+    for field in ["labels", "annotations"] {
+        for (key, value) in new.at(&["metadata", field]).and_then(Value::as_object).into_iter().flat_map(Map::iter) {
+            secret.set_at(&["metadata", field, key], value.clone());
+        }
+    }
+    secret
+}
+
+/// Returns a number with its noun in the singular or the plural.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Returns an empty result if the kind is not installed.
 pub(super) fn nothing_if_missing<T: Default>(error: client::Error) -> Result<T, client::Error> {
     if error.is_not_found() { Ok(T::default()) } else { Err(error) }
 }

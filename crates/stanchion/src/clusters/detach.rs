@@ -1,7 +1,7 @@
 //! `stanchion cluster detach`.
 
 use super::Detach;
-use super::commands::Session;
+use super::commands::{Session, counted};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Progress, say};
 use application::ops::detach::{Cleanup, Error, Inventory, Plan};
@@ -23,7 +23,7 @@ impl Session {
             ask(name, &plan.inventory, delete)?
         };
         let mut progress = Progress::new(name);
-        let report = move |left| progress.say(&format!("{left} objects are being deleted"));
+        let report = move |left| progress.say(&format!("deleting {}", counted(left, "object")));
         let left = plan.execute(cleanup, Arc::new(Connections), report).await.map_err(|error| match &error {
             Error::NoCredentials(_) => format!("{error}; use --orphan to stop tracking {}", describe(&plan.inventory)),
             Error::Delete(_) => format!("{error}; use --force to detach anyway, or --orphan to keep the objects"),
@@ -31,25 +31,27 @@ impl Session {
             _ => error.to_string(),
         })?;
         match cleanup {
-            Cleanup::Delete { .. } => say!("cluster {name} detached; {} objects deleted", plan.objects() - left),
-            Cleanup::Orphan if left > 0 => say!("cluster {name} detached; {left} objects orphaned"),
+            Cleanup::Delete { .. } => {
+                say!("cluster {name} detached; {} deleted", counted(plan.objects() - left, "object"))
+            }
+            Cleanup::Orphan if left > 0 => say!("cluster {name} detached; {} orphaned", counted(left, "object")),
             Cleanup::Orphan => say!("cluster {name} detached"),
         }
         Ok(())
     }
 }
 
-/// What is held, for people.
+/// Describes the objects in a cluster and their Applications.
 fn describe(held: &Inventory) -> String {
     let count: usize = held.values().map(Vec::len).sum();
     let mut owners: Vec<&str> = held.keys().map(String::as_str).take(5).collect();
     if held.len() > owners.len() {
         owners.push("…");
     }
-    format!("{count} objects of {} Applications ({})", held.len(), owners.join(", "))
+    format!("{} of {} ({})", counted(count, "object"), counted(held.len(), "Application"), owners.join(", "))
 }
 
-/// Asks a person on a terminal; elsewhere what is in use is not let go.
+/// Prompts the user. Without a terminal, it fails.
 fn ask(name: &str, held: &Inventory, delete: Cleanup) -> Result<Cleanup, Failure> {
     let told = describe(held);
     let refused = || -> Failure {

@@ -91,6 +91,9 @@ struct Join {
     /// Reuse the former name of a renamed cluster
     #[arg(long)]
     take_name: bool,
+    /// Replace the credential and address of a joined cluster, and keep its labels and objects
+    #[arg(long, conflicts_with = "take_name")]
+    replace: bool,
 }
 
 /// The flags of `detach`.

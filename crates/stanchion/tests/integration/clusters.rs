@@ -84,6 +84,28 @@ fn until_facts(server: &Server, value: &str) {
 }
 
 #[test]
+fn join_replaces_a_broken_credential_and_keeps_the_labels() {
+    let f = Fixture::new();
+    let join = |server: &Server, rest: &str| format!("cluster join {} --name eu {rest}", server.kubeconfig.display());
+    f.ok(&join(&f.eu, "--labels tier=prod --alias Europe"));
+    assert!(f.up("1", "--wait").0);
+    let (path, uid) = ("/api/v1/namespaces/vela-system/secrets/eu", facts(&f.eu).1);
+    let mut secret = send(&f.hub, Request::new("GET", path)).1;
+    secret.remove_at(&["data", "tls.key"]);
+    secret.set_at(&["data", "stale"], "eA==".into());
+    assert_eq!(send(&f.hub, Request::new("PUT", path).body("application/json", json::to_string(&secret))).0, 200);
+    f.fails("cluster probe eu", "not ready: eu");
+
+    f.fails(&join(&f.us, "--replace"), "the kubeconfig is for another cluster than eu");
+    assert!(f.ok(&join(&f.eu, "--replace")).contains("cluster eu updated"));
+    assert_eq!(send(&f.hub, Request::new("GET", path)).1.at(&["data", "stale"]), None);
+    assert!(f.ok("cluster list").contains("Europe"));
+    f.up("2", "");
+    until_facts(&f.eu, "2");
+    assert_eq!(facts(&f.eu).1, uid);
+}
+
+#[test]
 fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     let mut f = Fixture::new();
     let join = |server: &Server, rest: &str| format!("cluster join {} {rest}", server.kubeconfig.display());
@@ -94,6 +116,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.fails(&join(&f.eu, "--name other"), "this cluster is already joined as eu");
     f.fails(&join(&f.hub, "--name hub"), "this is the control plane cluster");
     f.fails(&join(&f.us, "--name local"), "the name local is reserved for the control plane cluster");
+    f.fails(&join(&f.us, "--name asia --replace"), "cluster asia not found");
     let namespace = send(&f.eu, Request::new("GET", "/api/v1/namespaces/vela-system"));
     assert_eq!(namespace.0, 200);
     let list = f.ok("cluster list -o wide");
@@ -134,7 +157,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.until("app status app", "Phase:     running");
 
     // Another name changes nothing that is applied.
-    assert!(f.ok("cluster rename us america").contains("cluster us renamed to america; 1 ResourceTrackers updated"));
+    assert!(f.ok("cluster rename us america").contains("cluster us renamed to america; 1 ResourceTracker updated"));
     f.fails("cluster rename eu america", "cluster america already exists");
     f.fails(&join(&f.hub, "--name us"), "us is a former name of cluster america");
     f.until("app status app", "one (america/default) healthy");
@@ -155,8 +178,8 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.fails("cluster labels del america zone", "has no label zone");
 
     // What holds something is not let go without a word about it.
-    f.fails("cluster detach eu", "cluster eu contains 1 objects of 1 Applications (default/app)");
-    assert!(f.ok("cluster detach eu --delete").contains("1 objects deleted"));
+    f.fails("cluster detach eu", "cluster eu contains 1 object of 1 Application (default/app)");
+    assert!(f.ok("cluster detach eu --delete").contains("1 object deleted"));
     assert_eq!(facts(&f.eu).0, "");
     // A cluster that is gone for good holds up the deletion until it is detached.
     f.us.kill();
@@ -164,7 +187,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     f.ok("app delete app");
     f.until("app status app", "Waiting for ConfigMap facts (Cluster: america");
     f.fails("cluster detach america --delete", "cluster america is unreachable");
-    assert!(f.ok("cluster detach america --orphan").contains("1 objects orphaned"));
+    assert!(f.ok("cluster detach america --orphan").contains("1 object orphaned"));
     f.until("app status app", "not found in namespace");
     f.us.restart_in_place().unwrap();
     assert_eq!(facts(&f.us).0, "3");
