@@ -7,6 +7,7 @@
 //! The other modules are re-exports that keep released paths working.
 
 pub mod admission;
+mod boundary;
 pub mod certificates;
 pub mod election;
 mod error;

@@ -1,10 +1,15 @@
 //! Starts the tenancy and Application controllers.
 
 use crate::admission::Admission;
+use crate::boundary::Tenants;
 use crate::families::Families;
+use application::definition::catalog::SYSTEM_NAMESPACE;
+use application::internal::Limits;
 use client::{Client, Clock, Error};
+use keeper::internal::prune::Rules;
 use runtime::metrics::Metrics;
 use std::sync::Arc;
+use tenancy::internal::Boundary;
 use tokio::task::JoinSet;
 
 /// The user that Capsule runs as by default.
@@ -45,6 +50,8 @@ pub struct Manager {
     client: Client,
     tenancy: Option<tenancy::Controllers>,
     applications: Option<application::Options>,
+    limits: Limits,
+    prune_rules: Rules,
 }
 
 impl Manager {
@@ -58,6 +65,9 @@ impl Manager {
         let monitor = admission.monitor.get_or_init(|| client.monitor().cloned().unwrap_or_default());
         let client = client.with_user_agent("capsule").with_monitor(monitor.clone());
         let families = admission.families;
+        // KubeVela, or a later start with both families, trusts them too.
+        admission.reserve(SYSTEM_NAMESPACE);
+        admission.reserve(&applications.cluster_namespace);
         if install {
             install_crds(&client, families).await?;
         }
@@ -66,7 +76,24 @@ impl Manager {
         let tenancy =
             if families.tenancy { Some(tenancy::Controllers::open(client.clone(), options).await) } else { None };
         admission.set_ready(client.clone(), user);
-        Ok(Manager { client, tenancy, applications: families.applications.then_some(applications) })
+        let boundary = Boundary::new(&admission.tenancy);
+        for (namespace, tenant) in boundary.misplaced_namespaces() {
+            tracing::warn!(
+                namespace,
+                tenant,
+                "a reserved namespace belongs to a tenant; release it and review its content"
+            );
+        }
+        let boundary = admission.confines().then(|| Arc::new(Tenants(boundary)) as _);
+        let prune_rules = admission.prune_rules.clone();
+        let limits = Limits { boundary, restrictions: admission.restrictions.clone() };
+        Ok(Manager {
+            client,
+            tenancy,
+            applications: families.applications.then_some(applications),
+            limits,
+            prune_rules,
+        })
     }
 
     /// Runs the controllers until the future is dropped.
@@ -83,12 +110,28 @@ impl Manager {
     async fn run_families(self) {
         let mut tasks = JoinSet::new();
         if let Some(options) = self.applications {
-            tasks.spawn(application::Controller::new(&self.client, options).run());
+            let controller = application::Controller::new(&self.client, options);
+            if self.limits.boundary.is_some() {
+                tasks.spawn(apply_roles(self.client.clone()));
+            }
+            controller.limit(self.limits);
+            controller.set_prune_rules(self.prune_rules.clone());
+            tasks.spawn(controller.clone().run());
+            tasks.spawn(async move { controller.report_unconfined().await });
         }
         if let Some(tenancy) = self.tenancy {
+            tenancy.set_prune_rules(self.prune_rules);
             tasks.spawn(tenancy.run());
         }
         while tasks.join_next().await.is_some() {}
+    }
+}
+
+/// Applies the ClusterRoles with which tenant members use Applications, and retries until that succeeds.
+async fn apply_roles(client: Client) {
+    while let Err(error) = application::internal::apply_roles(&client).await {
+        tracing::warn!(%error, "failed to apply the ClusterRoles for Applications; retrying");
+        tokio::time::sleep(std::time::Duration::from_secs(60)).await;
     }
 }
 

@@ -1,5 +1,6 @@
 //! Admission for Applications.
 
+pub(crate) mod confinement;
 pub mod definitions;
 pub mod identity;
 mod validation;

@@ -1,48 +1,69 @@
-//! As whom an application's objects are written.
+//! The identity with which an Application's objects are read and written.
 
 use object::Value;
 
+use super::boundary::Tenant;
+use crate::api::confinement::is_confined;
 use crate::api::names;
 
-/// Somebody in whose name the controller works.
+/// A user whom the controller impersonates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Actor {
     user: String,
     groups: Vec<String>,
+    is_confined: bool,
+    /// The tenant of a confined Application. Without one, it may use no cluster.
+    tenant: Option<Tenant>,
 }
 
 impl Actor {
-    /// Whom the annotations of an application name: a service account of its namespace, or a user with groups. `None`
-    /// leaves everything to the controller itself.
+    /// Returns the user or ServiceAccount that an Application's annotations name, or `None` for the controller itself.
+    ///
+    /// A confined Application gets an actor without permissions, because only the controller knows its tenant.
     pub fn of(application: &Value) -> Option<Self> {
         let given = |name: &str| application.annotation(name).filter(|value| !value.is_empty());
         let namespace = application.namespace();
-        match (given(names::USERNAME), given(names::SERVICE_ACCOUNT)) {
+        let is_confined = is_confined(application);
+        let (user, groups) = match (given(names::USERNAME), given(names::SERVICE_ACCOUNT)) {
+            _ if is_confined => ("system:anonymous".to_owned(), Vec::new()),
             (Some(user), _) => {
                 let groups = given(names::GROUP).unwrap_or_default().split(',').map(str::trim);
-                let groups = groups.filter(|group| !group.is_empty()).map(str::to_owned).collect();
-                Some(Actor { user: user.to_owned(), groups })
+                (user.to_owned(), groups.filter(|group| !group.is_empty()).map(str::to_owned).collect())
             }
-            (None, Some(account)) => Some(Actor {
-                user: format!("system:serviceaccount:{namespace}:{account}"),
-                groups: vec![
+            (None, Some(account)) => (
+                format!("system:serviceaccount:{namespace}:{account}"),
+                vec![
                     "system:serviceaccounts".to_owned(),
                     format!("system:serviceaccounts:{namespace}"),
                     "system:authenticated".to_owned(),
                 ],
-            }),
-            (None, None) => None,
-        }
+            ),
+            (None, None) => return None,
+        };
+        Some(Actor { user, groups, is_confined, tenant: None })
     }
 
-    /// The name.
+    /// Returns the actor of an Application that is confined to a tenant.
+    pub(super) fn of_tenant(tenant: Tenant) -> Self {
+        Actor { user: tenant.user.clone(), groups: Vec::new(), is_confined: true, tenant: Some(tenant) }
+    }
+
+    /// Returns the user name.
     pub fn user(&self) -> &str {
         &self.user
     }
 
-    /// The groups.
+    /// Returns the groups.
     pub fn groups(&self) -> Vec<&str> {
         self.groups.iter().map(String::as_str).collect()
+    }
+
+    pub(crate) fn is_confined(&self) -> bool {
+        self.is_confined
+    }
+
+    pub(super) fn tenant(&self) -> Option<&Tenant> {
+        self.tenant.as_ref()
     }
 }
 

@@ -99,6 +99,8 @@ pub struct Fleet {
     state: Mutex<State>,
     /// Is notified of every change of a managed object.
     pub(crate) listener: OnceLock<Listener>,
+    /// What limits the Applications.
+    pub(crate) limits: OnceLock<super::boundary::Limits>,
     /// What the running reconciliations have observed in the clusters.
     pub(crate) journal: Journal,
     /// The response of `/version` for each cluster, and when it was received.
@@ -186,6 +188,7 @@ impl Fleet {
             changed: Arc::default(),
             state: Mutex::default(),
             listener: OnceLock::new(),
+            limits: OnceLock::new(),
             journal: Journal::default(),
             server_versions: Mutex::default(),
         }
@@ -213,6 +216,7 @@ impl Fleet {
     ///
     /// As for [`Fleet::site`].
     pub fn site_as(&self, name: &str, actor: Option<&Actor>) -> Result<Site, String> {
+        self.admit(name, actor)?;
         let site = self.site(name)?;
         let Some(actor) = actor else { return Ok(site) };
         let groups = actor.groups();
@@ -225,6 +229,7 @@ impl Fleet {
 
     /// Returns a client of a reachable cluster that impersonates `actor`, if there is one.
     pub(crate) fn client_as(&self, name: &str, actor: Option<&Actor>) -> Result<Client, String> {
+        self.admit(name, actor)?;
         self.trouble(name).map_or(Ok(()), Err)?;
         let site = self.site(name)?;
         let client = site.remote.as_ref().map_or(&self.client, |remote| remote.client());

@@ -8,12 +8,14 @@
 
 mod access;
 pub mod actor;
+pub(crate) mod boundary;
 mod circuit;
 mod fleet;
 pub(crate) mod journal;
 mod observed;
 pub mod records;
 mod remote;
+pub(crate) mod restrictions;
 mod server_version;
 
 pub use access::{Access, Credential, Route, former_names, names};

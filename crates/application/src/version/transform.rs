@@ -14,6 +14,7 @@ use crate::render::schematic::Schematic;
 pub(crate) type Pinned = BTreeMap<String, Arc<Value>>;
 
 /// An application as its policies make it.
+#[derive(Default)]
 pub(crate) struct Shaped {
     /// The application.
     pub application: Value,
@@ -23,6 +24,8 @@ pub(crate) struct Shaped {
     pub applied: Vec<Map>,
     /// The errors of the global policies that were skipped.
     pub warnings: Vec<String>,
+    /// The definitions that were evaluated.
+    pub sources: Vec<Arc<Value>>,
 }
 
 /// A policy that is to be applied.
@@ -41,13 +44,14 @@ struct Shaping {
 ///
 /// If a policy that the application names cannot be applied. One of everybody is left out, and told of.
 pub(crate) fn shaped(catalogue: &Catalogue, application: Value, pinned: &Pinned) -> Result<Shaped, String> {
-    let mut shaped = Shaped { application, custom: Map::new(), applied: Vec::new(), warnings: Vec::new() };
+    let mut shaped = Shaped { application, ..Shaped::default() };
     let definitions = catalogue.shaping();
     if definitions.is_empty() && pinned.is_empty() {
         return Ok(shaped);
     }
     for shaping in all(&shaped.application, &definitions, pinned)? {
         let kind = shaping.definition.name();
+        shaped.sources.push(shaping.definition.clone());
         match apply(&mut shaped, &shaping) {
             Ok(is_applied) => {
                 let mut told = map! { "name" => shaping.name.as_str(), "type" => kind, "applied" => is_applied };
@@ -173,8 +177,7 @@ mod tests {
             all.iter().map(|shaping| shaping.name.clone()).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(order(&application), "p all");
-        let mut shaped =
-            Shaped { application: application.clone(), custom: Map::new(), applied: Vec::new(), warnings: Vec::new() };
+        let mut shaped = Shaped { application: application.clone(), ..Shaped::default() };
         for shaping in all(&application, &definitions, &Pinned::new()).unwrap_or_default() {
             assert_eq!(apply(&mut shaped, &shaping), Ok(true), "{}", shaping.name);
         }

@@ -1,9 +1,12 @@
 //! The admission chain: tenancy, then Applications.
 
+use crate::boundary::author;
 use crate::families::Families;
 use application::admission::{Checks, definitions, identity, is_application};
+use application::internal::{Restrictions, confinement};
 use client::Client;
 use client::cache::Monitor;
+use keeper::internal::prune::Rules;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING, wait_until};
@@ -19,6 +22,8 @@ pub struct Admission {
     client: Arc<OnceLock<Client>>,
     authenticates: bool,
     checks: Checks,
+    pub(crate) restrictions: Restrictions,
+    pub(crate) prune_rules: Rules,
     pub(crate) families: Families,
     /// Supervises the caches, once the manager is opening.
     pub(crate) monitor: Arc<OnceLock<Monitor>>,
@@ -34,6 +39,29 @@ impl Admission {
     /// Enables optional checks of Applications and definitions.
     pub fn with_checks(self, checks: Checks) -> Self {
         Admission { checks, ..self }
+    }
+
+    /// Limits all Applications of the manager that is opened with this chain.
+    #[doc(hidden)]
+    pub fn with_restrictions(self, restrictions: Restrictions) -> Self {
+        Admission { restrictions, ..self }
+    }
+
+    /// Configures the deletion guard of the manager that is opened with this chain.
+    #[doc(hidden)]
+    pub fn with_prune_rules(self, prune_rules: Rules) -> Self {
+        Admission { prune_rules, ..self }
+    }
+
+    /// Keeps a namespace whose content the manager trusts out of all tenants.
+    #[doc(hidden)]
+    pub fn reserve(&self, namespace: &str) {
+        self.tenancy.reserve(namespace);
+    }
+
+    /// Returns whether Applications are confined to tenants, which takes both families.
+    pub(crate) fn confines(&self) -> bool {
+        self.families.tenancy && self.families.applications
     }
 
     /// Returns whether an Application is deployed with the permissions of the user who wrote it.
@@ -82,6 +110,16 @@ impl Admission {
             mutating.extend(application::admission::mutating_webhooks(user, self.authenticates));
             validating.extend(application::admission::validating_webhooks(user));
         }
+        if self.confines() {
+            // The tenancy webhooks select all other writes in tenants.
+            let group = &application::api::kinds::APPLICATIONS.group;
+            validating.push(tenancy::admission::webhooks::in_tenants(
+                "application-statuses",
+                group,
+                &["*/status"],
+                user,
+            ));
+        }
         (mutating, validating)
     }
 
@@ -104,7 +142,10 @@ impl Admission {
         if is_definition || is_application(request) {
             Box::pin(wait_until(|| self.is_ready())).await;
         }
-        let changed = self.families.tenancy && self.tenancy.mutate_request(request, object).await?;
+        let mut changed = self.families.tenancy && self.tenancy.mutate_request(request, object).await?;
+        if self.confines() && confinement::concerns(request, object) {
+            changed |= confinement::mutate(request, object, author(&self.tenancy, request).await?)?;
+        }
         if is_definition {
             return Ok(Box::pin(definitions::mutate(self.client()?, request, object)).await? || changed);
         }
@@ -124,6 +165,12 @@ impl Admission {
     ) -> Result<(), String> {
         if self.families.tenancy {
             self.tenancy.validate_request(request, object, context).await?;
+        }
+        if let Some(object) = object.filter(|object| self.confines() && confinement::concerns(request, object)) {
+            confinement::validate(request, object, author(&self.tenancy, request).await?)?;
+            if is_application(request) {
+                context.warnings.extend(confinement::ignored_identity(object, self.authenticates));
+            }
         }
         if let Some(object) = object.filter(|_| self.families.applications) {
             if definitions::is_definition(request) {

@@ -5,6 +5,7 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use client::Resource;
 use object::{Map, Value, map};
 use tenancy::api::GROUP;
+use tenancy::internal::{SCOPE_DIGEST, scope_digest};
 
 /// MutatingWebhookConfigurations.
 pub const MUTATING: Resource = known("mutatingwebhookconfigurations", "MutatingWebhookConfiguration");
@@ -16,6 +17,9 @@ pub const NAME: &str = "stanchion-manager";
 pub const MUTATE_PATH: &str = "/mutate";
 /// Where verdicts are asked for.
 pub const VALIDATE_PATH: &str = "/validate";
+
+/// Tells the Admissions Enforcer of AKS not to exempt namespaces from the webhooks.
+const ENFORCER_DISABLED: &str = "admissions.enforcer/disabled";
 
 const fn known(plural: &'static str, kind: &'static str) -> Resource {
     Resource::known("admissionregistration.k8s.io", "v1", plural, kind, false)
@@ -86,14 +90,19 @@ pub(crate) fn configurations(
 }
 
 fn configuration(resource: &Resource, webhooks: Vec<Value>) -> Value {
-    map! {
-        "apiVersion" => resource.api_version(), "kind" => &*resource.kind,
-        "metadata" => map! { "name" => NAME }, "webhooks" => webhooks,
-    }
-    .into()
+    let mut configuration = Value::from(map! {
+        "apiVersion" => resource.api_version(), "kind" => &*resource.kind, "webhooks" => webhooks,
+    });
+    let metadata = map! {
+        "name" => NAME,
+        "labels" => map! { ENFORCER_DISABLED => "true" },
+        "annotations" => map! { ENFORCER_DISABLED => "true", SCOPE_DIGEST => scope_digest(&configuration) },
+    };
+    configuration.set_at(&["metadata"], metadata.into());
+    configuration
 }
 
-/// What a registration has that is not as it should be; nothing if there is no such thing.
+/// Returns whether a live configuration has the wanted webhooks and metadata, and no further selector or condition.
 pub fn is_as_wanted(live: &Value, wanted: &Value) -> bool {
     fn within(live: &Value, wanted: &Value) -> bool {
         match (live, wanted) {
@@ -109,6 +118,11 @@ pub fn is_as_wanted(live: &Value, wanted: &Value) -> bool {
     }
     let none = Value::Array(Vec::new());
     within(live.get("webhooks").unwrap_or(&none), wanted.get("webhooks").unwrap_or(&none))
+        && scope_digest(live) == scope_digest(wanted)
+        && ["labels", "annotations"].iter().all(|field| {
+            let [live, wanted] = [live, wanted].map(|configuration| configuration.at(&["metadata", field]));
+            wanted.is_none_or(|wanted| live.is_some_and(|live| within(live, wanted)))
+        })
 }
 
 #[cfg(test)]
@@ -154,5 +168,9 @@ mod tests {
         assert!(is_as_wanted(&live, &wanted));
         let [(_, other), _] = registrations(&Endpoint::Url("https://here".to_owned()), "OTHER", "me", false);
         assert!(!is_as_wanted(&live, &other));
+        if let Some(first) = live.get_mut("webhooks").and_then(Value::as_array_mut).and_then(|w| w.first_mut()) {
+            first.set_at(&["namespaceSelector", "matchLabels", "a"], "b".into());
+        }
+        assert!(!is_as_wanted(&live, &wanted));
     }
 }

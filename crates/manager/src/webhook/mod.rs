@@ -70,6 +70,10 @@ impl Webhooks {
     ) -> Result<Self, Error> {
         let (address, served) = (config.listen, Arc::new(ServingCertificate::default()));
         let clients = config.clients.clone();
+        admission.reserve(&config.secret.namespace);
+        if let Endpoint::Service { namespace, .. } = &config.endpoint {
+            admission.reserve(namespace);
+        }
         admission.set_webhook_problem(Some("the webhooks are not registered yet".to_owned()));
         let registrar = Arc::new(Registrar::new(client, config, admission.clone(), served.clone()));
         registrar.certificate().await?;

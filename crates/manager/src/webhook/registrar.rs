@@ -11,7 +11,7 @@ use client::{Cache, Client, DeleteParams, Patch, PatchParams, Resource};
 use object::{Value, map};
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tenancy::api::MANAGER;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
@@ -93,7 +93,9 @@ impl Registrar {
         Ok(Some(Value::Array(vec![reference.into()])))
     }
 
-    async fn configure(&self, bundle: &Bundle, user: &str) -> Result<(), client::Error> {
+    /// Returns whether a configuration had to be written.
+    async fn configure(&self, bundle: &Bundle, user: &str) -> Result<bool, client::Error> {
+        let mut is_written = false;
         let owners = self.owner_references().await?;
         for (resource, mut wanted) in configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission)
         {
@@ -110,10 +112,15 @@ impl Registrar {
             if live.is_some_and(|live| is_as_wanted(&live, &wanted) && live.at(&OWNERS) == owners.as_ref()) {
                 continue;
             }
-            let apply = Patch::Apply { object: wanted, manager: MANAGER.to_owned(), force: true };
-            api.patch("", NAME, &apply, &PatchParams::default()).await?;
+            is_written = true;
+            let apply = Patch::Apply { object: wanted.clone(), manager: MANAGER.to_owned(), force: true };
+            if !is_as_wanted(&api.patch("", NAME, &apply, &PatchParams::default()).await?, &wanted) {
+                // Applying does not remove the selectors and conditions of other field managers.
+                let params = PatchParams { field_manager: MANAGER.to_owned(), ..PatchParams::default() };
+                api.patch("", NAME, &Patch::Merge(wanted), &params).await?;
+            }
         }
-        Ok(())
+        Ok(is_written)
     }
 
     /// Reconciles periodically, and whenever the Secret or a webhook configuration changes.
@@ -141,11 +148,20 @@ impl Registrar {
                 cache
             })
             .collect();
-        let mut is_registered = false;
+        let (mut is_registered, mut backoff) = (false, Backoff::default());
         loop {
-            let outcome =
-                async { self.configure(&self.certificate().await?, &user).await.map_err(Error::Configuration) }.await;
-            let wait = if outcome.is_ok() { RESYNC } else { RETRY };
+            let outcome = async {
+                let bundle = self.certificate().await?;
+                if let Some(wait) = backoff.remaining() {
+                    return Ok(wait);
+                }
+                if self.configure(&bundle, &user).await.map_err(Error::Configuration)? {
+                    backoff.note_write();
+                }
+                Ok::<_, Error>(RESYNC)
+            };
+            let outcome = outcome.await;
+            let wait = outcome.as_ref().copied().unwrap_or(RETRY);
             if let Err(error) = &outcome
                 && client::failures::should_warn("webhooks", NAME)
             {
@@ -156,6 +172,26 @@ impl Registrar {
             self.admission.set_webhook_problem(outcome.err().filter(|_| !is_registered).map(|error| error.to_string()));
             let _ = tokio::time::timeout(wait, changed.notified()).await;
         }
+    }
+}
+
+/// Spaces out the writes of the configurations while another writer keeps reverting them.
+#[derive(Default)]
+struct Backoff {
+    /// The number of writes in close succession, and the time of the last.
+    writes: Option<(u32, Instant)>,
+}
+
+impl Backoff {
+    fn note_write(&mut self) {
+        let recent = self.writes.filter(|(_, last)| last.elapsed() < 2 * RESYNC).map_or(0, |(count, _)| count);
+        self.writes = Some((recent.saturating_add(1), Instant::now()));
+    }
+
+    /// Returns the time until the next write. It doubles from one second after the second write.
+    fn remaining(&self) -> Option<Duration> {
+        let (count, last) = self.writes?;
+        Duration::from_secs(2_u64.saturating_pow(count.checked_sub(2)?)).min(RESYNC).checked_sub(last.elapsed())
     }
 }
 

@@ -44,6 +44,11 @@ pub struct Args {
 }
 
 impl Args {
+    /// Returns the namespace of the Lease, unless leader election is disabled.
+    pub fn namespace(&self) -> Option<&str> {
+        self.leader_elect.then_some(&self.leader_elect_resource_namespace)
+    }
+
     /// Runs the controllers until `stop`, from when this manager leads. A manager that lost its lease ends with an error:
     /// started anew it stands again.
     pub async fn lead(

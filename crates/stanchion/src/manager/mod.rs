@@ -2,7 +2,9 @@
 
 mod applications;
 mod election;
+mod prune;
 mod rate_limit;
+mod restrictions;
 mod webhooks;
 
 use crate::cluster::{ClusterArgs, Failure};
@@ -119,6 +121,7 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
         .applications
         .admission()
         .with_families(Families { tenancy: enabled(Family::Tenancy), applications: enabled(Family::Applications) });
+    args.election.namespace().into_iter().for_each(|namespace| admission.reserve(namespace));
     let metrics = manager::Metrics::default();
     let _probes = match args.metrics_listen {
         Some(address) => Some(probes::serve(address, metrics.clone(), admission.clone()).await?),

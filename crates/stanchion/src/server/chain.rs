@@ -14,12 +14,13 @@ pub(super) fn chain(
     plugins: Plugins,
     features: &features::Features,
     managed: Option<::manager::Admission>,
+    unmanaged: &manager::Unmanaged,
     webhooks: &Arc<WebhookClient>,
 ) -> Chain {
-    let mut chain = Chain::new();
-    if let Some(managed) = managed {
-        chain = chain.with(manager::Managed(managed));
-    }
+    let mut chain = match &managed {
+        Some(managed) => Chain::new().with(manager::Managed(managed.clone(), apiserver::admission::Phase::Mutate)),
+        None => Chain::new().with(unmanaged.clone()),
+    };
     if plugins.has(Plugin::NodeRestriction) {
         chain = chain.with(NodeRestriction);
     }
@@ -35,6 +36,10 @@ pub(super) fn chain(
     }
     if plugins.has(Plugin::AlwaysDeny) {
         chain = chain.with(DenyAll);
+    }
+    // The manager reserves quota, so it validates only writes that every other step has admitted.
+    if let Some(managed) = managed {
+        chain = chain.with(manager::Managed(managed, apiserver::admission::Phase::Validate));
     }
     chain
 }

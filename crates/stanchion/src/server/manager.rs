@@ -4,7 +4,7 @@ use ::controllers::InProcess;
 use ::manager::Manager;
 use ::manager::application;
 use apiserver::Server;
-use apiserver::admission::{Admission, Attributes, Step};
+use apiserver::admission::{Admission, Attributes, Phase, Step};
 use apiserver::answer::Failure;
 use apiserver::auth::UserInfo;
 use apiserver::catalogue::Resource;
@@ -15,8 +15,41 @@ use std::sync::Arc;
 /// The user as whom the controllers work.
 const USER: &str = "system:serviceaccount:capsule-system:capsule";
 
-/// What the manager has to say of a write.
-pub(super) struct Managed(pub manager::Admission);
+/// One phase of the manager's admission.
+pub(super) struct Managed(pub manager::Admission, pub Phase);
+
+/// The admission step of a server without `--manager`. It rejects the writes of tenants that nothing else checks.
+#[derive(Clone, Default)]
+pub(super) struct Unmanaged(Arc<tenancy::internal::Unmanaged>);
+
+impl Unmanaged {
+    /// Activates the step if the stored data need it.
+    pub(super) async fn open(&self, server: &Arc<Server>) {
+        self.0.open(Client::new(Arc::new(InProcess::controller_manager(server.clone())))).await;
+    }
+}
+
+impl Admission for Unmanaged {
+    fn validate<'a>(
+        &'a self,
+        _: &'a Server,
+        attributes: Attributes<'a>,
+        object: Option<&'a Value>,
+        _: &'a mut Vec<String>,
+    ) -> Step<'a, ()> {
+        Box::pin(async move {
+            self.0.validate(&request(&attributes), object).await.map_err(|why| refused(&attributes, &why))
+        })
+    }
+
+    fn concerns(&self, _: &Resource) -> bool {
+        self.0.is_active()
+    }
+
+    fn mutates(&self, _: &Resource) -> bool {
+        false
+    }
+}
 
 /// Writes the definitions of the kinds, so that they are served when the server says that it is ready.
 pub(super) async fn install(server: &Arc<Server>) {
@@ -92,7 +125,7 @@ impl Admission for Managed {
         _: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
         Box::pin(async move {
-            let Some(object) = object else { return Ok(false) };
+            let Some(object) = object.filter(|_| self.1 == Phase::Mutate) else { return Ok(false) };
             self.0.mutate_request(&request(&attributes), object).await.map_err(|why| refused(&attributes, &why))
         })
     }
@@ -105,6 +138,9 @@ impl Admission for Managed {
         warnings: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
         Box::pin(async move {
+            if self.1 != Phase::Validate {
+                return Ok(());
+            }
             let mut context = manager::admission::Context { dry_run: attributes.dry_run, warnings };
             self.0
                 .validate_request(&request(&attributes), object, &mut context)
@@ -120,6 +156,7 @@ impl Admission for Managed {
 
     fn mutates(&self, resource: &Resource) -> bool {
         // Namespaces go to tenants, and what is in them is labelled.
-        resource.group == ::manager::kinds::GROUP || resource.namespaced || resource.plural == "namespaces"
+        self.1 == Phase::Mutate
+            && (resource.group == ::manager::kinds::GROUP || resource.namespaced || resource.plural == "namespaces")
     }
 }

@@ -255,7 +255,9 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?;
     let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
-    let admission = chain::chain(&args, plugins, &features, args.manager.then(|| managed.clone()), &webhooks);
+    let unmanaged = manager::Unmanaged::default();
+    let admission =
+        chain::chain(&args, plugins, &features, args.manager.then(|| managed.clone()), &unmanaged, &webhooks);
     let audit = args.audit.open(&webhooks)?;
     let queues = measured.queues().clone();
     let options = apiserver::Options {
@@ -279,6 +281,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let settings = Settings { queues, ..settings(&args, &pki)? };
     if args.manager {
         manager::install(&server).await;
+    } else {
+        unmanaged.open(&server).await;
     }
     let managed = args.manager.then(|| {
         let applications = args.applications.options();

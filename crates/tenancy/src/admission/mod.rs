@@ -7,6 +7,7 @@
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
 mod autoscaling;
+pub(crate) mod boundary;
 mod generated;
 mod namespaces;
 mod nodes;
@@ -15,6 +16,7 @@ mod protection;
 mod quota;
 mod rules;
 mod specs;
+pub(crate) mod unmanaged;
 pub mod webhooks;
 
 pub(crate) use protection::{BY_PENDING, BY_PROTECTED, pending, protected, reduce};
@@ -26,8 +28,10 @@ use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use client::{Cache, Resource};
 use object::Value;
+use parking_lot::Mutex;
 use protection::is_part_of_the_cluster;
 use runtime::admission::{Request, STARTING, wait_until};
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 /// The attributes of a request beyond [`Request`], and the warnings for its response.
@@ -43,6 +47,7 @@ pub struct Context<'a> {
 #[derive(Clone, Default)]
 pub struct Admission {
     shared: Arc<OnceLock<Arc<Shared>>>,
+    reserved: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl std::fmt::Debug for Admission {
@@ -55,6 +60,12 @@ impl Admission {
     /// Returns whether the caches have synced.
     pub fn is_ready(&self) -> bool {
         self.shared.get().is_some()
+    }
+
+    /// Keeps a namespace whose content the manager trusts out of all tenants.
+    #[doc(hidden)]
+    pub fn reserve(&self, namespace: &str) {
+        self.reserved.lock().insert(namespace.to_owned());
     }
 
     /// Connects admission to the synced caches. Only the first call has an effect.
@@ -153,7 +164,7 @@ impl Admission {
         generated::validate(shared, request, object)?;
         rules::cordoning::validate(shared, request)?;
         match (request.group, request.resource, object) {
-            ("", "namespaces", _) => namespaces::validate(shared, request, object),
+            ("", "namespaces", _) => namespaces::validate(shared, &self.reserved, request, object),
             ("", "nodes", Some(node)) => nodes::validate(shared, request, node),
             _ if is(request, &PERMITS) && !request.subresource.is_empty() => Ok(()),
             (_, _, Some(permit)) if is(request, &PERMITS) => permits::validate(shared, request, permit),

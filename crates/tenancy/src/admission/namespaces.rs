@@ -5,7 +5,7 @@
 use super::protection::is_part_of_the_cluster;
 use crate::api::labels::TENANT_LABELS;
 use crate::api::matching::regex;
-use crate::api::subject::is_superuser;
+use crate::api::subject::{Subject, is_superuser, split_account};
 use crate::api::{GROUP, TENANTS};
 use crate::generated::reference;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
@@ -14,8 +14,10 @@ use crate::tenant::owners::{is_owner, is_tenant_user};
 use crate::tenant::provisioner::{PROBE, PROBE_REJECTED};
 use kinds::read::Read;
 use object::Value;
+use parking_lot::Mutex;
 use runtime::admission::Request;
 use runtime::status::is_deleted;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const NO_TENANT: &str = "You do not have any Tenant assigned: please, reach out to the system administrators";
@@ -62,9 +64,17 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
 }
 
 /// Checks a write to a namespace or to one of its subresources.
-pub(super) fn validate(shared: &Shared, request: &Request<'_>, namespace: Option<&Value>) -> Result<(), String> {
+pub(super) fn validate(
+    shared: &Shared,
+    registered: &Mutex<BTreeSet<String>>,
+    request: &Request<'_>,
+    namespace: Option<&Value>,
+) -> Result<(), String> {
     if request.operation == "CREATE" && request.name == PROBE {
         return Err(PROBE_REJECTED.to_owned());
+    }
+    if !is_superuser(request) || shared.is_controller(request.user) {
+        check_reserved(shared, registered, request.old, namespace)?;
     }
     if is_exempt(shared, request) || is_superuser(request) {
         return Ok(());
@@ -171,12 +181,39 @@ fn check_join(namespace: &Value, tenant: Option<&Value>) -> Result<(), String> {
     }
 }
 
+/// Returns the `registered` namespaces, and those that tenancy itself trusts.
+pub(super) fn reserved(shared: &Shared, registered: &Mutex<BTreeSet<String>>) -> BTreeSet<String> {
+    let configuration = shared.configuration();
+    let administrators: Vec<Subject> = configuration.spec().list("administrators").iter().map(Subject::read).collect();
+    let own = [
+        // It holds the manager's ServiceAccount and the quota ledgers.
+        crate::quota::ledger::namespace(shared),
+        // Admission exempts its ServiceAccounts.
+        "kube-system",
+        configuration.spec().sub("impersonation").text("globalDefaultServiceAccountNamespace"),
+    ];
+    let accounts = administrators.iter().filter_map(|subject| split_account(&subject.name));
+    let mut reserved = registered.lock().clone();
+    reserved.extend(own.into_iter().chain(accounts.map(|(namespace, _)| namespace)).map(str::to_owned));
+    reserved
+}
+
+/// Rejects a write by which a reserved namespace would join a tenant.
+fn check_reserved(
+    shared: &Shared,
+    registered: &Mutex<BTreeSet<String>>,
+    old: Option<&Value>,
+    new: Option<&Value>,
+) -> Result<(), String> {
+    let joins = |new: &&Value| tenant_label(new).is_some() && tenant_label(new) != old.and_then(tenant_label);
+    match new.filter(joins).map(Value::name).filter(|name| reserved(shared, registered).contains(*name)) {
+        Some(name) => Err(format!("namespace {name} is reserved for the manager")),
+        None => Ok(()),
+    }
+}
+
 fn check_name(shared: &Shared, tenant: &Value, name: &str) -> Result<(), String> {
     let configuration = shared.configuration();
-    // ServiceAccounts of this namespace include the manager's identity, and it holds the quota ledgers.
-    if name == crate::quota::ledger::namespace(shared) {
-        return Err(format!("namespace {name} is reserved for the manager"));
-    }
     let protected = configuration.spec().text("protectedNamespaceRegex");
     if !protected.is_empty() && regex(protected)?.is_match(name) {
         return Err(format!(

@@ -88,11 +88,18 @@ pub fn validating(user: &str) -> Vec<Value> {
         Hook::new("hostnames", "networking.k8s.io", &["ingresses"], &["DELETE"])
             .in_namespaces(TENANT_LABEL)
             .fail_open(),
+        Hook::new("unenforced", GROUP, &crate::api::unenforced::RESOURCES, WRITES).for_users(user).fail_open(),
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
     ];
     // Validation reserves quota and records events.
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
+}
+
+/// Returns a webhook for users' writes to some resources in tenant namespaces.
+#[doc(hidden)]
+pub fn in_tenants(name: &str, group: &str, resources: &[&str], user: &str) -> Value {
+    Hook::new(name, group, resources, WRITES).for_users(user).in_namespaces(TENANT_LABEL).0
 }
 
 /// Returns a webhook for the objects that tenant rules apply to.

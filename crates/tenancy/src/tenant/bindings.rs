@@ -1,5 +1,6 @@
 //! The RoleBindings in a tenant's namespaces. They have the same names as Capsule's, so a migration recreates none.
 
+use super::identity;
 use super::owners::{Owners, Promotions};
 use crate::api::TENANTS;
 use crate::api::labels::{METADATA, ROLE_BINDING, TENANT_LABELS};
@@ -7,12 +8,14 @@ use crate::api::matching::selects;
 use crate::api::subject::{RBAC, Subject};
 use crate::generated::Generated;
 use crate::index::TENANT_LABEL;
+use crate::shared::Shared;
 use kinds::read::Read;
 use object::{Value, map};
 use std::collections::BTreeMap;
 
 /// Returns the RoleBindings of one namespace.
 pub fn desired(
+    shared: &Shared,
     generated: &Generated,
     tenant: &Value,
     namespace: &Value,
@@ -51,6 +54,10 @@ pub fn desired(
             roles.iter().for_each(|role| add(role, &[account.to_rbac()], &Value::Null));
         }
     }
+    if identity::is_requested(tenant) {
+        let user = [Subject::new("User", &identity::user(tenant.name())).to_rbac()];
+        identity::roles(shared, tenant, namespace).iter().for_each(|role| add(role, &user, &Value::Null));
+    }
     let prefix = format!("capsule-{}-", tenant.name());
     for live in generated.cache.in_namespace(namespace.name()).iter().filter(|live| live.name().starts_with(&prefix)) {
         let is_equivalent =
@@ -81,10 +88,12 @@ fn hash(role: &str, subjects: &[Value]) -> String {
         .into_iter()
         .chain(fields)
         .flat_map(|text| (text.len() as u64).to_le_bytes().into_iter().chain(text.bytes()));
-    format!(
-        "{:x}",
-        bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
-    )
+    format!("{:x}", fnv(bytes))
+}
+
+/// Computes the 64-bit FNV-1a hash.
+pub(super) fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
+    bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 fn with_defaults(subject: &Value) -> Value {

@@ -19,7 +19,8 @@ use std::time::Duration;
 
 const NETWORK_POLICIES: Resource = Resource::known("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", true);
 const NO_ADMISSION: &str = "restrictions are not enforced and owners cannot create namespaces, because the API server \
-    does not call the manager; start it with --webhook-service or --webhook-url";
+    does not call the manager for every request; start it with --webhook-service or --webhook-url, and let nothing else \
+    edit its webhook configurations";
 
 pub(crate) struct Tenants {
     shared: Arc<Shared>,
@@ -63,7 +64,7 @@ impl Reconciler for Tenants {
         }
         let desired: Vec<Value> = namespaces
             .iter()
-            .flat_map(|n| bindings::desired(&self.bindings, &tenant, n, &owners, &promotions))
+            .flat_map(|n| bindings::desired(shared, &self.bindings, &tenant, n, &owners, &promotions))
             .collect();
         if is_deleted(&tenant) {
             errors.extend(self.bindings.prune(key, &desired.iter().map(client::cache::key).collect()).await);

@@ -3,7 +3,9 @@
 mod bindings;
 pub(crate) mod controller;
 pub(crate) mod fairness;
+pub(crate) mod identity;
 pub(crate) mod metadata;
+pub(crate) mod narrowing;
 pub(crate) mod owners;
 pub(crate) mod provisioner;
 pub mod roles;

@@ -1,5 +1,6 @@
 //! The owners of a tenant, and the users to whom tenancy applies. Both are computed from caches, never from a status.
 
+use super::identity;
 use crate::api::configuration::{DELETER, strings_or};
 use crate::api::labels;
 use crate::api::matching::selects;
@@ -45,6 +46,17 @@ pub fn owners(shared: &Shared, tenant: &Value) -> Owners {
     owners
 }
 
+/// Returns `spec.owners` merged with the TenantOwners.
+pub fn declared(shared: &Shared, tenant: &Value) -> Owners {
+    let matched = shared.tenant_owners.list();
+    let matched = matched.iter().filter(|owner| is_matched(tenant, owner)).map(|owner| owner.sub("spec"));
+    let mut owners = Owners::new();
+    for owner in tenant.sub("spec").list("owners").iter().chain(matched) {
+        owners.entry(Subject::read(owner)).or_default().extend(cluster_roles(owner).into_iter().map(str::to_owned));
+    }
+    owners
+}
+
 /// Returns `status.owners`.
 pub fn to_status(owners: &Owners) -> Vec<Value> {
     let entry = |(subject, roles): (&Subject, &Vec<String>)| {
@@ -58,6 +70,7 @@ pub fn to_status(owners: &Owners) -> Vec<Value> {
 /// Returns whether the user owns a tenant other than as an administrator.
 pub fn is_owner(shared: &Shared, tenant: &Value, request: &Request<'_>) -> bool {
     any_includes(tenant.sub("spec").list("owners"), request)
+        || request.user.strip_prefix(identity::PREFIX) == Some(tenant.name())
         || tenant_owners_of(shared, request).iter().any(|owner| is_matched(tenant, owner))
         || split_account(request.user).is_some()
             && promoted_owners(shared, tenant).iter().any(|account| account.includes(request))
@@ -79,6 +92,7 @@ pub fn is_tenant_user(shared: &Shared, request: &Request<'_>) -> bool {
     let includes = |subject: Subject| subject.includes(request) && !(is_ignored && subject.kind == "Group");
     let is_bound = |binding: &Arc<Value>| binding.list("subjects").iter().map(Subject::read).any(includes);
     split_account(request.user).is_some_and(|(namespace, _)| shared.tenancy.tenant_of(namespace).is_some())
+        || request.user.starts_with(identity::PREFIX)
         || configuration.users().into_iter().any(includes)
         || tenant_owners_of(shared, request)
             .iter()

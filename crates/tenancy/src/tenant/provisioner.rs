@@ -1,8 +1,9 @@
 //! Grants tenant users the permission to create and patch namespaces, but only while admission narrows it.
 //!
 //! RBAC cannot limit that permission to a tenant. The controller therefore sends a dry-run request that admission always
-//! rejects, and binds the role only if it was rejected.
+//! rejects, and binds the role only if it was rejected and nobody has narrowed the webhook configurations.
 
+use super::narrowing::{Hold, is_narrowed};
 use super::{owners, roles};
 use crate::api::MANAGER;
 use crate::api::subject::{RBAC, Subject};
@@ -13,6 +14,7 @@ use client::{Cache, DeleteParams, Error, Patch, PatchParams, Queue, Resource, Wr
 use keeper::tracking::CREATED_BY;
 use kinds::read::Read;
 use object::{Value, map};
+use parking_lot::Mutex;
 use runtime::runner::Reconciler;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,14 +24,14 @@ use std::time::{Duration, Instant};
 pub const PROBE: &str = "stanchion-admission-probe";
 /// The message that rejects the probe.
 pub const PROBE_REJECTED: &str = "this name is reserved for the check that tenant admission is active";
-const WEBHOOKS: Resource = Resource::known(
-    "admissionregistration.k8s.io",
-    "v1",
-    "validatingwebhookconfigurations",
-    "ValidatingWebhookConfiguration",
-    false,
-);
-const WEBHOOKS_NAME: &str = "stanchion-manager";
+const REGISTRATION: &str = "admissionregistration.k8s.io";
+const MUTATING_WEBHOOKS: Resource =
+    Resource::known(REGISTRATION, "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", false);
+/// ValidatingWebhookConfigurations.
+pub const VALIDATING_WEBHOOKS: Resource =
+    Resource::known(REGISTRATION, "v1", "validatingwebhookconfigurations", "ValidatingWebhookConfiguration", false);
+/// The name of the manager's two webhook configurations.
+pub const WEBHOOKS_NAME: &str = "stanchion-manager";
 /// How long a starting manager may take to register its webhooks before Tenants report them as missing.
 const GRACE: Duration = Duration::from_secs(5);
 const KEY: &str = "provisioner";
@@ -38,6 +40,8 @@ const KEY: &str = "provisioner";
 pub struct Provisioner {
     shared: Arc<Shared>,
     webhooks: Arc<Cache>,
+    mutating_webhooks: Arc<Cache>,
+    hold: Arc<Mutex<Hold>>,
     tenants: Queue,
     started: Instant,
 }
@@ -45,12 +49,28 @@ pub struct Provisioner {
 impl Provisioner {
     /// Creates the controller and connects it to `queue`. `tenants` is the queue of the Tenant controller.
     pub fn new(shared: Arc<Shared>, queue: &Queue, tenants: Queue) -> Self {
-        let selection = Selection {
-            field_selector: format!("metadata.name={WEBHOOKS_NAME}"),
-            metadata_only: true,
-            ..Selection::default()
-        };
-        let webhooks = Cache::open(shared.client.api(&WEBHOOKS), selection);
+        let hold: Arc<Mutex<Hold>> = Arc::default();
+        let [webhooks, mutating_webhooks] = [VALIDATING_WEBHOOKS, MUTATING_WEBHOOKS].map(|resource| {
+            let selection = Selection { field_selector: format!("metadata.name={WEBHOOKS_NAME}"), ..Selection::default() };
+            let cache = Cache::open(shared.client.api(&resource), selection);
+            let (queue, hold) = (queue.clone(), hold.clone());
+            cache.subscribe(move |change| {
+                match [&change.old, &change.new].map(|it| it.as_deref().is_some_and(is_narrowed)) {
+                    [false, true] => {
+                        tracing::warn!(
+                            "another writer has changed {} {WEBHOOKS_NAME}; tenant owners cannot write namespaces until it stays restored",
+                            resource.kind
+                        );
+                        queue.add(KEY.to_owned());
+                    }
+                    [true, false] => hold.lock().start(Instant::now()),
+                    _ => {}
+                }
+                // API servers take a moment to load a webhook configuration.
+                queue.after(KEY.to_owned(), Duration::from_millis(100));
+            });
+            cache
+        });
         for cache in [&shared.configurations, &shared.tenant_owners, &shared.promoted_owners] {
             let queue = queue.clone();
             cache.subscribe(move |change| {
@@ -59,9 +79,6 @@ impl Provisioner {
                 }
             });
         }
-        let own = queue.clone();
-        // API servers take a moment to load a webhook configuration.
-        webhooks.subscribe(move |_| own.after(KEY.to_owned(), Duration::from_millis(100)));
         let own = queue.clone();
         shared.cluster_role_bindings.subscribe(move |change| {
             if change.old.as_ref().is_some_and(|old| old.label(CREATED_BY) == Some(roles::CREATOR)) {
@@ -75,7 +92,13 @@ impl Provisioner {
             }
         });
         queue.add(KEY.to_owned());
-        Provisioner { shared, webhooks, tenants, started: Instant::now() }
+        Provisioner { shared, webhooks, mutating_webhooks, hold, tenants, started: Instant::now() }
+    }
+
+    /// Returns whether some requests may bypass the webhooks, even if the probe does not.
+    fn is_narrowed(&self) -> bool {
+        let mut configurations = self.webhooks.list().into_iter().chain(self.mutating_webhooks.list());
+        configurations.any(|configuration| is_narrowed(&configuration)) || self.hold.lock().is_on(Instant::now())
     }
 
     async fn is_admission_active(&self) -> Result<bool, Error> {
@@ -110,12 +133,15 @@ impl Provisioner {
             .collect()
     }
 
-    async fn bind(&self, name: &str, subjects: Vec<Value>) -> Result<(), Error> {
+    async fn bind(&self, name: &str, is_active: bool) -> Result<(), Error> {
+        let subjects = if is_active { self.subjects() } else { Vec::new() };
         let api = self.shared.client.api(&CLUSTER_ROLE_BINDINGS);
         let mut metadata = map! { "name" => name, "labels" => map! { CREATED_BY => roles::CREATOR } };
         if let Some(webhooks) = self.webhooks.get("", WEBHOOKS_NAME) {
             // Uninstalling the webhooks then revokes the permission, even if no manager runs.
-            metadata.insert("ownerReferences", vec![crate::generated::reference(&WEBHOOKS, &webhooks)]);
+            metadata.insert("ownerReferences", vec![crate::generated::reference(&VALIDATING_WEBHOOKS, &webhooks)]);
+        } else if is_active {
+            metadata.insert("annotations", map! { roles::IN_PROCESS => "true" });
         }
         let binding = map! {
             "apiVersion" => CLUSTER_ROLE_BINDINGS.api_version(), "kind" => "ClusterRoleBinding", "metadata" => metadata,
@@ -126,6 +152,7 @@ impl Provisioner {
         let is_current = live.is_some_and(|live| {
             live.list("subjects") == binding.list("subjects")
                 && live.label(CREATED_BY) == Some(roles::CREATOR)
+                && live.annotation(roles::IN_PROCESS) == binding.annotation(roles::IN_PROCESS)
                 && live.sub("metadata").list("ownerReferences") == binding.sub("metadata").list("ownerReferences")
         });
         if !is_current {
@@ -145,7 +172,9 @@ impl Reconciler for Provisioner {
     const NAME: &'static str = "rbac";
 
     async fn sync(&self, _: &str) -> Result<Option<Duration>, Error> {
-        let probed = self.is_admission_active().await;
+        self.webhooks.synced().await;
+        self.mutating_webhooks.synced().await;
+        let probed = if self.is_narrowed() { Ok(false) } else { self.is_admission_active().await };
         let is_registered = !self.webhooks.is_empty();
         let is_active = match &probed {
             Ok(is_active) => *is_active,
@@ -160,7 +189,7 @@ impl Reconciler for Provisioner {
         }
         let configuration = self.shared.configuration();
         let applied = roles::apply(&self.shared.client, &configuration).await;
-        self.bind(configuration.provisioner(), if is_active { self.subjects() } else { Vec::new() }).await?;
+        self.bind(configuration.provisioner(), is_active).await?;
         let is_expected = !is_active && (is_starting || is_registered);
         applied.map(|()| Some(Duration::from_secs(if is_expected { 1 } else { 60 })))
     }

@@ -10,6 +10,9 @@ use object::{Value, map};
 /// The value of the `created-by` label on the roles and the binding.
 pub(crate) const CREATOR: &str = "rbac-controller";
 
+/// The annotation of the provisioner binding while admission runs inside the API server. It outlasts a restart.
+pub(crate) const IN_PROCESS: &str = "tenancy.stanchion.dev/in-process";
+
 /// The API group, resource and verb of a permission that grants nothing. The provisioner role includes it, so that the API
 /// server recognizes tenant users without calling the manager.
 pub(crate) const MARKER_PERMISSION: [&str; 3] = ["stanchion.dev", "tenancy", "use"];
@@ -29,14 +32,21 @@ pub async fn grant(client: &Client) {
 pub async fn revoke(client: &Client) -> Result<(), Error> {
     let api = client.api(&CLUSTER_ROLE_BINDINGS);
     for mut binding in api.list("", &client::ListParams::default()).await?.items {
-        let is_ours =
-            binding.sub("metadata").list("managedFields").iter().any(|entry| entry.text("manager") == MANAGER);
-        // The binding of an external manager is owned by its webhook configuration.
-        if is_ours && !binding.sub("metadata").has("ownerReferences") && binding.remove_at(&["subjects"]).is_some() {
+        if relies_on_server(&binding) && binding.remove_at(&["subjects"]).is_some() {
+            binding.set_at(&["metadata", "annotations", IN_PROCESS], "true".into());
             api.update(&binding).await?;
         }
     }
     Ok(())
+}
+
+/// Returns whether a ClusterRoleBinding is the provisioner binding of an in-process manager. Release 0.2 did not annotate it.
+pub(crate) fn relies_on_server(binding: &Value) -> bool {
+    let metadata = binding.sub("metadata");
+    // The binding of an external manager is owned by its webhook configuration.
+    metadata.list("managedFields").iter().any(|entry| entry.text("manager") == MANAGER)
+        && !metadata.has("ownerReferences")
+        && (binding.has("subjects") || binding.annotation(IN_PROCESS).is_some())
 }
 
 /// Applies the ClusterRoles under their configured names.

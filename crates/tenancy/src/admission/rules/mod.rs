@@ -1,5 +1,6 @@
 //! The restrictions that a Tenant places on its namespaces and the objects in them.
 
+mod audience;
 mod classes;
 pub(super) mod collisions;
 pub(super) mod cordoning;
@@ -21,10 +22,9 @@ mod volumes;
 use super::protection::is_part_of_the_cluster;
 use super::{Context, is};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
-use crate::api::subject::{Subject, is_superuser};
+use crate::api::subject::is_superuser;
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::{Shared, rules};
-use crate::tenant::owners;
 use client::events::EventType;
 use client::resources::NAMESPACES;
 use kinds::read::Read;
@@ -76,7 +76,7 @@ pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut 
     let Some(scope) = Scope::of(shared, request, object)?.filter(|_| request.subresource.is_empty()) else {
         return Ok(false);
     };
-    let write = scope.write(shared, request);
+    let write = scope.write(shared, request, object);
     let changed = match (request.group, request.resource, request.old) {
         ("", "namespaces", _) => namespace_options::mutate(&write, object)?,
         ("", "pods", None) => resources::mutate(&write, object) | node_selector::mutate(&write, object),
@@ -96,7 +96,7 @@ pub(super) async fn validate(
     context: &mut Context<'_>,
 ) -> Result<(), String> {
     let Some(scope) = Scope::of(shared, request, object)? else { return Ok(()) };
-    let write = scope.write(shared, request);
+    let write = scope.write(shared, request, object);
     let result = check(&write, object, context.dry_run).await;
     let audits = write.audits.into_inner();
     if !context.dry_run {
@@ -167,18 +167,8 @@ impl Scope {
         Ok(Some(Scope { rules: shared.rules.get(&tenant, &namespace)?, tenant }))
     }
 
-    fn write<'a>(&'a self, shared: &'a Shared, request: &'a Request<'a>) -> Write<'a> {
-        let includes = |entry: &Value| match (entry.text("kind"), entry.text("name")) {
-            ("Custom", "CapsuleUser") => !shared.is_administrator(request) && owners::is_tenant_user(shared, request),
-            ("Custom", "Administrator") => shared.is_administrator(request),
-            ("Custom", "TenantOwner") => owners::is_owner(shared, &self.tenant, request),
-            ("Custom", "Controller") => shared.is_controller(request.user),
-            _ => Subject::read(entry).includes(request),
-        };
-        let rules = self
-            .rules
-            .iter()
-            .filter(|rule| rule.list("audience").is_empty() || rule.list("audience").iter().any(includes));
+    fn write<'a>(&'a self, shared: &'a Shared, request: &'a Request<'a>, object: &Value) -> Write<'a> {
+        let rules = self.rules.iter().filter(|rule| audience::includes(shared, &self.tenant, rule, request, object));
         let rules = rules.map(|rule| rule.sub("enforce")).collect();
         Write { shared, request, tenant: &self.tenant, spec: self.tenant.sub("spec"), rules, audits: Mutex::default() }
     }
@@ -200,6 +190,6 @@ fn is_exempt(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
 }
 
 /// Returns whether a request creates an event or an access review.
-fn is_ephemeral(request: &Request<'_>) -> bool {
+pub(super) fn is_ephemeral(request: &Request<'_>) -> bool {
     matches!((request.group, request.resource), ("" | "events.k8s.io", "events") | ("authorization.k8s.io", _))
 }
