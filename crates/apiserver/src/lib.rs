@@ -1,6 +1,6 @@
-//! The API server: requests in, answers out, and the controllers that run inside it.
+//! The Kubernetes API server and the controllers that run inside it.
 //!
-//! A [`Server`] answers requests on a [`store::Store`]. It opens no socket by itself: [`http`] brings connections to it,
+//! A [`Server`] handles requests against a [`store::Store`]. It opens no socket: [`http`] accepts connections for it, and
 //! tests call [`Server::handle`].
 //!
 //! ```
@@ -16,47 +16,22 @@
 //! # });
 //! ```
 //!
-//! One request goes one way: its path and options are read ([`request`]), its user is authorised ([`authorize`]), its
-//! resource is looked up ([`catalogue`]), then the handler of its verb runs, asking the kind's [`strategy`] where kinds
-//! differ. What is stored is the JSON that is served ([`registry`]).
+//! The crate has eight layers, and each imports only those after it: `server`, `filters`, `endpoints`, `rest`,
+//! [`admission`], [`registry`], [`auth`] and `api`. The other public modules re-export items of these layers.
 
 pub mod admission;
-mod aggregator;
-mod allocation;
-pub mod answer;
-pub mod audit;
+mod api;
 pub mod auth;
-pub mod authorize;
-mod builtin;
-pub mod catalogue;
-mod conditions;
-mod controllers;
-pub mod conversion;
-pub mod debug;
-mod definition;
-pub mod discovery;
-mod discovery_cache;
-mod dispatch;
-pub mod export;
-mod generated;
-mod handlers;
-pub mod health;
-pub mod http;
-pub mod limits;
-pub mod metrics;
-pub mod openapi;
-mod openid;
-pub mod ownership;
-pub mod rbac;
+mod endpoints;
+mod filters;
 pub mod registry;
-pub mod request;
+mod released;
+mod rest;
 mod server;
-pub mod settings;
-mod startup;
-pub mod strategy;
-pub mod table;
-pub mod webhooks;
 
-pub use generated::Clock;
-pub use server::{MoreMetrics, Options, Server};
-pub use startup::StartError;
+pub use api::generated::Clock;
+pub use released::{
+    answer, audit, authorize, catalogue, conversion, debug, discovery, export, health, http, limits, metrics, openapi,
+    ownership, rbac, request, settings, strategy, table, webhooks,
+};
+pub use server::{MoreMetrics, Options, Server, StartError};

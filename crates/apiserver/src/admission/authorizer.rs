@@ -1,7 +1,7 @@
 //! The variable `authorizer` of CEL: may somebody do something?
 
 use crate::auth::UserInfo;
-use crate::authorize::{Attributes, Authorizer, Decision};
+use crate::auth::authorize::{Attributes, Authorizer, Decision};
 use cel::interpret::{ExternalFunction, Functions};
 use cel::value::{Error, Opaque, Result, Value};
 use futures_util::FutureExt;
@@ -12,15 +12,15 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// Somebody, and the authoriser that is asked about them.
 #[derive(Clone)]
-pub(crate) struct Who {
+pub(crate) struct Requester {
     authorizer: Arc<dyn Authorizer>,
     user: Arc<UserInfo>,
 }
 
-impl Who {
+impl Requester {
     /// About a user.
     pub fn new(authorizer: Arc<dyn Authorizer>, user: Arc<UserInfo>) -> Self {
-        Who { authorizer, user }
+        Requester { authorizer, user }
     }
 
     fn ask(&self, attributes: Attributes<'_>) -> Answer {
@@ -45,7 +45,7 @@ impl Who {
 /// What is asked of a resource.
 #[derive(Clone)]
 pub(crate) struct Check {
-    who: Who,
+    requester: Requester,
     group: String,
     resource: String,
     subresource: String,
@@ -55,10 +55,10 @@ pub(crate) struct Check {
 
 impl Check {
     /// Of a resource.
-    pub fn new(who: Who, group: &str, resource: &str) -> Self {
+    pub fn new(requester: Requester, group: &str, resource: &str) -> Self {
         let empty = String::new;
         Check {
-            who,
+            requester,
             group: group.to_owned(),
             resource: resource.to_owned(),
             subresource: empty(),
@@ -76,8 +76,8 @@ impl Check {
     }
 
     fn ask(&self, verb: &str) -> Answer {
-        self.who.ask(Attributes {
-            user: &self.who.user,
+        self.requester.ask(Attributes {
+            user: &self.requester.user,
             verb,
             group: &self.group,
             version: "*",
@@ -91,10 +91,10 @@ impl Check {
 }
 
 #[derive(Clone)]
-struct Group(Who, String);
+struct Group(Requester, String);
 
 #[derive(Clone)]
-struct Path(Who, String);
+struct Path(Requester, String);
 
 #[derive(Clone)]
 struct Answer {
@@ -130,7 +130,7 @@ macro_rules! opaque {
 }
 
 opaque! {
-    Who: "kubernetes.authorization.Authorizer",
+    Requester: "kubernetes.authorization.Authorizer",
     Group: "kubernetes.authorization.GroupCheck",
     Path: "kubernetes.authorization.PathCheck",
     Check: "kubernetes.authorization.ResourceCheck",
@@ -153,12 +153,12 @@ impl ExternalFunction for Function {
 pub(super) fn functions() -> Functions {
     type Call = fn(&[Value<'_>]) -> Option<Value<'static>>;
     let table: [(&str, Call); 14] = [
-        ("path", |args| Some(Value::opaque(Path(on::<Who>(args)?, text(args, 1)?)))),
-        ("group", |args| Some(Value::opaque(Group(on::<Who>(args)?, text(args, 1)?)))),
+        ("path", |args| Some(Value::opaque(Path(on::<Requester>(args)?, text(args, 1)?)))),
+        ("group", |args| Some(Value::opaque(Group(on::<Requester>(args)?, text(args, 1)?)))),
         ("serviceAccount", |args| Some(Value::opaque(service_account(&on(args)?, &text(args, 1)?, &text(args, 2)?)))),
         ("resource", |args| {
-            let Group(who, group) = on::<Group>(args)?;
-            Some(Value::opaque(Check::new(who, &group, &text(args, 1)?)))
+            let Group(requester, group) = on::<Group>(args)?;
+            Some(Value::opaque(Check::new(requester, &group, &text(args, 1)?)))
         }),
         ("subresource", |args| Some(Value::opaque(Check { subresource: text(args, 1)?, ..on::<Check>(args)? }))),
         ("namespace", |args| Some(Value::opaque(Check { namespace: text(args, 1)?, ..on::<Check>(args)? }))),
@@ -193,9 +193,9 @@ fn ask(args: &[Value<'_>]) -> Option<Answer> {
     if let Some(check) = on::<Check>(args) {
         return Some(check.ask(&verb));
     }
-    let Path(who, path) = on::<Path>(args)?;
+    let Path(requester, path) = on::<Path>(args)?;
     let attributes = Attributes {
-        user: &who.user,
+        user: &requester.user,
         verb: &verb,
         group: "",
         version: "",
@@ -205,10 +205,10 @@ fn ask(args: &[Value<'_>]) -> Option<Answer> {
         namespace: "",
         path: &path,
     };
-    Some(who.ask(attributes))
+    Some(requester.ask(attributes))
 }
 
-fn service_account(who: &Who, namespace: &str, name: &str) -> Who {
+fn service_account(requester: &Requester, namespace: &str, name: &str) -> Requester {
     let user = UserInfo {
         name: format!("system:serviceaccount:{namespace}:{name}"),
         groups: vec![
@@ -218,5 +218,5 @@ fn service_account(who: &Who, namespace: &str, name: &str) -> Who {
         ],
         ..UserInfo::default()
     };
-    Who::new(who.authorizer.clone(), Arc::new(user))
+    Requester::new(requester.authorizer.clone(), Arc::new(user))
 }

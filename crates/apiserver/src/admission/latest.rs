@@ -1,6 +1,6 @@
 //! What is made of stored objects, and made anew when one of them changes while requests go on.
 
-use crate::answer::Outcome;
+use crate::api::response::Outcome;
 use arc_swap::{ArcSwap, Guard};
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ impl<T: Default> Default for Latest<T> {
 
 impl<T> Latest<T> {
     /// What was made last, for a short look.
-    pub fn look(&self) -> Guard<Arc<T>> {
+    pub fn peek(&self) -> Guard<Arc<T>> {
         self.held.load()
     }
 
@@ -30,7 +30,7 @@ impl<T> Latest<T> {
     }
 
     /// Makes it anew, of what was made before; that stays where this fails.
-    pub async fn renew(&self, make: impl AsyncFnOnce(&T) -> Outcome<T>) -> Outcome<()> {
+    pub async fn rebuild(&self, make: impl AsyncFnOnce(&T) -> Outcome<T>) -> Outcome<()> {
         let _making = self.making.lock().await;
         let made = make(&self.get()).await?;
         self.held.store(Arc::new(made));

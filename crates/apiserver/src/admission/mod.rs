@@ -1,9 +1,10 @@
-//! Who may change or refuse a write after it was authorised.
+//! Admission control: the built-in plugins, policies and webhooks that may change or reject an authorized write.
 
 pub(crate) mod authorizer;
 pub(crate) mod cel;
-mod chain;
+mod context;
 mod latest;
+mod loopback;
 pub mod webhooks;
 
 pub(crate) mod matching;
@@ -13,17 +14,21 @@ pub mod plugins;
 pub mod policies;
 mod rounds;
 
+// These released paths lie inside this module, but their items take a `Server`. Only the server layer may use them.
+pub use crate::released::admission::{Admission, AdmitAll, Chain};
+
+pub use crate::api::metrics::Phase;
 pub use cel::WrittenExpressions;
-pub use chain::Chain;
+pub(crate) use context::{Admit, Context, Dispatcher};
+pub(crate) use loopback::{Loopback, Pipeline};
 pub use nodes::NodeRestriction;
 pub use owners::OwnerReferences;
 pub use rounds::Rounds;
 
-use crate::Server;
-use crate::answer::{Failure, Outcome};
+use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
-use crate::catalogue::Resource;
 use crate::registry;
+use crate::registry::catalogue::Resource;
 use jiff::Timestamp;
 use object::{Status, Value};
 use plugins::{Plugin, Plugins};
@@ -58,89 +63,6 @@ pub struct Attributes<'a> {
 /// A future of an admission step.
 pub type Step<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
 
-/// What may be done with an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Phase {
-    /// It may be changed.
-    Mutate,
-    /// It may be refused.
-    Validate,
-}
-
-/// Webhooks and policies. Objects are as clients of the request's version see them. Each step gives warnings for the
-/// client.
-pub trait Admission: Send + Sync + 'static {
-    /// May change the object that is to be written (none for a delete); tells whether it did.
-    fn mutate<'a>(
-        &'a self,
-        server: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a mut Value>,
-        warnings: &'a mut Vec<String>,
-    ) -> Step<'a, bool> {
-        let _ = (server, attributes, object, warnings);
-        Box::pin(std::future::ready(Ok(false)))
-    }
-
-    /// What [`Admission::mutate`] does, as a step of a [`Chain`]: that one lets its steps change an object in two rounds
-    /// if anything changed, and of most steps there is nothing to do in the second.
-    fn mutate_in<'a>(
-        &'a self,
-        server: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a mut Value>,
-        rounds: &'a mut Rounds,
-        warnings: &'a mut Vec<String>,
-    ) -> Step<'a, bool> {
-        if rounds.is_second() {
-            return Box::pin(std::future::ready(Ok(false)));
-        }
-        self.mutate(server, attributes, object, warnings)
-    }
-
-    /// May refuse what is about to be written; `object` is none for a delete.
-    fn validate<'a>(
-        &'a self,
-        server: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a Value>,
-        warnings: &'a mut Vec<String>,
-    ) -> Step<'a, ()> {
-        let _ = (server, attributes, object, warnings);
-        Box::pin(std::future::ready(Ok(())))
-    }
-
-    /// Reads what is configured. Called when the server starts and whenever an object of the group
-    /// `admissionregistration.k8s.io` was written.
-    fn configure<'a>(&'a self, server: &'a Server) -> Step<'a, ()> {
-        let _ = server;
-        Box::pin(std::future::ready(Ok(())))
-    }
-
-    /// Whether anything at all might happen to a resource; where nothing does, objects are not prepared for admission.
-    fn concerns(&self, resource: &Resource) -> bool {
-        let _ = resource;
-        false
-    }
-
-    /// Upstream's name of the plugin that this is in a phase, under which its time is counted; empty for none.
-    fn name(&self, phase: Phase) -> &'static str {
-        let _ = phase;
-        ""
-    }
-
-    /// Whether objects of a resource might be changed.
-    fn mutates(&self, resource: &Resource) -> bool {
-        self.concerns(resource)
-    }
-}
-
-/// Lets everything pass as it is.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct AdmitAll;
-
-impl Admission for AdmitAll {}
-
 /// The answer to a request that is refused.
 pub(crate) fn forbidden(attributes: Attributes<'_>, object: Option<&Value>, why: &str) -> Status {
     let own = |object: &Value| match object.name() {
@@ -155,13 +77,18 @@ pub(crate) fn forbidden(attributes: Attributes<'_>, object: Option<&Value>, why:
 }
 
 /// Nothing is created in a namespace that is not there, or going away.
-pub(crate) async fn check_namespace(server: &Server, resource: &Resource, namespace: &str, name: &str) -> Outcome<()> {
+pub(crate) async fn check_namespace(
+    context: &Context,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Outcome<()> {
     // Questions about access are answered everywhere.
     if !resource.namespaced || resource.group == "authorization.k8s.io" {
         return Ok(());
     }
-    let plugins = server.options.plugins;
-    let Some(entry) = server.known(&format!("{NAMESPACES}{namespace}")).await? else {
+    let plugins = context.plugins;
+    let Some(entry) = context.registry.get_cached(&format!("{NAMESPACES}{namespace}")).await? else {
         let is_required = requires_namespace(plugins) && !plugins.has(Plugin::NamespaceAutoProvision);
         return if is_required { Err(namespace_not_found(namespace)) } else { Ok(()) };
     };
@@ -180,12 +107,12 @@ pub(crate) async fn check_namespace(server: &Server, resource: &Resource, namesp
 }
 
 /// Nothing is changed in a namespace that is not there. (Objects outlive a namespace that was finalized by force.)
-pub(crate) async fn check_presence(server: &Server, resource: &Resource, namespace: &str) -> Outcome<()> {
-    if !resource.namespaced || !requires_namespace(server.options.plugins) {
+pub(crate) async fn check_presence(context: &Context, resource: &Resource, namespace: &str) -> Outcome<()> {
+    if !resource.namespaced || !requires_namespace(context.plugins) {
         return Ok(());
     }
     let key = format!("{NAMESPACES}{namespace}");
-    if server.known(&key).await?.is_none() {
+    if context.registry.get_cached(&key).await?.is_none() {
         return Err(namespace_not_found(namespace));
     }
     Ok(())
@@ -211,5 +138,16 @@ pub(crate) const CONFIGURATION: [&str; 6] = [
     "/registry/validatingwebhookconfigurations/",
 ];
 
-/// Namespaces that are not to be deleted.
-pub(crate) const PROTECTED: [&str; 3] = ["default", "kube-system", "kube-public"];
+impl<'a> Attributes<'a> {
+    /// With the name of the object.
+    pub(crate) fn with_name(mut self, name: &'a str) -> Self {
+        self.name = name;
+        self
+    }
+
+    /// With the object as it is.
+    pub(crate) fn with_old(mut self, old: &'a Value) -> Self {
+        self.old = Some(old);
+        self
+    }
+}

@@ -3,13 +3,12 @@
 
 mod audiences;
 
-use super::{Admission, Attributes, Phase, Step, forbidden};
-use crate::Server;
-use crate::admission::plugins::Plugin;
-use crate::answer::{Failure, Outcome};
+use super::plugins::Plugin;
+use super::{Admit, Attributes, Context, Phase, Step, forbidden};
+use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
-use crate::authorize::{self, Decision};
-use crate::catalogue::Resource;
+use crate::auth::authorize::{self, Decision};
+use crate::registry::catalogue::Resource;
 use crate::registry::{self, Stored};
 use object::status::Qualified;
 use object::{Map, Status, Value, go, json};
@@ -22,17 +21,17 @@ const GROUP: &str = "system:nodes";
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NodeRestriction;
 
-impl Admission for NodeRestriction {
+impl Admit for NodeRestriction {
     fn mutate<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a mut Value>,
         _warnings: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
         Box::pin(async move {
             if let Some(node) = node(attributes.user) {
-                let request = Asked { server, attributes, object: object.as_deref(), node };
+                let request = NodeRequest { context, attributes, object: object.as_deref(), node };
                 request.check().await?;
             }
             Ok(false)
@@ -59,19 +58,19 @@ fn node(user: &UserInfo) -> Option<&str> {
 }
 
 /// A request of a node.
-struct Asked<'a> {
-    server: &'a Server,
+struct NodeRequest<'a> {
+    context: &'a Context,
     attributes: Attributes<'a>,
     object: Option<&'a Value>,
     node: &'a str,
 }
 
-impl Asked<'_> {
+impl NodeRequest<'_> {
     async fn check(&self) -> Outcome<()> {
         let attributes = self.attributes;
         if self.node.is_empty() {
             let user = go::quote(&attributes.user.name);
-            return self.refuse(&format!("could not determine node from user {user}"));
+            return self.forbid(&format!("could not determine node from user {user}"));
         }
         match (attributes.resource.plural.as_str(), attributes.subresource) {
             ("pods", "") => self.check_pod().await,
@@ -79,32 +78,32 @@ impl Asked<'_> {
             ("pods", "eviction") => self.check_eviction().await,
             ("pods", other) => {
                 let other = go::quote(other);
-                self.refuse(&format!("unexpected pod subresource {other}, only 'status' and 'eviction' are allowed"))
+                self.forbid(&format!("unexpected pod subresource {other}, only 'status' and 'eviction' are allowed"))
             }
             ("nodes", _) => self.check_node(),
             ("persistentvolumeclaims", "status") => self.check_claim_status(),
-            ("persistentvolumeclaims", _) => self.refuse("may only update PVC status"),
+            ("persistentvolumeclaims", _) => self.forbid("may only update PVC status"),
             ("serviceaccounts", "token") if attributes.operation == "CREATE" => self.check_token().await,
             ("leases", _) if attributes.namespace != "kube-node-lease" => {
-                self.refuse("can only access leases in the \"kube-node-lease\" system namespace")
+                self.forbid("can only access leases in the \"kube-node-lease\" system namespace")
             }
             ("leases", _) if self.name() != self.node => {
-                self.refuse("can only access node lease with the same name as the requesting node")
+                self.forbid("can only access node lease with the same name as the requesting node")
             }
             ("csinodes", _) if self.name() != self.node => {
-                self.refuse("can only access CSINode with the same name as the requesting node")
+                self.forbid("can only access CSINode with the same name as the requesting node")
             }
             _ => Ok(()),
         }
     }
 
-    fn refuse(&self, why: &str) -> Outcome<()> {
+    fn forbid(&self, why: &str) -> Outcome<()> {
         Err(forbidden(self.attributes, self.object, why).into())
     }
 
     /// Refuses in words that name the node.
     fn deny(&self, why: &str) -> Outcome<()> {
-        self.refuse(&format!("node {} {why}", go::quote(self.node)))
+        self.forbid(&format!("node {} {why}", go::quote(self.node)))
     }
 
     /// The name of what is written.
@@ -118,7 +117,7 @@ impl Asked<'_> {
     /// An object of the core group; 404 if it is not there.
     async fn get(&self, plural: &str, namespace: &str, name: &str) -> Outcome<Value> {
         let place = if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") };
-        let entry = self.server.store.get(&format!("/registry/{plural}/{place}"), None).await;
+        let entry = self.context.registry.store.get(&format!("/registry/{plural}/{place}"), None).await;
         let stored = entry.map_err(registry::read_failure)?.and_then(|entry| Stored::read(entry.value));
         let missing = || Failure::from(Status::not_found(Qualified { group: "", name: plural }, name));
         stored.map(|stored| stored.value(0)).ok_or_else(missing)
@@ -131,7 +130,7 @@ impl Asked<'_> {
             ("DELETE", _, Some(_)) => self.deny("can only delete pods with spec.nodeName set to itself"),
             (operation, _, _) => {
                 let (operation, node) = (go::quote(operation), go::quote(self.node));
-                self.refuse(&format!(
+                self.forbid(&format!(
                     "unexpected operation {operation}, node {node} can only create and delete mirror pods"
                 ))
             }
@@ -144,7 +143,7 @@ impl Asked<'_> {
         if pod.at(&["metadata", "annotations", MIRROR]).is_none() {
             let (mirror, node) = (go::quote(MIRROR), go::quote(self.node));
             let why = format!("pod does not have {mirror} annotation, node {node} can only create mirror pods");
-            return self.refuse(&why);
+            return self.forbid(&why);
         }
         if !runs_on(pod, self.node) {
             return self.deny("can only create pods with spec.nodeName set to itself");
@@ -169,7 +168,7 @@ impl Asked<'_> {
         let node = self.get("nodes", "", self.node).await?;
         let (said, uid) = (owner.str_at(&["uid"]).unwrap_or_default(), node.meta_str("uid"));
         if said != uid {
-            return self.refuse(&format!("node {} UID mismatch: expected {said} got {uid}", self.node));
+            return self.forbid(&format!("node {} UID mismatch: expected {said} got {uid}", self.node));
         }
         if pod.str_at(&["spec", "serviceAccountName"]).is_some_and(|name| !name.is_empty()) {
             return self.deny("can not create pods that reference a service account");
@@ -185,7 +184,7 @@ impl Asked<'_> {
 
     fn check_pod_status(&self) -> Outcome<()> {
         let (Some(old), Some(new)) = (self.attributes.old, self.object) else {
-            return self.refuse(&format!("unexpected operation {}", go::quote(self.attributes.operation)));
+            return self.forbid(&format!("unexpected operation {}", go::quote(self.attributes.operation)));
         };
         if !runs_on(old, self.node) {
             return self.deny("can only update pod status for pods with spec.nodeName set to itself");
@@ -204,19 +203,19 @@ impl Asked<'_> {
     async fn check_eviction(&self) -> Outcome<()> {
         let name = self.name();
         if name.is_empty() {
-            return self.refuse("could not determine pod from request data");
+            return self.forbid("could not determine pod from request data");
         }
         let pod = self.get("pods", self.attributes.namespace, name).await?;
         if runs_on(&pod, self.node) {
             return Ok(());
         }
-        self.refuse(&format!("node {} can only evict pods with spec.nodeName set to itself", self.node))
+        self.forbid(&format!("node {} can only evict pods with spec.nodeName set to itself", self.node))
     }
 
     fn check_node(&self) -> Outcome<()> {
         if self.name() != self.node {
             let (node, other) = (go::quote(self.node), go::quote(self.attributes.name));
-            return self.refuse(&format!("node {node} is not allowed to modify node {other}"));
+            return self.forbid(&format!("node {node} is not allowed to modify node {other}"));
         }
         let Some(new) = self.object else { return Ok(()) };
         let part = |object: &Value, path: &[&str]| object.at(path).cloned().filter(|v| !v.is_null());
@@ -243,12 +242,12 @@ impl Asked<'_> {
         if labels.is_empty() {
             return Ok(());
         }
-        self.refuse(&format!("is not allowed to modify labels: {}", labels.join(", ")))
+        self.forbid(&format!("is not allowed to modify labels: {}", labels.join(", ")))
     }
 
     fn check_claim_status(&self) -> Outcome<()> {
         let (Some(old), Some(new)) = (self.attributes.old, self.object) else {
-            return self.refuse(&format!("unexpected operation {}", go::quote(self.attributes.operation)));
+            return self.forbid(&format!("unexpected operation {}", go::quote(self.attributes.operation)));
         };
         let rest = |claim: &Value| {
             let mut claim = claim.clone();
@@ -276,21 +275,21 @@ impl Asked<'_> {
         let text = |key: &str| reference.and_then(|r| r.str_at(&[key])).unwrap_or_default();
         let name = text("name");
         if text("apiVersion") != "v1" || text("kind") != "Pod" || name.is_empty() {
-            return self.refuse("node requested token not bound to a pod");
+            return self.forbid("node requested token not bound to a pod");
         }
         let uid = text("uid");
         if uid.is_empty() {
-            return self.refuse("node requested token with a pod binding without a uid");
+            return self.forbid("node requested token with a pod binding without a uid");
         }
         let pod = self.get("pods", self.attributes.namespace, name).await?;
         if uid != pod.meta_str("uid") {
-            return self.refuse(&format!(
+            return self.forbid(&format!(
                 "the UID in the bound object reference ({uid}) does not match the UID in record. The object might have \
                  been deleted and then recreated"
             ));
         }
         if !runs_on(&pod, self.node) {
-            return self.refuse("node requested token bound to a pod scheduled on a different node");
+            return self.forbid("node requested token bound to a pod scheduled on a different node");
         }
         self.check_audience(&pod).await
     }
@@ -301,13 +300,13 @@ impl Asked<'_> {
         let audience = match asked.unwrap_or_default() {
             [] => "",
             [audience] => audience.as_str().unwrap_or_default(),
-            _ => return self.refuse("node may only request 0 or 1 audiences"),
+            _ => return self.forbid("node may only request 0 or 1 audiences"),
         };
         let shown = go::quote(audience);
-        match audiences::names(&*self.server.store, pod, audience).await {
+        match audiences::names(&*self.context.registry.store, pod, audience).await {
             Ok(true) => return Ok(()),
             Ok(false) => {}
-            Err(why) => return self.refuse(&format!("error validating audience {shown}: {why}")),
+            Err(why) => return self.forbid(&format!("error validating audience {shown}: {why}")),
         }
         let user = self.attributes.user;
         let right = authorize::Attributes {
@@ -321,11 +320,11 @@ impl Asked<'_> {
             namespace: self.attributes.namespace,
             path: "",
         };
-        if matches!(self.server.options.authorizer.authorize(right).await, Decision::Allow(_)) {
+        if matches!(self.context.authorizer.authorize(right).await, Decision::Allow(_)) {
             return Ok(());
         }
         let (name, why) = (&user.name, "is not authorized to request tokens for this audience");
-        self.refuse(&format!("audience {shown} not found in pod spec volume, {name} {why}"))
+        self.forbid(&format!("audience {shown} not found in pod spec volume, {name} {why}"))
     }
 }
 

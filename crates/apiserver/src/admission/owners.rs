@@ -1,22 +1,21 @@
 //! The plugin `OwnerReferencesPermissionEnforcement`: who gives an object owners has to be allowed to delete it, and who
 //! lets it hold up an owner's deletion has to be allowed to change that owner's finalizers.
 
-use super::{Admission, Attributes, Phase, Step, forbidden};
-use crate::Server;
-use crate::admission::plugins::Plugin;
-use crate::answer::Outcome;
-use crate::authorize::{self, Decision};
-use crate::catalogue::Resource;
+use super::plugins::Plugin;
+use super::{Admit, Attributes, Context, Phase, Step, forbidden};
+use crate::api::response::Outcome;
+use crate::auth::authorize::{self, Decision};
+use crate::registry::catalogue::Resource;
 use object::Value;
 
 /// Guards owner references.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OwnerReferences;
 
-impl Admission for OwnerReferences {
+impl Admit for OwnerReferences {
     fn validate<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a Value>,
         _warnings: &'a mut Vec<String>,
@@ -25,7 +24,7 @@ impl Admission for OwnerReferences {
             // The status of a pod changes no owners.
             let of_status = attributes.resource.plural == "pods" && attributes.subresource == "status";
             match object {
-                Some(object) if !of_status => check(server, attributes, object).await,
+                Some(object) if !of_status => check(context, attributes, object).await,
                 _ => Ok(()),
             }
         })
@@ -44,13 +43,13 @@ impl Admission for OwnerReferences {
     }
 }
 
-async fn check(server: &Server, attributes: Attributes<'_>, object: &Value) -> Outcome<()> {
+async fn check(context: &Context, attributes: Attributes<'_>, object: &Value) -> Outcome<()> {
     let (new, old) = (references(object), attributes.old.map(references).unwrap_or_default());
     if new == old {
         return Ok(());
     }
     let resource = attributes.resource;
-    let wish = authorize::Attributes {
+    let permission = authorize::Attributes {
         user: attributes.user,
         verb: "delete",
         group: &resource.group,
@@ -62,11 +61,11 @@ async fn check(server: &Server, attributes: Attributes<'_>, object: &Value) -> O
         path: "",
     };
     let refuse = |why: String| Err(forbidden(attributes, Some(object), &why).into());
-    let authorizer = &server.options.authorizer;
-    if let Decision::Deny(reason) = authorizer.authorize(wish).await {
+    let authorizer = &context.authorizer;
+    if let Decision::Deny(reason) = authorizer.authorize(permission).await {
         return refuse(format!("cannot set an ownerRef on a resource you can't delete: {reason}, <nil>"));
     }
-    let catalogue = server.catalogue();
+    let catalogue = context.registry.catalogue();
     for reference in new.iter().filter(|r| blocks(r)) {
         let uid = reference.str_at(&["uid"]);
         if old.iter().any(|known| known.str_at(&["uid"]) == uid && blocks(known)) {
@@ -83,7 +82,7 @@ async fn check(server: &Server, attributes: Attributes<'_>, object: &Value) -> O
                 object::go::quote(version)
             ));
         };
-        let wish = authorize::Attributes {
+        let permission = authorize::Attributes {
             verb: "update",
             group: &owner.group,
             version: &owner.version,
@@ -91,9 +90,9 @@ async fn check(server: &Server, attributes: Attributes<'_>, object: &Value) -> O
             subresource: "finalizers",
             name: text("name"),
             namespace: if owner.namespaced { attributes.namespace } else { "" },
-            ..wish
+            ..permission
         };
-        if let Decision::Deny(reason) = authorizer.authorize(wish).await {
+        if let Decision::Deny(reason) = authorizer.authorize(permission).await {
             return refuse(format!(
                 "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on: \
                  {reason}, <nil>"

@@ -34,7 +34,7 @@ impl Rounds {
     }
 
     /// Goes on to the second round, if there is a reason.
-    pub(super) fn next(&mut self) -> bool {
+    pub(crate) fn next(&mut self) -> bool {
         if self.second || self.webhooks.changes + self.policies.changes == 0 {
             return false;
         }

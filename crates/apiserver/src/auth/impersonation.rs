@@ -1,8 +1,8 @@
 //! Acting as somebody else: the `Impersonate-…` headers.
 
+use super::authorize::{Attributes, Authorizer, Decision};
 use super::{ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, UserInfo};
-use crate::answer::Failure;
-use crate::authorize::{Attributes, Authorizer, Decision};
+use crate::api::response::Failure;
 use http::{HeaderMap, HeaderValue};
 use object::Status;
 use object::status::Qualified;
@@ -18,7 +18,7 @@ const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
 
 /// Something that a request wants to be.
 #[derive(Debug, PartialEq, Eq)]
-struct Wish {
+struct Impersonated {
     /// The kind, as upstream names it in messages.
     kind: &'static str,
     group: &'static str,
@@ -37,17 +37,17 @@ pub async fn user(
     headers: &HeaderMap,
     uri: &str,
 ) -> Result<UserInfo, Failure> {
-    let wishes = wishes(headers);
-    if wishes.is_empty() {
+    let identities = requested_identities(headers);
+    if identities.is_empty() {
         return Ok(sender);
     }
     if headers.get(USER).and_then(text).is_none_or(|name| name.is_empty()) {
-        return Err(without_user(&wishes, uri));
+        return Err(without_user(&identities, uri));
     }
-    for wish in &wishes {
-        allow(authorizer, &sender, wish).await?;
+    for identity in &identities {
+        allow(authorizer, &sender, identity).await?;
     }
-    Ok(become_user(wishes, headers.contains_key(GROUP)))
+    Ok(become_user(identities, headers.contains_key(GROUP)))
 }
 
 fn text(value: &HeaderValue) -> Option<String> {
@@ -55,9 +55,9 @@ fn text(value: &HeaderValue) -> Option<String> {
 }
 
 /// What the headers ask for, in the order in which it is checked.
-fn wishes(headers: &HeaderMap) -> Vec<Wish> {
+fn requested_identities(headers: &HeaderMap) -> Vec<Impersonated> {
     let mut out = Vec::new();
-    let wish = |kind, resource, name: String| Wish {
+    let identity = |kind, resource, name: String| Impersonated {
         kind,
         group: "",
         resource,
@@ -68,13 +68,14 @@ fn wishes(headers: &HeaderMap) -> Vec<Wish> {
     let name = headers.get(USER).and_then(text).unwrap_or_default();
     if !name.is_empty() {
         out.push(match account(&name) {
-            Some((namespace, name)) => {
-                Wish { namespace: namespace.to_owned(), ..wish("ServiceAccount", "serviceaccounts", name.to_owned()) }
-            }
-            None => wish("User", "users", name),
+            Some((namespace, name)) => Impersonated {
+                namespace: namespace.to_owned(),
+                ..identity("ServiceAccount", "serviceaccounts", name.to_owned())
+            },
+            None => identity("User", "users", name),
         });
     }
-    out.extend(headers.get_all(GROUP).iter().filter_map(text).map(|group| wish("Group", "groups", group)));
+    out.extend(headers.get_all(GROUP).iter().filter_map(text).map(|group| identity("Group", "groups", group)));
     let mut extras: Vec<(String, String)> = Vec::new();
     for (name, value) in headers {
         if let Some(key) = name.as_str().strip_prefix(EXTRA) {
@@ -83,14 +84,14 @@ fn wishes(headers: &HeaderMap) -> Vec<Wish> {
         }
     }
     let authentication = "authentication.k8s.io";
-    out.extend(extras.into_iter().map(|(key, value)| Wish {
+    out.extend(extras.into_iter().map(|(key, value)| Impersonated {
         group: authentication,
         key,
-        ..wish("UserExtra", "userextras", value)
+        ..identity("UserExtra", "userextras", value)
     }));
     let uid = headers.get(UID).and_then(text).unwrap_or_default();
     if !uid.is_empty() {
-        out.push(Wish { group: authentication, ..wish("UID", "uids", uid) });
+        out.push(Impersonated { group: authentication, ..identity("UID", "uids", uid) });
     }
     out
 }
@@ -103,8 +104,8 @@ fn account(user: &str) -> Option<(&str, &str)> {
 }
 
 /// Upstream answers with an internal error, as plain text.
-fn without_user(wishes: &[Wish], uri: &str) -> Failure {
-    let shown: Vec<String> = wishes
+fn without_user(identities: &[Impersonated], uri: &str) -> Failure {
+    let shown: Vec<String> = identities
         .iter()
         .map(|w| {
             let version = if w.group.is_empty() { String::new() } else { format!("{}/v1", w.group) };
@@ -116,44 +117,44 @@ fn without_user(wishes: &[Wish], uri: &str) -> Failure {
     Failure::Text(500, why.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"))
 }
 
-async fn allow(authorizer: &dyn Authorizer, sender: &UserInfo, wish: &Wish) -> Result<(), Failure> {
+async fn allow(authorizer: &dyn Authorizer, sender: &UserInfo, identity: &Impersonated) -> Result<(), Failure> {
     let attributes = Attributes {
         user: sender,
         verb: "impersonate",
-        group: wish.group,
+        group: identity.group,
         version: "v1",
-        resource: wish.resource,
-        subresource: &wish.key,
-        name: &wish.name,
-        namespace: &wish.namespace,
+        resource: identity.resource,
+        subresource: &identity.key,
+        name: &identity.name,
+        namespace: &identity.namespace,
         path: "",
     };
     match authorizer.authorize(attributes).await {
         Decision::Allow(_) => Ok(()),
         Decision::Deny(reason) => {
-            let why = crate::authorize::denial(&attributes, &reason);
-            let resource = Qualified { group: wish.group, name: wish.resource };
-            Err(Status::forbidden(resource, &wish.name, &why).into())
+            let why = crate::auth::authorize::denial(&attributes, &reason);
+            let resource = Qualified { group: identity.group, name: identity.resource };
+            Err(Status::forbidden(resource, &identity.name, &why).into())
         }
     }
 }
 
 /// The user that the wishes make.
-fn become_user(wishes: Vec<Wish>, groups_given: bool) -> UserInfo {
+fn become_user(identities: Vec<Impersonated>, groups_given: bool) -> UserInfo {
     let mut user = UserInfo::default();
     let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for wish in wishes {
-        match wish.kind {
+    for identity in identities {
+        match identity.kind {
             "ServiceAccount" => {
-                user.name = format!("{SERVICE_ACCOUNT}{}:{}", wish.namespace, wish.name);
+                user.name = format!("{SERVICE_ACCOUNT}{}:{}", identity.namespace, identity.name);
                 if !groups_given {
-                    user.groups = super::service_account_groups(&wish.namespace);
+                    user.groups = crate::auth::service_account_groups(&identity.namespace);
                 }
             }
-            "User" => user.name = wish.name,
-            "Group" => user.groups.push(wish.name),
-            "UserExtra" => extra.entry(wish.key).or_default().push(wish.name),
-            _ => user.uid = wish.name,
+            "User" => user.name = identity.name,
+            "Group" => user.groups.push(identity.name),
+            "UserExtra" => extra.entry(identity.key).or_default().push(identity.name),
+            _ => user.uid = identity.name,
         }
     }
     user.extra = extra;
@@ -168,7 +169,7 @@ fn become_user(wishes: Vec<Wish>, groups_given: bool) -> UserInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::authorize::{AlwaysAllow, AlwaysDeny};
+    use crate::auth::authorize::{AlwaysAllow, AlwaysDeny};
     use http::HeaderName;
 
     fn act(authorizer: &dyn Authorizer, headers: &[(&str, &str)]) -> Result<UserInfo, Failure> {

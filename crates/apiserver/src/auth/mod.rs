@@ -1,11 +1,14 @@
-//! Who sends a request: client certificates, static tokens, or nobody.
+//! Authentication with client certificates and tokens, impersonation, and authorization.
 
+pub(crate) mod authorize;
 mod certificate;
 mod certificate_request;
 pub mod impersonation;
 mod issued_certificates;
 mod jose;
 mod oidc;
+pub(crate) mod rbac;
+pub(crate) mod request;
 mod service_accounts;
 mod tokens;
 

@@ -6,8 +6,8 @@ pub use keys::{KeyError, SigningKey, VerifyingKey};
 
 use super::jose::{self, Token};
 use super::{UserInfo, service_account_groups};
-use crate::generated::Clock;
-use crate::registry::Stored;
+use crate::api::codec::Stored;
+use crate::api::generated::Clock;
 use base64::Engine;
 use object::{Map, Value, map};
 use parking_lot::Mutex;
@@ -182,9 +182,9 @@ impl ServiceAccounts {
             Err(error) => return Some(Err(error)),
         };
         if claims.str_at(&["iss"]) == Some(LEGACY_ISSUER) {
-            return Some(self.judge_legacy(&claims, token, wanted, own).await);
+            return Some(self.validate_legacy_claims(&claims, token, wanted, own).await);
         }
-        Some(self.judge(&claims, wanted).await)
+        Some(self.validate_claims(&claims, wanted).await)
     }
 
     /// The claims of a token that this server signed.
@@ -212,7 +212,7 @@ impl ServiceAccounts {
     }
 
     /// Whether claims hold now: the time, the audience, and that all they are bound to is there.
-    async fn judge(&self, claims: &Value, wanted: &[String]) -> Result<(UserInfo, Vec<String>), String> {
+    async fn validate_claims(&self, claims: &Value, wanted: &[String]) -> Result<(UserInfo, Vec<String>), String> {
         let own: Vec<&str> = match claims.get("aud") {
             Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
             Some(Value::String(one)) => vec![one.as_str()],
@@ -286,7 +286,7 @@ impl ServiceAccounts {
     }
 
     /// Whether the token of a Secret holds: the Secret has it, and the account is there.
-    async fn judge_legacy(
+    async fn validate_legacy_claims(
         &self,
         claims: &Value,
         token: &str,

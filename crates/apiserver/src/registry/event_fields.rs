@@ -1,8 +1,8 @@
 //! The selectable fields of recent events, extracted once for all watches.
 
+use super::catalogue::Resource;
 use super::selection::{Attribute, Attributes};
 use super::{Frames, Stored};
-use crate::catalogue::Resource;
 use compact_str::CompactString;
 use store::{Event, Key, Position};
 

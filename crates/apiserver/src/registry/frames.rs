@@ -13,7 +13,7 @@ const LARGEST: usize = 64 * 1024;
 pub struct FrameKey {
     /// The event's revision.
     pub revision: u64,
-    /// Names the resource in its version; see [`crate::catalogue::Resource::serial`].
+    /// Names the resource in its version; see [`crate::registry::catalogue::Resource::serial`].
     pub serial: u64,
     /// What the frame shows of the object, and the type of the event.
     pub form: u8,

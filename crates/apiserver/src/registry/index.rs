@@ -3,9 +3,9 @@
 //! The first list that selects by a label or field builds its index. Later lists first apply the writes since the last
 //! one, from the store's history, so writes pay nothing and a result is never stale. Unused indexes expire.
 
+use super::catalogue::Resource;
 use super::selection::{Attribute, Attributes, Term};
 use super::{Selection, Stored, needs_converter};
-use crate::catalogue::Resource;
 use bytes::Bytes;
 use compact_str::CompactString;
 use parking_lot::Mutex;

@@ -1,33 +1,44 @@
-//! Between handlers and the store: keys, the stored form, and the errors of the store in upstream's words.
+//! The storage layer: the catalogue of resources, their strategies, field ownership, conversion, indexes and caches.
+//!
+//! This module also has the storage keys, and translates the store's errors into upstream's statuses.
 
-pub mod codec;
+pub(crate) mod catalogue;
 mod continuation;
-mod conversions;
+pub(crate) mod conversion;
+mod conversion_cache;
+pub(crate) mod conversion_webhook;
+mod crd_changes;
+pub(crate) mod definition;
+pub(crate) mod discovery_cache;
 mod encodings;
 mod event_fields;
 mod frames;
 mod index;
+mod objects;
+pub(crate) mod ownership;
 mod routing;
-mod scan;
+pub(crate) mod rows;
+pub(crate) mod schemas;
 mod selection;
+mod state;
+pub(crate) mod strategy;
 
-pub use codec::Stored;
+pub use crate::api::codec::{self, Stored};
 pub use continuation::Continuation;
-pub(crate) use conversions::Conversions;
 pub(crate) use encodings::{Encodings, Variant};
 pub(crate) use event_fields::Side;
 pub use frames::{BatchKey, FrameKey, Frames};
 pub(crate) use index::{Candidates, Indexes};
 pub(crate) use routing::Routers;
 pub use selection::{Selection, place};
+pub(crate) use state::{Registry, RegistryOptions};
 
-use crate::Server;
-use crate::answer::{Failure, Outcome};
-use crate::catalogue::Resource;
-use crate::ownership::Conversions as Ownerships;
+use crate::api::response::{Failure, Outcome};
 use bytes::Bytes;
+use catalogue::Resource;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object::{Status, Value, json};
+use ownership::Conversions as Ownerships;
 use std::sync::Arc;
 use store::{Entry, ReadError, Revision, WriteError};
 
@@ -81,23 +92,23 @@ pub(crate) fn decode(resource: &Resource, stored: &Stored, version: Revision) ->
     object
 }
 
-impl Server {
+impl Registry {
     /// Periodically frees the indexes and encodings that lists no longer use.
     pub(crate) fn expire_caches(self: &Arc<Self>) {
-        let server = Arc::downgrade(self);
+        let registry = Arc::downgrade(self);
         tokio::spawn(async move {
             loop {
                 tokio::time::sleep(CACHE_IDLE).await;
-                let Some(server) = server.upgrade() else { return };
-                server.indexes.expire();
-                server.encodings.expire();
+                let Some(registry) = registry.upgrade() else { return };
+                registry.indexes.expire();
+                registry.encodings.expire();
             }
         });
     }
 
     /// The entry of a key, for a decision that need not see the newest write of another server: the store itself is
     /// asked only for what is not known here. (Upstream's informers, and what it does where they know nothing.)
-    pub(crate) async fn known(&self, key: &str) -> Outcome<Option<Entry>> {
+    pub(crate) async fn get_cached(&self, key: &str) -> Outcome<Option<Entry>> {
         if let Ok(Some(entry)) = self.store.replica().get(key, None) {
             return Ok(Some(entry));
         }
@@ -165,7 +176,7 @@ impl Server {
         let (Some(conversions), Some(definition)) = (conversions, &resource.definition) else { return false };
         let missing = conversions.missing();
         for (object, wanted) in &missing {
-            let converted = self.options.converter.convert(&definition.about, object.clone(), wanted).await;
+            let converted = self.converter.convert(&definition.about, object.clone(), wanted).await;
             conversions.learn(object.clone(), wanted.clone(), converted);
         }
         !missing.is_empty()
@@ -177,12 +188,12 @@ impl Server {
         let catalogue = self.catalogue();
         let versions = catalogue.group(&resource.group).map(|g| g.versions.as_slice()).unwrap_or_default();
         let resources: Vec<_> = versions.iter().filter_map(|v| v.resource(&resource.plural)).cloned().collect();
-        let (server, key) = (self.clone(), key.to_owned());
+        let (registry, key) = (self.clone(), key.to_owned());
         tokio::spawn(async move {
-            let Ok(Some(entry)) = server.store.get(&key, None).await else { return };
+            let Ok(Some(entry)) = registry.store.get(&key, None).await else { return };
             for resource in resources {
                 // What fails here fails again for whoever asks, who is then told.
-                let _ = server.converted_value(&resource, &key, entry.mod_revision, entry.value.clone()).await;
+                let _ = registry.converted_value(&resource, &key, entry.mod_revision, entry.value.clone()).await;
             }
         });
     }
@@ -191,7 +202,7 @@ impl Server {
     pub(crate) async fn save(&self, resource: &Resource, mut object: Value) -> Outcome<Stored> {
         let definition = resource.definition.as_ref();
         if definition.is_some_and(|d| d.converts) && resource.storage.version != resource.version {
-            let wanted = crate::catalogue::api_version(&resource.group, &resource.storage.version);
+            let wanted = crate::api::api_version(&resource.group, &resource.storage.version);
             object.remove_at(&["metadata", "resourceVersion"]);
             object = self.convert(resource, object, &wanted).await?;
         }
@@ -208,7 +219,7 @@ impl Server {
     }
 
     /// An object of a custom resource in another version, with nothing taken away.
-    pub(crate) async fn convert_as_sent(&self, from: &Resource, mut object: Value, wanted: &str) -> Outcome<Value> {
+    pub(crate) async fn convert_external(&self, from: &Resource, mut object: Value, wanted: &str) -> Outcome<Value> {
         if from.definition.as_ref().is_some_and(|d| d.converts) {
             return self.convert(from, object, wanted).await.map_err(|failure| match failure {
                 Failure::Status(status) => Status::internal(status.message).into(),
@@ -222,7 +233,7 @@ impl Server {
     /// Asks the definition's webhook to convert an object.
     pub(crate) async fn convert(&self, resource: &Resource, object: Value, wanted: &str) -> Outcome<Value> {
         let Some(definition) = &resource.definition else { return Ok(object) };
-        let converted = self.options.converter.convert(&definition.about, object, wanted).await;
+        let converted = self.converter.convert(&definition.about, object, wanted).await;
         converted.map_err(|why| Status::unknown(why).into())
     }
 }

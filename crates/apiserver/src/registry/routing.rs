@@ -3,10 +3,10 @@
 //! A watch reads from the store until it has caught up, then subscribes to a router. It returns to the store when it
 //! falls behind or the router stops, so only the store decides when a watch has expired.
 
+use super::catalogue::Resource;
 use super::event_fields::{EventFields, Side};
 use super::selection::Attribute;
 use super::{Selection, Stored, needs_converter};
-use crate::catalogue::Resource;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::future::poll_fn;

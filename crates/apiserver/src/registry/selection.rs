@@ -1,9 +1,9 @@
 //! Label and field selectors, applied to stored objects.
 
 use super::Stored;
-use crate::answer::Outcome;
-use crate::catalogue::Resource;
-use crate::request::options::ListOptions;
+use super::catalogue::Resource;
+use crate::api::request::options::ListOptions;
+use crate::api::response::Outcome;
 use compact_str::CompactString;
 use object::selector::{Condition, Requirement};
 use object::{Status, Value};
@@ -112,13 +112,15 @@ impl<'a> Attributes<'a> {
             Attribute::Label(key) => self.stored.label(key),
             Attribute::Field(field) => {
                 let (strategy, mut excerpt) = (&self.resource.strategy, Value::Null);
-                let object = match strategy.field_path(field).filter(|_| super::is_current(self.resource, self.stored))
+                let object = match strategy
+                    .field_path(field)
+                    .filter(|_| crate::registry::is_current(self.resource, self.stored))
                 {
                     Some(path) => {
                         excerpt.set_at(&path, self.stored.at(&path).unwrap_or_default());
                         &excerpt
                     }
-                    None => self.object.get_or_init(|| super::decode(self.resource, self.stored, 0)),
+                    None => self.object.get_or_init(|| crate::registry::decode(self.resource, self.stored, 0)),
                 };
                 Some(strategy.field(object, field).into())
             }

@@ -5,6 +5,7 @@
 mod authorization_cost;
 mod certificates;
 mod first_objects;
+mod layers;
 mod limits;
 mod mutating_policies;
 mod nodes;

@@ -7,7 +7,7 @@ use cel::value::Value as Cel;
 
 /// What came of conditions.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Judgement {
+pub(crate) enum ConditionsResult {
     /// All are true.
     Match,
     /// One is false.
@@ -17,21 +17,21 @@ pub(crate) enum Judgement {
 }
 
 /// Evaluates conditions within their budget.
-pub(crate) fn judge<'o>(conditions: &'o [Expression], run: &'o Run<'o>) -> Judgement {
+pub(crate) fn evaluate_conditions<'o>(conditions: &'o [Expression], run: &'o Run<'o>) -> ConditionsResult {
     let (mut errors, mut budget, mut other) = (Vec::new(), CONDITIONS_BUDGET, false);
     // All of them count for the budget, even where one is false already.
     for condition in conditions {
         match run.evaluate(condition, &mut budget) {
-            Err(_) => return Judgement::Errors(vec![OUT_OF_BUDGET.to_owned()]),
+            Err(_) => return ConditionsResult::Errors(vec![OUT_OF_BUDGET.to_owned()]),
             Ok(Ok(Cel::Bool(false))) => other = true,
             Ok(Ok(_)) => {}
             Ok(Err(why)) => errors.push(why),
         }
     }
     match (other, errors.is_empty()) {
-        (true, _) => Judgement::Other,
-        (false, true) => Judgement::Match,
-        (false, false) => Judgement::Errors(errors),
+        (true, _) => ConditionsResult::Other,
+        (false, true) => ConditionsResult::Match,
+        (false, false) => ConditionsResult::Errors(errors),
     }
 }
 
@@ -39,17 +39,17 @@ pub(crate) fn judge<'o>(conditions: &'o [Expression], run: &'o Run<'o>) -> Judge
 mod tests {
     use super::super::{Scope, Variables};
     use super::*;
-    use crate::admission::authorizer::{Check, Who};
+    use crate::admission::authorizer::{Check, Requester};
     use crate::auth::UserInfo;
-    use crate::authorize::AlwaysAllow;
+    use crate::auth::authorize::AlwaysAllow;
     use object::{Value, json};
     use std::sync::Arc;
 
-    fn judged(expressions: &[&str]) -> Judgement {
+    fn judged(expressions: &[&str]) -> ConditionsResult {
         let value = |text: &str| json::parse(text.as_bytes()).unwrap();
         let conditions: Vec<Expression> = expressions.iter().map(|e| Expression::condition(e)).collect();
-        let who = Who::new(Arc::new(AlwaysAllow), Arc::new(UserInfo::default()));
-        let check = Check::new(who.clone(), "g", "r");
+        let requester = Requester::new(Arc::new(AlwaysAllow), Arc::new(UserInfo::default()));
+        let check = Check::new(requester.clone(), "g", "r");
         let (object, request) =
             (value(r#"{"spec":{"n":1,"l":[1,2]}}"#), value(r#"{"operation":"CREATE","kind":{"group":"g"}}"#));
         let scope = Scope {
@@ -58,23 +58,23 @@ mod tests {
             request: &request,
             namespace: &Value::Null,
             params: &Value::Null,
-            authorizer: Some((&who, &check)),
+            authorizer: Some((&requester, &check)),
         };
         let variables = Variables::default();
         let run = Run::new(scope, &variables);
-        judge(&conditions, &run)
+        evaluate_conditions(&conditions, &run)
     }
 
     #[test]
     fn conditions_are_judged_together() {
-        let errors = |texts: &[&str]| Judgement::Errors(texts.iter().map(|t| (*t).to_owned()).collect());
+        let errors = |texts: &[&str]| ConditionsResult::Errors(texts.iter().map(|t| (*t).to_owned()).collect());
         for (expressions, expected) in [
-            (&["object.spec.n == 1", "oldObject == null", "object.spec.l.all(x, x > 0)"][..], Judgement::Match),
-            (&["request.operation == 'CREATE' && request.kind.group == 'g'"], Judgement::Match),
-            (&["object.spec.m == 1", "false"], Judgement::Other),
+            (&["object.spec.n == 1", "oldObject == null", "object.spec.l.all(x, x > 0)"][..], ConditionsResult::Match),
+            (&["request.operation == 'CREATE' && request.kind.group == 'g'"], ConditionsResult::Match),
+            (&["object.spec.m == 1", "false"], ConditionsResult::Other),
             (&["object.spec.m == 1"], errors(&["expression 'object.spec.m == 1' resulted in error: no such key: m"])),
-            (&["authorizer.group('').resource('pods').check('get').allowed()"], Judgement::Match),
-            (&["authorizer.requestResource.check('get').allowed()"], Judgement::Match),
+            (&["authorizer.group('').resource('pods').check('get').allowed()"], ConditionsResult::Match),
+            (&["authorizer.requestResource.check('get').allowed()"], ConditionsResult::Match),
         ] {
             assert_eq!(judged(expressions), expected, "{expressions:?}");
         }

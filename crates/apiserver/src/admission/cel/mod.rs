@@ -14,7 +14,7 @@ mod types;
 mod variables;
 mod written;
 
-pub(crate) use conditions::{Judgement, judge};
+pub(crate) use conditions::{ConditionsResult, evaluate_conditions};
 pub(crate) use expression::{Expression, Names, compile, environment};
 pub(crate) use patches::{JSON_PATCH, OBJECT};
 pub(crate) use run::{OUT_OF_BUDGET, Run, Scope};

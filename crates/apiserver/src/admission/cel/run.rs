@@ -2,7 +2,7 @@
 
 use super::expression::Expression;
 use super::variables::{VARIABLES, Variables};
-use crate::admission::authorizer::{Check, Who};
+use crate::admission::authorizer::{Check, Requester};
 use cel::interpret::{Activation, Limits};
 use cel::value::{Data, Error, Map, MapAdapter, Result as CelResult, Value as Cel};
 use cel_object::dynamic;
@@ -38,7 +38,7 @@ pub(crate) struct Scope<'o> {
     /// `params`; null where there are none.
     pub params: &'o Value,
     /// `authorizer` and `authorizer.requestResource`, for those that may ask.
-    pub authorizer: Option<(&'o Who, &'o Check)>,
+    pub authorizer: Option<(&'o Requester, &'o Check)>,
 }
 
 /// Evaluates expressions over a scope. What a variable is, is worked out once in a run, when it is first asked for.

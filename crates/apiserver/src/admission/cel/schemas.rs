@@ -5,8 +5,8 @@
 use super::Names;
 use super::expression::environment;
 use super::variables::VariableTypes;
-use crate::catalogue::Resource;
-use crate::openapi;
+use crate::registry::catalogue::Resource;
+use crate::registry::schemas;
 use cel::env::{Env, TypeProvider, VariableDecl};
 use cel::library::ExpressionSet;
 use cel::parse::is_reserved;
@@ -39,7 +39,7 @@ struct Node {
 impl SchemaTypes {
     /// Learns the schema of a resource's objects; gives their type.
     pub fn learn(&mut self, resource: &Resource) -> Type {
-        let (name, own) = openapi::published(resource);
+        let (name, own) = schemas::published(resource);
         for (name, schema) in own {
             self.own.insert(name, schema);
         }

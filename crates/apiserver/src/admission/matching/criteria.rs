@@ -93,7 +93,7 @@ enum Scope {
 
 /// What a rule is held against.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asked<'a> {
+pub(crate) struct MatchAttributes<'a> {
     /// The operation.
     pub operation: &'a str,
     /// The group.
@@ -131,9 +131,9 @@ impl Rule {
     }
 
     /// Whether a request is meant.
-    pub fn matches(&self, asked: Asked<'_>) -> bool {
+    pub fn matches(&self, requested: MatchAttributes<'_>) -> bool {
         // Requests for a namespace carry its name as theirs, and are of the cluster all the same.
-        let of_cluster = asked.resource == "namespaces" || asked.namespace.is_empty();
+        let of_cluster = requested.resource == "namespaces" || requested.namespace.is_empty();
         let scope = match self.scope {
             Scope::All => true,
             Scope::Cluster => of_cluster,
@@ -141,14 +141,15 @@ impl Rule {
         };
         let resource = |pattern: &String| {
             let (resource, subresource) = pattern.split_once('/').unwrap_or((pattern, ""));
-            (resource == "*" || resource == asked.resource) && (subresource == "*" || subresource == asked.subresource)
+            (resource == "*" || resource == requested.resource)
+                && (subresource == "*" || subresource == requested.subresource)
         };
         scope
-            && among(&self.operations, asked.operation)
-            && among(&self.groups, asked.group)
-            && among(&self.versions, asked.version)
+            && among(&self.operations, requested.operation)
+            && among(&self.groups, requested.group)
+            && among(&self.versions, requested.version)
             && self.resources.iter().any(resource)
-            && (self.names.is_empty() || self.names.iter().any(|name| name == asked.name))
+            && (self.names.is_empty() || self.names.iter().any(|name| name == requested.name))
     }
 }
 
@@ -187,7 +188,7 @@ mod tests {
             );
             Rule::read(&json::parse(text.as_bytes()).unwrap())
         };
-        let asked = |name| Asked {
+        let requested = |name| MatchAttributes {
             operation: "DELETE",
             group: "g",
             version: "v1",
@@ -196,15 +197,15 @@ mod tests {
             namespace: "n",
             name,
         };
-        assert!(rule("").matches(asked("")));
-        assert!(rule(r#""a","b""#).matches(asked("b")));
-        assert!(!rule(r#""a","b""#).matches(asked("c")));
-        assert!(!rule(r#""a""#).matches(asked("")));
+        assert!(rule("").matches(requested("")));
+        assert!(rule(r#""a","b""#).matches(requested("b")));
+        assert!(!rule(r#""a","b""#).matches(requested("c")));
+        assert!(!rule(r#""a""#).matches(requested("")));
     }
 
     #[test]
     fn rules_mean_what_they_name() {
-        let asked = Asked {
+        let requested = MatchAttributes {
             operation: "CREATE",
             group: "g",
             version: "v1",
@@ -213,8 +214,8 @@ mod tests {
             namespace: "n",
             name: "w",
         };
-        let status = Asked { subresource: "status", ..asked };
-        let cluster = Asked { namespace: "", ..asked };
+        let status = MatchAttributes { subresource: "status", ..requested };
+        let cluster = MatchAttributes { namespace: "", ..requested };
         for (resources, scope, expected) in [
             ("*", "*", [true, false, true]),
             ("widgets", "*", [true, false, true]),
@@ -229,7 +230,7 @@ mod tests {
                 r#"{{"operations":["*"],"apiGroups":["g"],"apiVersions":["*"],"resources":["{resources}"],"scope":"{scope}"}}"#
             );
             let rule = Rule::read(&json::parse(rule.as_bytes()).unwrap());
-            assert_eq!([asked, status, cluster].map(|a| rule.matches(a)), expected, "{resources} {scope}");
+            assert_eq!([requested, status, cluster].map(|a| rule.matches(a)), expected, "{resources} {scope}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The objects of a request while steps change one of them, each seeing them in its version.
 
 use super::{Matching, Place};
-use crate::answer::Outcome;
+use crate::api::response::Outcome;
 use object::{Status, Value, go};
 
 /// The objects of a request, in the version of whoever saw them last.

@@ -4,18 +4,18 @@ mod criteria;
 mod current;
 mod versions;
 
-pub(crate) use criteria::{Asked, Criteria, Rule};
+pub(crate) use criteria::{Criteria, MatchAttributes, Rule};
 pub(crate) use current::Current;
 pub(crate) use versions::Versions;
 
-use crate::Server;
-use crate::admission::authorizer::{Check, Who};
-use crate::admission::{Attributes, NAMESPACES};
-use crate::answer::{Failure, Outcome};
+use super::authorizer::{Check, Requester};
+use super::{Attributes, Context, NAMESPACES};
+use crate::api::api_version;
+use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
-use crate::catalogue::{Catalogue, Resource, api_version};
+use crate::registry::catalogue::{Catalogue, Resource};
+use crate::registry::strategy::Part;
 use crate::registry::{self, Stored};
-use crate::strategy::Part;
 use object::status::Qualified;
 use object::{Map, Status, Value, map};
 use std::collections::HashMap;
@@ -24,8 +24,8 @@ use store::Revision;
 
 /// A request that webhooks or policies may be about, with what they ask of it more than once.
 pub(crate) struct Matching<'a> {
-    /// The server.
-    pub server: &'a Server,
+    /// The state of admission.
+    pub context: &'a Context,
     /// What the request does.
     pub attributes: Attributes<'a>,
     /// What is served now.
@@ -66,11 +66,11 @@ impl Place {
 
 impl<'a> Matching<'a> {
     /// A request.
-    pub fn new(server: &'a Server, attributes: Attributes<'a>) -> Self {
+    pub fn new(context: &'a Context, attributes: Attributes<'a>) -> Self {
         Matching {
-            server,
+            context,
             attributes,
-            catalogue: server.catalogue(),
+            catalogue: context.registry.catalogue(),
             stored_namespace: None,
             namespace_labels: None,
             equivalents: None,
@@ -83,7 +83,7 @@ impl<'a> Matching<'a> {
     }
 
     /// The version in which the request is meant by criteria; none if it is not.
-    pub async fn meant(
+    pub async fn find_match(
         &mut self,
         criteria: &Criteria,
         object: Option<&Value>,
@@ -125,7 +125,7 @@ impl<'a> Matching<'a> {
     fn among(&mut self, rules: &[Rule], equivalent: bool) -> Option<Place> {
         let attributes = self.attributes;
         let resource = attributes.resource;
-        let asked = Asked {
+        let requested = MatchAttributes {
             operation: attributes.operation,
             group: &resource.group,
             version: &resource.version,
@@ -134,7 +134,7 @@ impl<'a> Matching<'a> {
             namespace: self.namespace(),
             name: attributes.name,
         };
-        if rules.iter().any(|rule| rule.matches(asked)) {
+        if rules.iter().any(|rule| rule.matches(requested)) {
             return Some(self.place());
         }
         if !equivalent {
@@ -144,9 +144,10 @@ impl<'a> Matching<'a> {
         let equivalents = self.equivalents.get_or_insert_with(|| equivalents(catalogue, resource));
         let found = rules.iter().find_map(|rule| {
             equivalents.iter().find(|r| {
-                let has = asked.subresource.is_empty() || r.subresource(asked.subresource).is_some();
-                let asked = Asked { group: &r.group, version: &r.version, resource: &r.plural, ..asked };
-                has && rule.matches(asked)
+                let has = requested.subresource.is_empty() || r.subresource(requested.subresource).is_some();
+                let requested =
+                    MatchAttributes { group: &r.group, version: &r.version, resource: &r.plural, ..requested };
+                has && rule.matches(requested)
             })
         })?;
         Some(Place::of(found, attributes.subresource))
@@ -190,7 +191,7 @@ impl<'a> Matching<'a> {
             return Ok(held.clone());
         }
         let namespace = self.namespace();
-        let Some(entry) = self.server.known(&format!("{NAMESPACES}{namespace}")).await? else {
+        let Some(entry) = self.context.registry.get_cached(&format!("{NAMESPACES}{namespace}")).await? else {
             return Err(Status::not_found(Qualified { group: "", name: "namespaces" }, namespace).into());
         };
         let found = (registry::stored(&entry)?, entry.mod_revision);
@@ -271,13 +272,13 @@ impl<'a> Matching<'a> {
     }
 
     /// Whom expressions may ask about, and the check of the request's own resource.
-    pub fn authorizer(&self) -> (Who, Check) {
+    pub fn authorizer(&self) -> (Requester, Check) {
         let attributes = self.attributes;
         let resource = attributes.resource;
-        let who = Who::new(self.server.options.authorizer.clone(), Arc::new(attributes.user.clone()));
-        let check = Check::new(who.clone(), &resource.group, &resource.plural);
+        let requester = Requester::new(self.context.authorizer.clone(), Arc::new(attributes.user.clone()));
+        let check = Check::new(requester.clone(), &resource.group, &resource.plural);
         let check = check.with(attributes.subresource, self.namespace(), attributes.name);
-        (who, check)
+        (requester, check)
     }
 
     /// The resource in a version.
@@ -324,7 +325,7 @@ impl<'a> Matching<'a> {
         loop {
             let now = attributes.now.as_second();
             let owned = ownership.updated(part, before, after.clone(), manager, now, conversions.as_ref());
-            if !self.server.convert_missing(attributes.resource, conversions.as_deref()).await {
+            if !self.context.registry.convert_missing(attributes.resource, conversions.as_deref()).await {
                 return owned;
             }
         }
@@ -347,7 +348,7 @@ impl<'a> Matching<'a> {
         };
         let (from, resource) = (find(from)?, find(to)?);
         if from.is_custom() {
-            return self.server.convert_as_sent(&from, object, &to.api_version()).await;
+            return self.context.registry.convert_external(&from, object, &to.api_version()).await;
         }
         let mut object = object;
         from.strategy.receive(&mut object, false).map_err(Status::internal)?;

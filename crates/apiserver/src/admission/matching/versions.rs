@@ -1,7 +1,7 @@
 //! The objects of a request in the versions in which webhooks and policies see them.
 
 use super::{Kind, Matching, Place};
-use crate::answer::Outcome;
+use crate::api::response::Outcome;
 use object::Value;
 use std::collections::HashMap;
 

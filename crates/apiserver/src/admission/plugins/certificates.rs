@@ -1,10 +1,10 @@
 //! CertificateApproval, CertificateSigning, CertificateSubjectRestriction: who may approve and sign which requests, and
 //! whom nobody may ask to be.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
+use crate::auth::authorize::{Attributes, Decision};
 use crate::auth::{MASTERS, Subject};
-use crate::authorize::{Attributes, Decision};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Value, go};
@@ -14,31 +14,31 @@ use x509_parser::prelude::{FromDer, X509CertificationRequest};
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 
 /// Refuses a write of a request for a certificate.
-pub(super) async fn check(asked: Asked<'_>, request: &Value) -> Outcome<()> {
-    let Some(old) = asked.old else { return check_subject(asked, request) };
-    let (verb, plugin) = match asked.subresource {
+pub(super) async fn check(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<()> {
+    let Some(old) = attributes.old else { return check_subject(attributes, request) };
+    let (verb, plugin) = match attributes.subresource {
         "approval" => ("approve", Plugin::CertificateApproval),
         "status" => ("sign", Plugin::CertificateSigning),
         _ => return Ok(()),
     };
     let same = |key: &str| request.at(&["status", key]) == old.at(&["status", key]);
-    if verb == "sign" && same("certificate") && same("conditions") || !asked.has(plugin) {
+    if verb == "sign" && same("certificate") && same("conditions") || !attributes.has(plugin) {
         return Ok(());
     }
     let signer = old.str_at(&["spec", "signerName"]).unwrap_or_default();
-    if may(asked, verb, signer).await {
+    if is_allowed(attributes, verb, signer).await {
         return Ok(());
     }
     let why = format!("user not permitted to {verb} requests with signerName {}", go::quote(signer));
-    Err(asked.forbid(request, &why))
+    Err(attributes.forbid(request, &why))
 }
 
 /// Whether the user may do that for a signer, or for all of its domain.
-async fn may(asked: Asked<'_>, verb: &str, signer: &str) -> bool {
+async fn is_allowed(attributes: RequestAttributes<'_>, verb: &str, signer: &str) -> bool {
     let domain = signer.split('/').next().unwrap_or_default();
     for name in [signer, &format!("{domain}/*")] {
-        let attributes = Attributes {
-            user: asked.user,
+        let permission = Attributes {
+            user: attributes.user,
             verb,
             group: "certificates.k8s.io",
             version: "*",
@@ -48,7 +48,7 @@ async fn may(asked: Asked<'_>, verb: &str, signer: &str) -> bool {
             namespace: "",
             path: "",
         };
-        if matches!(asked.server.options.authorizer.authorize(attributes).await, Decision::Allow(_)) {
+        if matches!(attributes.context.authorizer.authorize(permission).await, Decision::Allow(_)) {
             return true;
         }
     }
@@ -56,17 +56,17 @@ async fn may(asked: Asked<'_>, verb: &str, signer: &str) -> bool {
 }
 
 /// Nobody becomes an administrator by a certificate.
-fn check_subject(asked: Asked<'_>, request: &Value) -> Outcome<()> {
+fn check_subject(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<()> {
     let signer = request.str_at(&["spec", "signerName"]).unwrap_or_default();
-    if signer != CLIENT_SIGNER || !asked.creates() || !asked.has(Plugin::CertificateSubjectRestriction) {
+    if signer != CLIENT_SIGNER || !attributes.creates() || !attributes.has(Plugin::CertificateSubjectRestriction) {
         return Ok(());
     }
     let text = STANDARD.decode(request.str_at(&["spec", "request"]).unwrap_or_default()).unwrap_or_default();
     match organizations(&text) {
-        None => Err(asked.forbid(request, "failed to parse CSR: malformed certificate request")),
+        None => Err(attributes.forbid(request, "failed to parse CSR: malformed certificate request")),
         Some(all) if all.iter().any(|o| o == MASTERS) => {
             let why = format!("use of {signer} signer with {MASTERS} group is not allowed");
-            Err(asked.forbid(request, &why))
+            Err(attributes.forbid(request, &why))
         }
         Some(_) => Ok(()),
     }

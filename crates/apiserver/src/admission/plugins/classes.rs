@@ -1,32 +1,32 @@
 //! DefaultStorageClass and DefaultIngressClass: claims and ingresses that name no class get the default one.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
 use object::Value;
 
 /// Gives a new claim the default class of storage.
-pub(super) async fn default_storage(asked: Asked<'_>, claim: &mut Value) -> Outcome<()> {
+pub(super) async fn default_storage(attributes: RequestAttributes<'_>, claim: &mut Value) -> Outcome<()> {
     const MARKS: [&str; 2] =
         ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
     let named = claim.at(&["spec", "storageClassName"]).is_some_and(|n| !n.is_null())
         || claim.at(&["metadata", "annotations", "volume.beta.kubernetes.io/storage-class"]).is_some();
-    if named || !asked.creates() || !asked.has(Plugin::DefaultStorageClass) {
+    if named || !attributes.creates() || !attributes.has(Plugin::DefaultStorageClass) {
         return Ok(());
     }
-    if let Some(class) = default(asked.list("/registry/storageclasses/")?, &MARKS) {
+    if let Some(class) = default(attributes.list("/registry/storageclasses/")?, &MARKS) {
         claim.set_at(&["spec", "storageClassName"], class.into());
     }
     Ok(())
 }
 
 /// Gives a new ingress the default class.
-pub(super) async fn default_ingress(asked: Asked<'_>, ingress: &mut Value) -> Outcome<()> {
+pub(super) async fn default_ingress(attributes: RequestAttributes<'_>, ingress: &mut Value) -> Outcome<()> {
     let named = ingress.at(&["spec", "ingressClassName"]).is_some_and(|n| !n.is_null())
         || ingress.at(&["metadata", "annotations", "kubernetes.io/ingress.class"]).is_some();
-    if named || !asked.creates() || !asked.has(Plugin::DefaultIngressClass) {
+    if named || !attributes.creates() || !attributes.has(Plugin::DefaultIngressClass) {
         return Ok(());
     }
-    let classes = asked.list("/registry/ingressclasses/")?;
+    let classes = attributes.list("/registry/ingressclasses/")?;
     if let Some(class) = default(classes, &["ingressclass.kubernetes.io/is-default-class"]) {
         ingress.set_at(&["spec", "ingressClassName"], class.into());
     }

@@ -1,7 +1,7 @@
 //! EventRateLimit: token buckets for writes of Events.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::{Status, Value};
@@ -15,23 +15,23 @@ use std::num::NonZeroU32;
 const DEFAULT_BUCKETS: usize = 4096;
 
 /// Takes a token from each limit's bucket, and rejects the Event if one is empty.
-pub(super) fn check(asked: Asked<'_>, event: &Value) -> Outcome<()> {
-    if asked.dry_run || !asked.has(Plugin::EventRateLimit) {
+pub(super) fn check(attributes: RequestAttributes<'_>, event: &Value) -> Outcome<()> {
+    if attributes.dry_run || !attributes.has(Plugin::EventRateLimit) {
         return Ok(());
     }
     let mut exceeded = Vec::new();
-    for limiter in &asked.configuration().event_limiters {
+    for limiter in &attributes.configuration().event_limiters {
         let key = match limiter.limit.scope {
             Scope::Server => String::new(),
-            Scope::Namespace => asked.namespace.to_owned(),
-            Scope::User => asked.user.name.clone(),
+            Scope::Namespace => attributes.namespace.to_owned(),
+            Scope::User => attributes.user.name.clone(),
             Scope::SourceAndObject => {
                 let source = ["component", "host"].map(|field| event.sub("source").text(field));
                 let object = ["kind", "namespace", "name", "uid", "apiVersion"];
                 source.into_iter().chain(object.map(|field| event.sub("involvedObject").text(field))).collect()
             }
         };
-        if !limiter.take(&key, asked.now) {
+        if !limiter.take(&key, attributes.now) {
             exceeded.push(format!("limit reached on type {:?} for key {key}", limiter.limit.scope));
         }
     }

@@ -1,7 +1,7 @@
 //! AlwaysPullImages: a pod cannot use a cached image without the credentials to pull it.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
 use kinds::read::{Read, list_mut};
 use object::{Status, Value};
 use std::collections::HashSet;
@@ -9,8 +9,8 @@ use std::collections::HashSet;
 const CONTAINERS: [&str; 3] = ["initContainers", "containers", "ephemeralContainers"];
 
 /// Sets every pull policy to `Always`.
-pub(super) fn force(asked: Asked<'_>, pod: &mut Value) {
-    if !applies(asked, pod) {
+pub(super) fn force(attributes: RequestAttributes<'_>, pod: &mut Value) {
+    if !applies(attributes, pod) {
         return;
     }
     let Some(spec) = pod.get_mut("spec") else { return };
@@ -23,8 +23,8 @@ pub(super) fn force(asked: Asked<'_>, pod: &mut Value) {
 }
 
 /// Rejects a pod whose pull policies were changed by a later admission step.
-pub(super) fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
-    if !applies(asked, pod) {
+pub(super) fn check(attributes: RequestAttributes<'_>, pod: &Value) -> Outcome<()> {
+    if !applies(attributes, pod) {
         return Ok(());
     }
     let containers = CONTAINERS.map(|list| (list, &["imagePullPolicy"][..]));
@@ -34,7 +34,7 @@ pub(super) fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
             if let Some(policy) = item.str_at(field).filter(|policy| *policy != "Always") {
                 let path = format!("spec.{list}[{index}].{}", field.join("."));
                 let why = format!("{path}: Unsupported value: {policy:?}: supported values: \"Always\"");
-                errors.push(Status::forbidden(asked.resource.qualified(), pod.name(), &why).message);
+                errors.push(Status::forbidden(attributes.resource.qualified(), pod.name(), &why).message);
             }
         }
     }
@@ -42,10 +42,10 @@ pub(super) fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
 }
 
 /// Updates that add no image are exempt, so that pods created before the plugin was enabled stay editable.
-fn applies(asked: Asked<'_>, pod: &Value) -> bool {
-    asked.has(Plugin::AlwaysPullImages)
-        && asked.subresource.is_empty()
-        && asked.old.is_none_or(|old| !images(pod).is_subset(&images(old)))
+fn applies(attributes: RequestAttributes<'_>, pod: &Value) -> bool {
+    attributes.has(Plugin::AlwaysPullImages)
+        && attributes.subresource.is_empty()
+        && attributes.old.is_none_or(|old| !images(pod).is_subset(&images(old)))
 }
 
 fn images(pod: &Value) -> HashSet<&str> {

@@ -22,15 +22,14 @@ pub use configuration::{Configuration, ConfigurationError, decode_kind};
 pub(crate) use quota::Charge;
 pub use restrictions::DenyAll;
 
+use super::Context;
 use super::Phase::{self, Mutate, Validate};
-use crate::Server;
-use crate::answer::{Failure, Outcome};
+use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
-use crate::catalogue::Resource;
+use crate::registry::catalogue::Resource;
 use crate::registry::{self, Stored};
 use jiff::Timestamp;
 use object::{Status, Value};
-use std::sync::Arc;
 use store::{ListOptions, Page, Range, ReadError};
 
 /// A built-in plugin that can be switched.
@@ -184,9 +183,9 @@ impl Plugins {
 
 /// A write that plugins are asked about. Objects are in the form that is worked on.
 #[derive(Clone, Copy)]
-pub(crate) struct Asked<'a> {
-    /// The server.
-    pub server: &'a Arc<Server>,
+pub(crate) struct RequestAttributes<'a> {
+    /// The state of admission.
+    pub context: &'a Context,
     /// The resource.
     pub resource: &'a Resource,
     /// The subresource; often empty.
@@ -203,25 +202,25 @@ pub(crate) struct Asked<'a> {
     pub now: Timestamp,
 }
 
-impl Asked<'_> {
+impl RequestAttributes<'_> {
     fn has(&self, plugin: Plugin) -> bool {
-        self.server.options.plugins.has(plugin)
+        self.context.plugins.has(plugin)
     }
 
     fn configuration(&self) -> &Configuration {
-        &self.server.settings.admission
+        &self.context.configuration
     }
 
     /// Returns the request's Namespace, or 404.
     async fn namespace_object(&self) -> Outcome<Value> {
-        let namespace = self.get(&format!("{}{}", super::NAMESPACES, self.namespace)).await?;
-        namespace.ok_or_else(|| super::namespace_not_found(self.namespace))
+        let namespace = self.get(&format!("{}{}", crate::admission::NAMESPACES, self.namespace)).await?;
+        namespace.ok_or_else(|| crate::admission::namespace_not_found(self.namespace))
     }
 
     /// Does what a plugin does, and counts how long that takes.
     async fn during<T>(&self, plugin: Plugin, phase: Phase, doing: impl Future<Output = Outcome<T>>) -> Outcome<T> {
         let operation = if self.old.is_none() { "CREATE" } else { "UPDATE" };
-        self.server.metrics.admission.during(plugin.name(), operation, phase, doing).await
+        self.context.registry.metrics.admission.during(plugin.name(), operation, phase, doing).await
     }
 
     fn creates(&self) -> bool {
@@ -244,18 +243,18 @@ impl Asked<'_> {
 
     /// An object of a built-in kind by its key.
     async fn get(&self, key: &str) -> Outcome<Option<Value>> {
-        let entry = self.server.known(key).await?;
+        let entry = self.context.registry.get_cached(key).await?;
         Ok(entry.and_then(|e| Stored::read(e.value)).map(|s| s.value(0)))
     }
 
     /// The objects of a built-in kind whose keys begin so, with their versions, as far as this server knows.
     fn list(&self, prefix: &str) -> Outcome<Vec<Value>> {
-        objects(self.server.store.replica().list(&Range::prefix(prefix), &ListOptions::default()))
+        objects(self.context.registry.store.replica().list(&Range::prefix(prefix), &ListOptions::default()))
     }
 
-    /// As [`Asked::list`], with what other servers wrote last.
+    /// As [`RequestAttributes::list`], with what other servers wrote last.
     async fn newest(&self, prefix: &str) -> Outcome<Vec<Value>> {
-        objects(self.server.store.list(&Range::prefix(prefix), ListOptions::default()).await)
+        objects(self.context.registry.store.list(&Range::prefix(prefix), ListOptions::default()).await)
     }
 }
 
@@ -265,75 +264,87 @@ fn objects(page: Result<Page, ReadError>) -> Outcome<Vec<Value>> {
 }
 
 /// Completes an object that is to be written, or refuses it.
-pub(crate) async fn mutate(asked: Asked<'_>, object: &mut Value) -> Outcome<()> {
-    if asked.has(Plugin::NamespaceAutoProvision) && asked.creates() && asked.resource.namespaced {
-        Box::pin(provision::ensure_namespace(asked, object)).await?;
+pub(crate) async fn mutate(attributes: RequestAttributes<'_>, object: &mut Value) -> Outcome<()> {
+    if attributes.has(Plugin::NamespaceAutoProvision) && attributes.creates() && attributes.resource.namespaced {
+        Box::pin(provision::ensure_namespace(attributes, object)).await?;
     }
-    match (asked.resource.group.as_str(), asked.resource.plural.as_str()) {
+    match (attributes.resource.group.as_str(), attributes.resource.plural.as_str()) {
         ("", "pods") => {
-            asked.during(Plugin::LimitRanger, Mutate, limits::set_defaults(asked, object)).await?;
-            asked.during(Plugin::ServiceAccount, Mutate, service_account::complete(asked, object)).await?;
-            image_pulls::force(asked, object);
-            node_selector::merge(asked, object).await?;
-            asked.during(Plugin::Priority, Mutate, pods::prioritise(asked, object)).await?;
-            pods::tolerate(asked, object);
-            tolerations::merge(asked, object).await?;
-            asked.during(Plugin::RuntimeClass, Mutate, runtime_class::complete(asked, object)).await
+            attributes.during(Plugin::LimitRanger, Mutate, limits::set_defaults(attributes, object)).await?;
+            attributes.during(Plugin::ServiceAccount, Mutate, service_account::complete(attributes, object)).await?;
+            image_pulls::force(attributes, object);
+            node_selector::merge(attributes, object).await?;
+            attributes.during(Plugin::Priority, Mutate, pods::prioritise(attributes, object)).await?;
+            pods::tolerate(attributes, object);
+            tolerations::merge(attributes, object).await?;
+            attributes.during(Plugin::RuntimeClass, Mutate, runtime_class::complete(attributes, object)).await
         }
         ("", "nodes") => {
-            pods::taint(asked, object);
+            pods::taint(attributes, object);
             Ok(())
         }
         ("", "persistentvolumes") => {
-            storage::protect(asked, object, "kubernetes.io/pv-protection");
+            storage::protect(attributes, object, "kubernetes.io/pv-protection");
             Ok(())
         }
         ("", "persistentvolumeclaims") => {
-            asked.during(Plugin::DefaultStorageClass, Mutate, classes::default_storage(asked, object)).await?;
-            storage::protect(asked, object, "kubernetes.io/pvc-protection");
+            attributes
+                .during(Plugin::DefaultStorageClass, Mutate, classes::default_storage(attributes, object))
+                .await?;
+            storage::protect(attributes, object, "kubernetes.io/pvc-protection");
             Ok(())
         }
         ("networking.k8s.io", "ingresses") => {
-            asked.during(Plugin::DefaultIngressClass, Mutate, classes::default_ingress(asked, object)).await
+            attributes.during(Plugin::DefaultIngressClass, Mutate, classes::default_ingress(attributes, object)).await
         }
         _ => Ok(()),
     }
 }
 
 /// Refuses what must not be written as it is then; gives warnings.
-pub(crate) async fn validate(asked: Asked<'_>, object: &Value, warnings: &mut Vec<String>) -> Outcome<()> {
-    match (asked.resource.group.as_str(), asked.resource.plural.as_str()) {
+pub(crate) async fn validate(
+    attributes: RequestAttributes<'_>,
+    object: &Value,
+    warnings: &mut Vec<String>,
+) -> Outcome<()> {
+    match (attributes.resource.group.as_str(), attributes.resource.plural.as_str()) {
         ("", "pods") => {
-            restrictions::check_anti_affinity(asked, object)?;
-            asked.during(Plugin::LimitRanger, Validate, limits::check(asked, object)).await?;
-            asked.during(Plugin::ServiceAccount, Validate, service_account::check(asked, object)).await?;
-            image_pulls::check(asked, object)?;
-            asked.during(Plugin::PodSecurity, Validate, pod_security::check_pod(asked, object, warnings)).await?;
-            node_selector::check(asked, object).await?;
-            runtime_class::check(asked, object)?;
-            tolerations::check(asked, object).await
+            restrictions::check_anti_affinity(attributes, object)?;
+            attributes.during(Plugin::LimitRanger, Validate, limits::check(attributes, object)).await?;
+            attributes.during(Plugin::ServiceAccount, Validate, service_account::check(attributes, object)).await?;
+            image_pulls::check(attributes, object)?;
+            attributes
+                .during(Plugin::PodSecurity, Validate, pod_security::check_pod(attributes, object, warnings))
+                .await?;
+            node_selector::check(attributes, object).await?;
+            runtime_class::check(attributes, object)?;
+            tolerations::check(attributes, object).await
         }
-        ("", "services") => restrictions::check_external_ips(asked, object),
-        ("", "events") => event_rate::check(asked, object),
+        ("", "services") => restrictions::check_external_ips(attributes, object),
+        ("", "events") => event_rate::check(attributes, object),
         ("", "persistentvolumeclaims") => {
-            asked.during(Plugin::LimitRanger, Validate, limits::check(asked, object)).await?;
-            asked.during(Plugin::PersistentVolumeClaimResize, Validate, storage::check_resize(asked, object)).await
+            attributes.during(Plugin::LimitRanger, Validate, limits::check(attributes, object)).await?;
+            attributes
+                .during(Plugin::PersistentVolumeClaimResize, Validate, storage::check_resize(attributes, object))
+                .await
         }
         ("", "namespaces") => {
-            asked.during(Plugin::PodSecurity, Validate, pod_security::check_namespace(asked, object, warnings)).await
+            attributes
+                .during(Plugin::PodSecurity, Validate, pod_security::check_namespace(attributes, object, warnings))
+                .await
         }
         ("scheduling.k8s.io", "priorityclasses") => {
-            asked.during(Plugin::Priority, Validate, pods::check_class(asked, object)).await
+            attributes.during(Plugin::Priority, Validate, pods::check_class(attributes, object)).await
         }
-        ("certificates.k8s.io", "certificatesigningrequests") => certificates::check(asked, object).await,
-        ("" | "apps" | "batch", _) => pod_security::check_template(asked, object, warnings).await,
+        ("certificates.k8s.io", "certificatesigningrequests") => certificates::check(attributes, object).await,
+        ("" | "apps" | "batch", _) => pod_security::check_template(attributes, object, warnings).await,
         _ => Ok(()),
     }
 }
 
 /// Charges quotas for what is about to be written: the last question of all.
-pub(crate) async fn charge(asked: Asked<'_>, object: &Value) -> Outcome<Charge> {
-    asked.during(Plugin::ResourceQuota, Validate, quota::charge(asked, object)).await
+pub(crate) async fn charge(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<Charge> {
+    attributes.during(Plugin::ResourceQuota, Validate, quota::charge(attributes, object)).await
 }
 
 #[cfg(test)]

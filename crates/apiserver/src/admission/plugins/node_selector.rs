@@ -1,44 +1,47 @@
 //! PodNodeSelector: defaults and restricts the node selectors of a namespace's pods.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
 use kinds::read::Read;
 use object::{Map, Status, Value, names};
 
 const ANNOTATION: &str = "scheduler.alpha.kubernetes.io/node-selector";
 
 /// Merges the namespace's node selector into a new pod.
-pub(super) async fn merge(asked: Asked<'_>, pod: &mut Value) -> Outcome<()> {
-    if !asked.creates() || !asked.has(Plugin::PodNodeSelector) {
+pub(super) async fn merge(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
+    if !attributes.creates() || !attributes.has(Plugin::PodNodeSelector) {
         return Ok(());
     }
-    for (key, value) in required(asked).await?.iter() {
+    for (key, value) in required(attributes).await?.iter() {
         pod.object_entry("spec").object_entry("nodeSelector").get_or_insert(key, || value.clone());
     }
-    check(asked, pod).await
+    check(attributes, pod).await
 }
 
 /// Rejects a new pod whose node selector conflicts with the namespace's, or is not allowed there.
-pub(super) async fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
-    if !asked.creates() || !asked.has(Plugin::PodNodeSelector) {
+pub(super) async fn check(attributes: RequestAttributes<'_>, pod: &Value) -> Outcome<()> {
+    if !attributes.creates() || !attributes.has(Plugin::PodNodeSelector) {
         return Ok(());
     }
     let own = pod.sub("spec").members("nodeSelector");
-    let allowed = asked.configuration().node_selectors.get(asked.namespace).filter(|allowed| !allowed.is_empty());
-    let why = if required(asked).await?.iter().any(|(key, value)| own.get(key).is_some_and(|own| own != value)) {
+    let allowed =
+        attributes.configuration().node_selectors.get(attributes.namespace).filter(|allowed| !allowed.is_empty());
+    let why = if required(attributes).await?.iter().any(|(key, value)| own.get(key).is_some_and(|own| own != value)) {
         "pod node label selector conflicts with its namespace node label selector"
     } else if allowed.is_some_and(|allowed| own.iter().any(|(key, value)| allowed.get(key) != Some(value))) {
         "pod node label selector labels conflict with its namespace whitelist"
     } else {
         return Ok(());
     };
-    Err(Status::forbidden(asked.resource.qualified(), pod.name(), why).into())
+    Err(Status::forbidden(attributes.resource.qualified(), pod.name(), why).into())
 }
 
-async fn required(asked: Asked<'_>) -> Outcome<Map> {
-    match asked.namespace_object().await?.annotation(ANNOTATION) {
+async fn required(attributes: RequestAttributes<'_>) -> Outcome<Map> {
+    match attributes.namespace_object().await?.annotation(ANNOTATION) {
         Some(selector) => Ok(parse(selector).map_err(Status::unknown)?),
-        None => Ok(asked.configuration().node_selectors.get("clusterDefaultNodeSelector").cloned().unwrap_or_default()),
+        None => {
+            Ok(attributes.configuration().node_selectors.get("clusterDefaultNodeSelector").cloned().unwrap_or_default())
+        }
     }
 }
 

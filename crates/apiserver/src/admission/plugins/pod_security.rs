@@ -1,8 +1,8 @@
 //! PodSecurity: finds the policy of a namespace, and measures pods and their templates by it.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
-use crate::audit;
+use super::{Plugin, RequestAttributes};
+use crate::api::annotations;
+use crate::api::response::Outcome;
 use crate::registry::Stored;
 use kinds::admission::pod_security::{Level, Policy, Standard, describe, is_significant, reasons, violations};
 use object::field::FieldError;
@@ -18,17 +18,17 @@ fn concerns(subresource: &str) -> bool {
 }
 
 /// The policy of the namespace that is written to.
-async fn policy(asked: Asked<'_>) -> Outcome<Policy> {
-    let key = format!("{}{}", crate::admission::NAMESPACES, asked.namespace);
-    let entry = asked.server.known(&key).await?;
+async fn policy(attributes: RequestAttributes<'_>) -> Outcome<Policy> {
+    let key = format!("{}{}", crate::admission::NAMESPACES, attributes.namespace);
+    let entry = attributes.context.registry.get_cached(&key).await?;
     let labels = entry.and_then(|e| Stored::read(e.value)).and_then(|s| s.labels());
-    Ok(effective(asked, &labels.unwrap_or_default()).0)
+    Ok(effective(attributes, &labels.unwrap_or_default()).0)
 }
 
 /// Returns the policy of a namespace's labels, completed with the configured defaults, and the errors in the labels.
-fn effective(asked: Asked<'_>, labels: &Map) -> (Policy, Vec<FieldError>) {
+fn effective(attributes: RequestAttributes<'_>, labels: &Map) -> (Policy, Vec<FieldError>) {
     let (labelled, errors) = Policy::of_labels(labels);
-    let defaults = asked.configuration().pod_security;
+    let defaults = attributes.configuration().pod_security;
     let has = |name: &str| labels.keys().any(|key| key.strip_prefix("pod-security.kubernetes.io/") == Some(name));
     let choose = |level, version, labelled: Standard, default: Standard| Standard {
         level: if has(level) { labelled.level } else { default.level },
@@ -42,42 +42,46 @@ fn effective(asked: Asked<'_>, labels: &Map) -> (Policy, Vec<FieldError>) {
 }
 
 /// Returns whether the configuration exempts a pod or pod template, and records the reason for the audit log.
-fn is_exempt(asked: Asked<'_>, pod: &Value) -> bool {
-    let exemptions = &asked.configuration().exemptions;
-    let reason = if exemptions.namespaces.iter().any(|name| name == asked.namespace) {
+fn is_exempt(attributes: RequestAttributes<'_>, pod: &Value) -> bool {
+    let exemptions = &attributes.configuration().exemptions;
+    let reason = if exemptions.namespaces.iter().any(|name| name == attributes.namespace) {
         "namespace"
-    } else if exemptions.usernames.contains(&asked.user.name) {
+    } else if exemptions.usernames.contains(&attributes.user.name) {
         "user"
-    } else if has_exempt_runtime(asked, pod) {
+    } else if has_exempt_runtime(attributes, pod) {
         "runtimeClass"
     } else {
         return false;
     };
-    audit::annotate("pod-security.kubernetes.io/exempt", || reason.to_owned());
+    annotations::annotate("pod-security.kubernetes.io/exempt", || reason.to_owned());
     true
 }
 
-fn has_exempt_runtime(asked: Asked<'_>, pod: &Value) -> bool {
+fn has_exempt_runtime(attributes: RequestAttributes<'_>, pod: &Value) -> bool {
     let class = pod.str_at(&["spec", "runtimeClassName"]);
-    asked.configuration().exemptions.runtime_classes.iter().any(|name| Some(name.as_str()) == class)
+    attributes.configuration().exemptions.runtime_classes.iter().any(|name| Some(name.as_str()) == class)
 }
 
 /// Refuses a pod that violates what the namespace enforces; warns of what it is to be warned of.
-pub(super) async fn check_pod(asked: Asked<'_>, pod: &Value, warnings: &mut Vec<String>) -> Outcome<()> {
-    if !concerns(asked.subresource)
-        || asked.old.is_some_and(|old| !is_significant(pod, old))
-        || !asked.has(Plugin::PodSecurity)
-        || is_exempt(asked, pod)
+pub(super) async fn check_pod(
+    attributes: RequestAttributes<'_>,
+    pod: &Value,
+    warnings: &mut Vec<String>,
+) -> Outcome<()> {
+    if !concerns(attributes.subresource)
+        || attributes.old.is_some_and(|old| !is_significant(pod, old))
+        || !attributes.has(Plugin::PodSecurity)
+        || is_exempt(attributes, pod)
     {
         return Ok(());
     }
-    let policy = policy(asked).await?;
-    audit::annotate("pod-security.kubernetes.io/enforce-policy", || policy.enforce.to_string());
+    let policy = policy(attributes).await?;
+    annotations::annotate("pod-security.kubernetes.io/enforce-policy", || policy.enforce.to_string());
     note(policy.audit, pod);
     let found = violations(policy.enforce, pod);
     if !found.is_empty() {
         let why = format!("violates PodSecurity \"{}\": {}", policy.enforce, describe(&found));
-        return Err(asked.forbid(pod, &why));
+        return Err(attributes.forbid(pod, &why));
     }
     warn(policy.warn, pod, warnings);
     Ok(())
@@ -91,7 +95,7 @@ fn note(standard: Standard, template: &Value) {
     let found = violations(standard, template);
     if !found.is_empty() {
         let key = "pod-security.kubernetes.io/audit-violations";
-        audit::annotate(key, || format!("would violate PodSecurity \"{standard}\": {}", describe(&found)));
+        annotations::annotate(key, || format!("would violate PodSecurity \"{standard}\": {}", describe(&found)));
     }
 }
 
@@ -103,8 +107,12 @@ fn warn(standard: Standard, template: &Value, warnings: &mut Vec<String>) {
 }
 
 /// Warns of templates of pods that would violate something.
-pub(super) async fn check_template(asked: Asked<'_>, object: &Value, warnings: &mut Vec<String>) -> Outcome<()> {
-    let path: &[&str] = match (asked.resource.group.as_str(), asked.resource.plural.as_str()) {
+pub(super) async fn check_template(
+    attributes: RequestAttributes<'_>,
+    object: &Value,
+    warnings: &mut Vec<String>,
+) -> Outcome<()> {
+    let path: &[&str] = match (attributes.resource.group.as_str(), attributes.resource.plural.as_str()) {
         ("", "podtemplates") => &["template"],
         ("batch", "cronjobs") => &["spec", "jobTemplate", "spec", "template"],
         ("", "replicationcontrollers")
@@ -112,35 +120,40 @@ pub(super) async fn check_template(asked: Asked<'_>, object: &Value, warnings: &
         | ("batch", "jobs") => &["spec", "template"],
         _ => return Ok(()),
     };
-    let Some(template) = object.at(path).filter(|_| asked.subresource.is_empty() && asked.has(Plugin::PodSecurity))
+    let Some(template) =
+        object.at(path).filter(|_| attributes.subresource.is_empty() && attributes.has(Plugin::PodSecurity))
     else {
         return Ok(());
     };
-    if is_exempt(asked, template) {
+    if is_exempt(attributes, template) {
         return Ok(());
     }
-    let policy = policy(asked).await?;
+    let policy = policy(attributes).await?;
     note(policy.audit, template);
     warn(policy.warn, template, warnings);
     Ok(())
 }
 
 /// Refuses labels of a namespace that choose no policy, and warns of pods that violate a new one.
-pub(super) async fn check_namespace(asked: Asked<'_>, namespace: &Value, warnings: &mut Vec<String>) -> Outcome<()> {
-    if !asked.subresource.is_empty() || !asked.has(Plugin::PodSecurity) {
+pub(super) async fn check_namespace(
+    attributes: RequestAttributes<'_>,
+    namespace: &Value,
+    warnings: &mut Vec<String>,
+) -> Outcome<()> {
+    if !attributes.subresource.is_empty() || !attributes.has(Plugin::PodSecurity) {
         return Ok(());
     }
     let labels = |object: &Value| -> Map {
         object.metadata().and_then(|m| m.get("labels")).and_then(Value::as_object).cloned().unwrap_or_default()
     };
-    let (new, errors) = effective(asked, &labels(namespace));
-    let old = asked.old.map(|old| effective(asked, &labels(old)));
+    let (new, errors) = effective(attributes, &labels(namespace));
+    let old = attributes.old.map(|old| effective(attributes, &labels(old)));
     if !errors.is_empty() && old.as_ref().is_none_or(|(_, before)| *before != errors) {
-        return Err(Status::invalid(asked.resource.qualified_kind(), namespace.name(), &errors).into());
+        return Err(Status::invalid(attributes.resource.qualified_kind(), namespace.name(), &errors).into());
     }
-    if asked.configuration().exemptions.namespaces.iter().any(|name| name == namespace.name()) {
+    if attributes.configuration().exemptions.namespaces.iter().any(|name| name == namespace.name()) {
         let changed = old.as_ref().is_none_or(|(old, _)| old.enforce != new.enforce);
-        if changed && new != asked.configuration().pod_security && new.enforce.level != Level::Privileged {
+        if changed && new != attributes.configuration().pod_security && new.enforce.level != Level::Privileged {
             let (name, policy) = (object::go::quote(namespace.name()), new.enforce);
             warnings.push(format!(
                 "namespace {name} is exempt from Pod Security, and the policy (enforce={policy}) will be ignored"
@@ -153,8 +166,8 @@ pub(super) async fn check_namespace(asked: Asked<'_>, namespace: &Value, warning
     if new.enforce.level == Level::Privileged || relaxed {
         return Ok(());
     }
-    let mut pods = asked.list(&format!("/registry/pods/{}/", namespace.name()))?;
-    pods.retain(|pod| !has_exempt_runtime(asked, pod));
+    let mut pods = attributes.list(&format!("/registry/pods/{}/", namespace.name()))?;
+    pods.retain(|pod| !has_exempt_runtime(attributes, pod));
     pods.truncate(MAX_PODS);
     let mut by_reason: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in &pods {

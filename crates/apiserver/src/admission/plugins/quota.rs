@@ -1,14 +1,13 @@
 //! ResourceQuota: charges the quotas of a namespace before something is written, and gives back what was not needed.
 
-use super::{Asked, Plugin};
-use crate::Server;
-use crate::answer::{Failure, Outcome};
+use super::{Plugin, RequestAttributes};
+use crate::admission::Loopback;
+use crate::api::response::{Failure, Outcome};
 use http::Method;
 use jiff::Timestamp;
 use kinds::admission::quota::{self, Request};
 use object::{Map, Status, Value};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
 use tokio::sync::{Mutex, MutexGuard};
 
 /// One namespace is charged by one request at a time; namespaces that share a lock only wait for each other.
@@ -28,7 +27,7 @@ async fn lock(namespace: &str) -> MutexGuard<'static, ()> {
 pub(crate) struct Charge(Option<Box<Charged>>);
 
 struct Charged {
-    server: Arc<Server>,
+    loopback: Loopback,
     namespace: String,
     group: String,
     plural: String,
@@ -54,15 +53,15 @@ impl Charged {
 
 impl Charge {
     /// Gives back what was charged. What cannot be given back is found by whoever counts anew.
-    pub async fn give_back(self) {
+    pub async fn refund(self) {
         let Some(charged) = self.0 else { return };
         let _lock = lock(&charged.namespace).await;
         for name in &charged.quotas {
             for _ in 0..TRIES {
                 let path = path(&charged.namespace, name);
-                let Ok(quota) = charged.server.own_request(Method::GET, &path, None).await else { break };
+                let Ok(quota) = charged.loopback.request(Method::GET, &path, None).await else { break };
                 let used = quota::refund(&quota, &charged.request());
-                match put(&charged.server, &charged.namespace, quota, used).await {
+                match put(&charged.loopback, &charged.namespace, quota, used).await {
                     Err(Failure::Object(409, _)) => {}
                     _ => break,
                 }
@@ -75,64 +74,64 @@ fn path(namespace: &str, name: &str) -> String {
     format!("/api/v1/namespaces/{namespace}/resourcequotas/{name}")
 }
 
-async fn put(server: &Arc<Server>, namespace: &str, mut quota: Value, used: Map) -> Outcome<Value> {
+async fn put(loopback: &Loopback, namespace: &str, mut quota: Value, used: Map) -> Outcome<Value> {
     quota.set_at(&["status", "used"], Value::Object(used));
     let path = format!("{}/status", path(namespace, quota.name()));
-    server.own_request(Method::PUT, &path, Some(&quota)).await
+    loopback.request(Method::PUT, &path, Some(&quota)).await
 }
 
 /// Charges for a write, or refuses it. A dry run is judged and not charged.
-pub(super) async fn charge(asked: Asked<'_>, object: &Value) -> Outcome<Charge> {
+pub(super) async fn charge(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<Charge> {
     const UNCOUNTED: [&str; 2] = ["events", "bindings"];
-    let resource = asked.resource;
+    let resource = attributes.resource;
     let request = Request {
         group: &resource.group,
         plural: &resource.plural,
-        subresource: asked.subresource,
+        subresource: attributes.subresource,
         object,
-        old: asked.old,
-        now: asked.now,
+        old: attributes.old,
+        now: attributes.now,
     };
-    if asked.namespace.is_empty()
+    if attributes.namespace.is_empty()
         || !request.counts()
         || UNCOUNTED.contains(&resource.plural.as_str())
-        || !asked.has(Plugin::ResourceQuota)
+        || !attributes.has(Plugin::ResourceQuota)
     {
         return Ok(Charge::default());
     }
-    let prefix = format!("/registry/resourcequotas/{}/", asked.namespace);
-    if asked.list(&prefix)?.is_empty() {
+    let prefix = format!("/registry/resourcequotas/{}/", attributes.namespace);
+    if attributes.list(&prefix)?.is_empty() {
         return Ok(Charge::default());
     }
-    let lock = lock(asked.namespace).await;
+    let lock = lock(attributes.namespace).await;
     let mut charged = Vec::new();
-    let outcome = charge_all(asked, object, &request, &prefix, &mut charged).await;
+    let outcome = charge_all(attributes, object, &request, &prefix, &mut charged).await;
     drop(lock);
     if charged.is_empty() {
         return outcome.map(|()| Charge::default());
     }
     let charge = Charge(Some(Box::new(Charged {
-        server: asked.server.clone(),
-        namespace: asked.namespace.to_owned(),
+        loopback: attributes.context.loopback.clone(),
+        namespace: attributes.namespace.to_owned(),
         group: resource.group.clone(),
         plural: resource.plural.clone(),
-        subresource: asked.subresource.to_owned(),
+        subresource: attributes.subresource.to_owned(),
         object: object.clone(),
-        old: asked.old.cloned(),
-        now: asked.now,
+        old: attributes.old.cloned(),
+        now: attributes.now,
         quotas: charged,
     })));
     match outcome {
         Ok(()) => Ok(charge),
         Err(failure) => {
-            charge.give_back().await;
+            charge.refund().await;
             Err(failure)
         }
     }
 }
 
 async fn charge_all(
-    asked: Asked<'_>,
+    attributes: RequestAttributes<'_>,
     object: &Value,
     request: &Request<'_>,
     prefix: &str,
@@ -140,27 +139,27 @@ async fn charge_all(
 ) -> Outcome<()> {
     for _ in 0..TRIES {
         if let Some(why) = quota::negative(request) {
-            return Err(asked.forbid(object, &why));
+            return Err(attributes.forbid(object, &why));
         }
         // All agree before the first is charged.
         let mut wanted = Vec::new();
-        for quota in asked.newest(prefix).await? {
+        for quota in attributes.newest(prefix).await? {
             if charged.iter().any(|name| name == quota.name()) {
                 continue;
             }
             match quota::charge(&quota, request) {
-                Err(why) => return Err(asked.forbid(object, &why)),
+                Err(why) => return Err(attributes.forbid(object, &why)),
                 Ok(Some(used)) => wanted.push((quota, used)),
                 Ok(None) => {}
             }
         }
-        if asked.dry_run {
+        if attributes.dry_run {
             return Ok(());
         }
         let mut again = false;
         for (quota, used) in wanted {
             let name = quota.name().to_owned();
-            match put(asked.server, asked.namespace, quota, used).await {
+            match put(&attributes.context.loopback, attributes.namespace, quota, used).await {
                 Ok(_) => charged.push(name),
                 // Somebody else wrote it, or it is gone.
                 Err(Failure::Object(404 | 409, _)) => again = true,

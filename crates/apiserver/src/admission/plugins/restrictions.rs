@@ -1,10 +1,9 @@
 //! Plugins that only reject: AlwaysDeny, DenyServiceExternalIPs and LimitPodHardAntiAffinityTopology.
 
-use super::{Asked, Plugin};
-use crate::Server;
-use crate::admission::{Admission, Attributes, Phase, Step, forbidden};
-use crate::answer::Outcome;
-use crate::catalogue::Resource;
+use super::{Plugin, RequestAttributes};
+use crate::admission::{Admit, Attributes, Context, Phase, Step, forbidden};
+use crate::api::response::Outcome;
+use crate::registry::catalogue::Resource;
 use kinds::read::Read;
 use object::Value;
 use std::collections::HashSet;
@@ -13,15 +12,15 @@ use std::collections::HashSet;
 #[derive(Clone, Copy, Debug)]
 pub struct DenyAll;
 
-impl Admission for DenyAll {
+impl Admit for DenyAll {
     fn mutate<'a>(
         &'a self,
-        _: &'a Server,
-        attributes: Attributes<'a>,
+        _: &'a Context,
+        permission: Attributes<'a>,
         object: Option<&'a mut Value>,
         _: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
-        let status = forbidden(attributes, object.as_deref(), "admission control is denying all modifications");
+        let status = forbidden(permission, object.as_deref(), "admission control is denying all modifications");
         Box::pin(std::future::ready(Err(status.into())))
     }
 
@@ -35,21 +34,22 @@ impl Admission for DenyAll {
 }
 
 /// Rejects a Service that gains an external IP.
-pub(super) fn check_external_ips(asked: Asked<'_>, service: &Value) -> Outcome<()> {
-    if !asked.subresource.is_empty() || !asked.has(Plugin::DenyServiceExternalIPs) {
+pub(super) fn check_external_ips(attributes: RequestAttributes<'_>, service: &Value) -> Outcome<()> {
+    if !attributes.subresource.is_empty() || !attributes.has(Plugin::DenyServiceExternalIPs) {
         return Ok(());
     }
-    let existing: HashSet<&str> = asked.old.iter().flat_map(|old| old.sub("spec").strings("externalIPs")).collect();
+    let existing: HashSet<&str> =
+        attributes.old.iter().flat_map(|old| old.sub("spec").strings("externalIPs")).collect();
     if service.sub("spec").strings("externalIPs").iter().all(|ip| existing.contains(ip)) {
         return Ok(());
     }
-    Err(asked.forbid(service, "Use of external IPs is denied by admission control"))
+    Err(attributes.forbid(service, "Use of external IPs is denied by admission control"))
 }
 
 /// Rejects a pod whose required anti-affinity extends beyond one node.
-pub(super) fn check_anti_affinity(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
+pub(super) fn check_anti_affinity(attributes: RequestAttributes<'_>, pod: &Value) -> Outcome<()> {
     const HOSTNAME: &str = "kubernetes.io/hostname";
-    if !asked.subresource.is_empty() || !asked.has(Plugin::LimitPodHardAntiAffinityTopology) {
+    if !attributes.subresource.is_empty() || !attributes.has(Plugin::LimitPodHardAntiAffinityTopology) {
         return Ok(());
     }
     let rules = pod.sub("spec").sub("affinity").sub("podAntiAffinity");
@@ -58,5 +58,5 @@ pub(super) fn check_anti_affinity(asked: Asked<'_>, pod: &Value) -> Outcome<()> 
         return Ok(());
     };
     let field = "affinity.PodAntiAffinity.RequiredDuringScheduling";
-    Err(asked.forbid(pod, &format!("{field} has TopologyKey {key} but only key {HOSTNAME} is allowed")))
+    Err(attributes.forbid(pod, &format!("{field} has TopologyKey {key} but only key {HOSTNAME} is allowed")))
 }

@@ -1,7 +1,7 @@
 //! The admission plugin RuntimeClass: pods take over what their runtime class asks for.
 
-use super::{Asked, Plugin};
-use crate::answer::Outcome;
+use super::{Plugin, RequestAttributes};
+use crate::api::response::Outcome;
 use object::{Map, Value, go};
 
 /// What the keys of runtime classes start with.
@@ -9,26 +9,27 @@ const CLASSES: &str = "/registry/runtimeclasses/";
 
 /// Completes a pod that is to be created with the overhead and the scheduling of its class. 403 where there is no such
 /// class or the pod contradicts it.
-pub(super) async fn complete(asked: Asked<'_>, pod: &mut Value) -> Outcome<()> {
-    if !asked.creates() || !asked.has(Plugin::RuntimeClass) {
+pub(super) async fn complete(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
+    if !attributes.creates() || !attributes.has(Plugin::RuntimeClass) {
         return Ok(());
     }
     let name = pod.str_at(&["spec", "runtimeClassName"]).unwrap_or_default().to_owned();
     if name.is_empty() {
         return Ok(());
     }
-    let Some(class) = asked.get(&format!("{CLASSES}{name}")).await? else {
-        return Err(asked.forbid(pod, &format!("pod rejected: RuntimeClass {} not found", go::quote(&name))));
+    let Some(class) = attributes.get(&format!("{CLASSES}{name}")).await? else {
+        return Err(attributes.forbid(pod, &format!("pod rejected: RuntimeClass {} not found", go::quote(&name))));
     };
-    apply(pod, &class).map_err(|why| asked.forbid(pod, &why))
+    apply(pod, &class).map_err(|why| attributes.forbid(pod, &why))
 }
 
 /// Rejects a new Pod that sets an overhead without naming a RuntimeClass.
-pub(super) fn check(asked: Asked<'_>, pod: &Value) -> Outcome<()> {
+pub(super) fn check(attributes: RequestAttributes<'_>, pod: &Value) -> Outcome<()> {
     let is_set = |key| pod.at(&["spec", key]).is_some_and(|value| !value.is_null());
-    if asked.creates() && asked.has(Plugin::RuntimeClass) && is_set("overhead") && !is_set("runtimeClassName") {
+    if attributes.creates() && attributes.has(Plugin::RuntimeClass) && is_set("overhead") && !is_set("runtimeClassName")
+    {
         let why = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
-        return Err(asked.forbid(pod, why));
+        return Err(attributes.forbid(pod, why));
     }
     Ok(())
 }

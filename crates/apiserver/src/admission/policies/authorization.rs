@@ -4,36 +4,33 @@
 //! Source: `pkg/registry/admissionregistration/*/authz.go`.
 
 use super::params::ParamKind;
-use crate::Server;
+use crate::admission::Context;
+use crate::auth::authorize::{Attributes, Decision};
 use crate::auth::{MASTERS, UserInfo};
-use crate::authorize::{Attributes, Decision};
-use crate::catalogue::Resource;
 use crate::registry;
+use crate::registry::catalogue::Resource;
 use object::Value;
 use object::field::{FieldError, Path};
 
 /// The error of a write of a policy or binding by somebody who may not read its parameters; other kinds pass. `old` is
 /// none for a create.
-pub(crate) async fn reading_error(
-    server: &Server,
+pub(crate) async fn param_access_error(
+    context: &Context,
     user: &UserInfo,
     resource: &Resource,
     old: Option<&Value>,
     new: &Value,
 ) -> Option<FieldError> {
-    if resource.group != "admissionregistration.k8s.io" {
-        return None;
-    }
     let spec = Path::ROOT.child("spec");
     let (field, why) = match resource.plural.as_str() {
         "validatingadmissionpolicies" | "mutatingadmissionpolicies" => {
-            ("paramKind", refused_kind(server, user, old, new).await?)
+            ("paramKind", param_kind_denial(context, user, old, new).await?)
         }
         "validatingadmissionpolicybindings" => {
-            ("paramRef", refused_reference(server, user, "validatingadmissionpolicies", new).await?)
+            ("paramRef", param_ref_denial(context, user, "validatingadmissionpolicies", new).await?)
         }
         "mutatingadmissionpolicybindings" => {
-            ("paramRef", refused_reference(server, user, "mutatingadmissionpolicies", new).await?)
+            ("paramRef", param_ref_denial(context, user, "mutatingadmissionpolicies", new).await?)
         }
         _ => return None,
     };
@@ -44,12 +41,12 @@ fn param_kind(policy: &Value) -> Option<&Value> {
     policy.at(&["spec", "paramKind"]).filter(|kind| !kind.is_null())
 }
 
-async fn refused_kind(server: &Server, user: &UserInfo, old: Option<&Value>, new: &Value) -> Option<String> {
+async fn param_kind_denial(context: &Context, user: &UserInfo, old: Option<&Value>, new: &Value) -> Option<String> {
     let kind = param_kind(new)?;
     if old.and_then(param_kind) == Some(kind) {
         return None;
     }
-    if may(server, user, "get", Some(kind), ("*", "*")).await {
+    if is_allowed(context, user, "get", Some(kind), ("*", "*")).await {
         return None;
     }
     let text = |key: &str| kind.str_at(&[key]).unwrap_or_default();
@@ -62,17 +59,17 @@ async fn refused_kind(server: &Server, user: &UserInfo, old: Option<&Value>, new
 }
 
 /// Upstream compares references by their addresses, so that each update asks.
-async fn refused_reference(server: &Server, user: &UserInfo, policies: &str, new: &Value) -> Option<String> {
+async fn param_ref_denial(context: &Context, user: &UserInfo, policies: &str, new: &Value) -> Option<String> {
     let reference = new.at(&["spec", "paramRef"]).filter(|reference| !reference.is_null())?;
     let text = |key: &str| reference.str_at(&[key]).unwrap_or_default();
     let verb = if text("name").is_empty() { "list" } else { "get" };
     let key = format!("/registry/{policies}/{}", new.str_at(&["spec", "policyName"]).unwrap_or_default());
-    let policy = match server.store.get(&key, None).await {
+    let policy = match context.registry.store.get(&key, None).await {
         Ok(Some(entry)) => registry::stored(&entry).ok().map(|stored| stored.value(0)),
         _ => None,
     };
     let kind = policy.as_ref().and_then(param_kind);
-    if may(server, user, verb, kind, (text("namespace"), text("name"))).await {
+    if is_allowed(context, user, verb, kind, (text("namespace"), text("name"))).await {
         return None;
     }
     // Upstream takes the one for the other.
@@ -81,15 +78,15 @@ async fn refused_reference(server: &Server, user: &UserInfo, policies: &str, new
 }
 
 /// Whether a user may read a kind's objects. Where it is not known, they must be allowed to read everything.
-async fn may(server: &Server, user: &UserInfo, verb: &str, kind: Option<&Value>, place: (&str, &str)) -> bool {
+async fn is_allowed(context: &Context, user: &UserInfo, verb: &str, kind: Option<&Value>, place: (&str, &str)) -> bool {
     if user.in_group(MASTERS) {
         return true;
     }
     let (namespace, name) = place;
     let kind = kind.map(ParamKind::read);
     let (group, version) = kind.as_ref().map_or(("*", "*"), ParamKind::group_version);
-    let resource = kind.as_ref().and_then(|kind| kind.resource(&server.catalogue()).ok());
+    let resource = kind.as_ref().and_then(|kind| kind.resource(&context.registry.catalogue()).ok());
     let resource = resource.as_ref().map_or("*", |resource| resource.plural.as_str());
     let attributes = Attributes { user, verb, group, version, resource, subresource: "", name, namespace, path: "" };
-    matches!(server.options.authorizer.authorize(attributes).await, Decision::Allow(_))
+    matches!(context.authorizer.authorize(attributes).await, Decision::Allow(_))
 }

@@ -5,12 +5,11 @@ use super::configured::{self, Configured};
 use super::definition::{Definition, INVALID};
 use super::params;
 use super::select::{self, Seen};
-use super::verdict::{self, Objection, Verdict};
-use crate::Server;
+use super::verdict::{self, Verdict, Violation};
 use crate::admission::matching::{Matching, Versions};
-use crate::admission::{Attributes, forbidden};
-use crate::answer::Outcome;
-use crate::audit;
+use crate::admission::{Attributes, Context, forbidden};
+use crate::api::annotations;
+use crate::api::response::Outcome;
 use object::{Status, Value, json, map};
 use std::time::{Duration, Instant};
 
@@ -32,30 +31,30 @@ type Bound = configured::Bound<Definition>;
 
 /// Refuses what a policy refuses. The warnings of policies are told in any case.
 pub(super) async fn dispatch(
-    server: &Server,
+    context: &Context,
     configured: &Configured<Definition>,
     attributes: Attributes<'_>,
     object: Option<&Value>,
     warnings: &mut Vec<String>,
 ) -> Outcome<()> {
-    let mut matching = Matching::new(server, attributes);
+    let mut matching = Matching::new(context, attributes);
     let mut versions = Versions::new(&matching, object);
     let mut findings = Findings { denial: None, warnings, annotations: Vec::new() };
     for bound in &configured.bound {
-        one(server, bound, &mut matching, &mut versions, &mut findings).await?;
+        one(context, bound, &mut matching, &mut versions, &mut findings).await?;
         for (key, values) in findings.annotations.drain(..) {
-            audit::annotate(&format!("{}/{key}", bound.policy.policy.name), || values.join(", "));
+            annotations::annotate(&format!("{}/{key}", bound.policy.policy.name), || values.join(", "));
         }
     }
     match findings.denial {
-        Some(denial) => Err(refusal(attributes, object, denial).into()),
+        Some(denial) => Err(rejection(attributes, object, denial).into()),
         None => Ok(()),
     }
 }
 
 /// Holds the request against one policy.
 async fn one(
-    server: &Server,
+    context: &Context,
     bound: &Bound,
     matching: &mut Matching<'_>,
     versions: &mut Versions<'_>,
@@ -63,17 +62,17 @@ async fn one(
 ) -> Outcome<()> {
     let policy = &*bound.policy;
     let (object, old) = versions.sent();
-    let meant = match select::meant(matching, &policy.policy, object, old).await {
-        Ok(Some(meant)) => meant,
+    let matched = match select::find_match(matching, &policy.policy, object, old).await {
+        Ok(Some(matched)) => matched,
         Ok(None) => return Ok(()),
         Err(why) => {
             findings.misconfigured(bound, None, why);
             return Ok(());
         }
     };
-    let place = &meant.place;
+    let place = &matched.place;
     for binding in &bound.bindings {
-        let params = match select::params(server, matching, binding, &meant, object, old).await {
+        let params = match select::params(context, matching, binding, &matched, object, old).await {
             Ok(params) if params.is_empty() => continue,
             Ok(params) => params,
             Err(why) => {
@@ -90,14 +89,14 @@ async fn one(
             true => matching.namespace_object().await?,
             false => Value::Null,
         };
-        let (who, check) = matching.authorizer();
-        let seen = Seen::new(matching, place, &who, &check);
+        let (requester, check) = matching.authorizer();
+        let seen = Seen::new(matching, place, &requester, &check);
         let objects = versions.get(place);
         for param in &params {
             let (scope, conditions) = seen.scopes(objects, &namespace, param);
             let began = Instant::now();
             let verdict = verdict::reach(policy, conditions, scope);
-            count(server, bound, binding, &verdict, began.elapsed());
+            count(context, bound, binding, &verdict, began.elapsed());
             findings.act(bound, binding, verdict);
         }
     }
@@ -105,16 +104,16 @@ async fn one(
 }
 
 /// Counts what a binding does about a verdict.
-fn count(server: &Server, bound: &Bound, binding: &Binding, verdict: &Verdict, took: Duration) {
-    for objection in &verdict.objections {
+fn count(context: &Context, bound: &Bound, binding: &Binding, verdict: &Verdict, took: Duration) {
+    for violation in &verdict.violations {
         for action in &binding.actions {
-            let (policy, failed) = (&bound.policy.policy.name, objection.failed);
+            let (policy, failed) = (&bound.policy.policy.name, violation.failed);
             let action = match action {
                 Action::Deny => "deny",
                 Action::Warn => "warn",
                 Action::Audit => "audit",
             };
-            server.metrics.admission.objected(policy, &binding.name, failed, action, took);
+            context.registry.metrics.admission.record_violation(policy, &binding.name, failed, action, took);
         }
     }
 }
@@ -131,15 +130,15 @@ impl Findings<'_> {
 
     /// Does what a binding asks for.
     fn act(&mut self, bound: &Bound, binding: &Binding, verdict: Verdict) {
-        for objection in verdict.objections {
+        for violation in verdict.violations {
             for action in &binding.actions {
-                let (policy, binding_name, message) = (&bound.policy.policy.name, &binding.name, &objection.message);
+                let (policy, binding_name, message) = (&bound.policy.policy.name, &binding.name, &violation.message);
                 match action {
-                    Action::Deny => self.deny(bound, Some(binding), message, objection.reason),
+                    Action::Deny => self.deny(bound, Some(binding), message, violation.reason),
                     Action::Warn => self.warnings.push(format!(
                         "Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding_name}': {message}"
                     )),
-                    Action::Audit => audit::annotate(FAILURE, || failure(bound, binding, &objection)),
+                    Action::Audit => annotations::annotate(FAILURE, || failure(bound, binding, &violation)),
                 }
             }
         }
@@ -170,20 +169,20 @@ impl Findings<'_> {
 const FAILURE: &str = "validation.policy.admission.k8s.io/validation_failure";
 
 /// A failed validation as it is recorded.
-fn failure(bound: &Bound, binding: &Binding, objection: &Objection) -> String {
+fn failure(bound: &Bound, binding: &Binding, violation: &Violation) -> String {
     let actions: Vec<Value> = binding.actions.iter().map(|action| Value::from(action.name())).collect();
     let failure = map! {
-        "message" => objection.message.as_str(),
+        "message" => violation.message.as_str(),
         "policy" => bound.policy.policy.name.as_str(),
         "binding" => binding.name.as_str(),
-        "expressionIndex" => objection.index as i64,
+        "expressionIndex" => violation.index as i64,
         "validationActions" => actions,
     };
     json::to_string(&Value::Array(vec![Value::Object(failure)]))
 }
 
 /// The answer to a request that is refused.
-fn refusal(attributes: Attributes<'_>, object: Option<&Value>, denial: Denial) -> Status {
+fn rejection(attributes: Attributes<'_>, object: Option<&Value>, denial: Denial) -> Status {
     let mut status = forbidden(attributes, object, &denial.message);
     status.reason = denial.reason;
     status.code = match denial.reason {

@@ -17,7 +17,7 @@ mod select;
 mod type_check;
 mod verdict;
 
-pub(crate) use authorization::reading_error;
+pub(crate) use authorization::param_access_error;
 pub use mutating::MutatingPolicies;
 
 pub use type_check::{Warning, check_types};
@@ -26,12 +26,11 @@ use self::configured::Configured;
 use self::definition::Definition;
 use self::policy::Sort;
 use super::latest::Latest;
-use super::{Admission, Attributes, Phase, Step};
-use crate::Server;
-use crate::admission::plugins::Plugin;
-use crate::answer::Outcome;
-use crate::catalogue::Resource;
+use super::plugins::Plugin;
+use super::{Admit, Attributes, Context, Phase, Step};
+use crate::api::response::Outcome;
 use crate::registry;
+use crate::registry::catalogue::Resource;
 use object::Value;
 use std::sync::Arc;
 
@@ -51,18 +50,18 @@ const EXEMPT: [(&str, &str); 10] = [
 
 /// The bound policies of a sort, read again whenever one changes.
 #[derive(Debug)]
-struct Kept<S>(Latest<Configured<S>>);
+struct PolicyCache<S>(Latest<Configured<S>>);
 
-impl<S> Default for Kept<S> {
+impl<S> Default for PolicyCache<S> {
     fn default() -> Self {
-        Kept(Latest::default())
+        PolicyCache(Latest::default())
     }
 }
 
-impl<S: Sort> Kept<S> {
+impl<S: Sort> PolicyCache<S> {
     /// Whether any might be about a resource.
     fn concern(&self, resource: &Resource) -> bool {
-        self.0.look().concern(&resource.group, &resource.plural)
+        self.0.peek().concern(&resource.group, &resource.plural)
             && !EXEMPT.contains(&(resource.group.as_str(), resource.plural.as_str()))
     }
 
@@ -71,20 +70,21 @@ impl<S: Sort> Kept<S> {
         self.0.get()
     }
 
-    async fn read(&self, server: &Server) -> Outcome<()> {
-        let read = async |held: &_| Configured::read(&*server.store, held).await.map_err(registry::read_failure);
-        self.0.renew(read).await
+    async fn read(&self, context: &Context) -> Outcome<()> {
+        let read =
+            async |held: &_| Configured::read(&*context.registry.store, held).await.map_err(registry::read_failure);
+        self.0.rebuild(read).await
     }
 }
 
 /// Holds requests against the validating policies that are bound.
 #[derive(Debug, Default)]
-pub struct Policies(Kept<Definition>);
+pub struct Policies(PolicyCache<Definition>);
 
-impl Admission for Policies {
+impl Admit for Policies {
     fn validate<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a Value>,
         warnings: &'a mut Vec<String>,
@@ -94,7 +94,7 @@ impl Admission for Policies {
                 return Ok(());
             }
             let configured = self.0.get();
-            dispatch::dispatch(server, &configured, attributes, object, warnings).await
+            dispatch::dispatch(context, &configured, attributes, object, warnings).await
         })
     }
 
@@ -110,12 +110,12 @@ impl Admission for Policies {
         false
     }
 
-    fn configure<'a>(&'a self, server: &'a Server) -> Step<'a, ()> {
+    fn configure<'a>(&'a self, context: &'a Context) -> Step<'a, ()> {
         Box::pin(async move {
-            self.0.read(server).await?;
+            self.0.read(context).await?;
             let configured = self.0.get();
             let is_bound = |name: &str| configured.bound.iter().any(|bound| bound.policy.policy.name == name);
-            server.metrics.admission.keep_policies(is_bound);
+            context.registry.metrics.admission.retain_policies(is_bound);
             Ok(())
         })
     }

@@ -1,10 +1,10 @@
 //! The parameters of policies.
 
 use super::binding::{Chosen, ParamRef};
-use crate::Server;
-use crate::answer::Failure;
-use crate::catalogue::{Catalogue, Resource};
+use crate::admission::Context;
+use crate::api::response::Failure;
 use crate::registry;
+use crate::registry::catalogue::{Catalogue, Resource};
 use object::Value;
 use std::sync::Arc;
 use store::{Entry, ListOptions, Range};
@@ -41,7 +41,7 @@ impl ParamKind {
 
 /// The parameters that a reference means in a request for a namespace. The error is upstream's text.
 pub(super) async fn find(
-    server: &Server,
+    context: &Context,
     resource: &Resource,
     reference: &ParamRef,
     namespace: &str,
@@ -63,13 +63,13 @@ pub(super) async fn find(
     };
     let entries = match &reference.chosen {
         Chosen::Name(name) => {
-            let entry = server.store.get(&registry::key(resource, namespace, name), None).await;
+            let entry = context.registry.store.get(&registry::key(resource, namespace, name), None).await;
             entry.map_err(registry::read_failure).map(|entry| entry.into_iter().collect::<Vec<_>>())
         }
         Chosen::Selector(selector) => {
             let selector = selector.as_ref().map_err(String::clone)?;
             let range = Range::prefix(registry::prefix(resource, namespace).as_str());
-            let page = server.store.list(&range, ListOptions::default()).await;
+            let page = context.registry.store.list(&range, ListOptions::default()).await;
             let chosen = |entry: &Entry| {
                 let Ok(stored) = registry::stored(entry) else { return false };
                 selector.is_empty() || selector.matches(stored.labels().as_ref())
@@ -80,7 +80,7 @@ pub(super) async fn find(
     let mut params = Vec::new();
     for entry in entries.map_err(text)? {
         let stored = registry::stored(&entry).map_err(text)?;
-        let mut param = server.load(resource, &stored, entry.mod_revision).await.map_err(text)?;
+        let mut param = context.registry.load(resource, &stored, entry.mod_revision).await.map_err(text)?;
         resource.strategy.present(&mut param);
         params.push(param);
     }
@@ -95,7 +95,7 @@ pub(super) fn text(failure: Failure) -> String {
     match failure {
         Failure::Status(status) => status.message,
         Failure::Text(_, text) => text,
-        Failure::Busy => crate::answer::BUSY.to_owned(),
+        Failure::Busy => crate::api::response::BUSY.to_owned(),
         Failure::Object(_, object) => object.str_at(&["message"]).unwrap_or_default().to_owned(),
     }
 }

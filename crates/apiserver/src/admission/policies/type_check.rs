@@ -5,7 +5,7 @@
 
 use super::params::ParamKind;
 use crate::admission::cel::{SchemaTypes, VariableTypes, typed_environment};
-use crate::catalogue::{Catalogue, Resource};
+use crate::registry::catalogue::{Catalogue, Resource};
 use cel::check::check;
 use cel::env::Env;
 use cel::parse::{ParserOptions, parse};
@@ -118,7 +118,7 @@ mod tests {
 
     fn warnings(spec: &str) -> Vec<Warning> {
         let policy = json::parse(format!(r#"{{"spec":{spec}}}"#).as_bytes()).unwrap();
-        check_types(&crate::builtin::catalogue(&[]), &policy)
+        check_types(&crate::rest::builtin::catalogue(&[]), &policy)
     }
 
     fn about(resources: &str, rest: &str) -> String {

@@ -1,7 +1,7 @@
 //! What a policy says of a request, with one parameter.
 
 use super::definition::{Definition, Expressions, INVALID, Validation};
-use crate::admission::cel::{Judgement, OUT_OF_BUDGET, POLICY_BUDGET, Run, Scope, judge};
+use crate::admission::cel::{ConditionsResult, OUT_OF_BUDGET, POLICY_BUDGET, Run, Scope, evaluate_conditions};
 use cel::value::Value as Cel;
 use object::field::aggregate;
 
@@ -14,7 +14,7 @@ const MAX_ANNOTATION: usize = 10 * 1024;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     /// What speaks against the request, to be acted upon as the binding says.
-    pub objections: Vec<Objection>,
+    pub violations: Vec<Violation>,
     /// Errors of annotations, which refuse the request whatever the binding says.
     pub errors: Vec<String>,
     /// What is to be recorded: keys and values.
@@ -23,7 +23,7 @@ pub(super) struct Verdict {
 
 /// What speaks against a request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Objection {
+pub(super) struct Violation {
     /// The place of the validation in the policy.
     pub index: usize,
     /// What the client is told.
@@ -37,9 +37,9 @@ pub(super) struct Objection {
 impl Verdict {
     /// The policy as a whole could not be evaluated.
     fn failed(policy: &Definition, why: String) -> Self {
-        let objection = Objection { index: 0, message: why, reason: INVALID, failed: true };
-        let objections = if policy.policy.required { vec![objection] } else { Vec::new() };
-        Verdict { objections, ..Verdict::default() }
+        let violation = Violation { index: 0, message: why, reason: INVALID, failed: true };
+        let violations = if policy.policy.required { vec![violation] } else { Vec::new() };
+        Verdict { violations, ..Verdict::default() }
     }
 }
 
@@ -48,23 +48,23 @@ pub(super) fn reach(policy: &Definition, conditions: Scope<'_>, scope: Scope<'_>
     let expressions = policy.expressions();
     if !expressions.conditions.is_empty() {
         let run = Run::new(conditions, &expressions.variables);
-        match judge(&expressions.conditions, &run) {
-            Judgement::Match => {}
-            Judgement::Other => return Verdict::default(),
-            Judgement::Errors(errors) => return Verdict::failed(policy, aggregate(&errors)),
+        match evaluate_conditions(&expressions.conditions, &run) {
+            ConditionsResult::Match => {}
+            ConditionsResult::Other => return Verdict::default(),
+            ConditionsResult::Errors(errors) => return Verdict::failed(policy, aggregate(&errors)),
         }
     }
     // Only validations may ask for rights.
     let others = Scope { authorizer: None, ..scope };
-    let (objections, annotations) = match validate(policy, expressions, scope, others) {
-        Ok(objections) => (objections, annotate(expressions, others)),
+    let (violations, annotations) = match validate(policy, expressions, scope, others) {
+        Ok(violations) => (violations, annotate(expressions, others)),
         Err(why) => return Verdict::failed(policy, why),
     };
     let annotations = match annotations {
         Ok(annotations) => annotations,
         Err(why) => return Verdict::failed(policy, why),
     };
-    let mut verdict = Verdict { objections, ..Verdict::default() };
+    let mut verdict = Verdict { violations, ..Verdict::default() };
     for (key, value) in annotations {
         match value {
             Ok(Some(value)) => verdict.annotations.push((key.to_owned(), value)),
@@ -82,7 +82,7 @@ fn validate(
     expressions: &Expressions,
     scope: Scope<'_>,
     of_messages: Scope<'_>,
-) -> Result<Vec<Objection>, String> {
+) -> Result<Vec<Violation>, String> {
     let mut budget = POLICY_BUDGET;
     let run = Run::new(scope, &expressions.variables);
     let mut results = Vec::with_capacity(expressions.validations.len());
@@ -106,7 +106,7 @@ fn validate(
             }
         }
     }
-    let mut objections = Vec::new();
+    let mut violations = Vec::new();
     let mut messages = messages.into_iter();
     for (index, (validation, result)) in expressions.validations.iter().zip(results).enumerate() {
         let message = messages.next().flatten();
@@ -117,10 +117,10 @@ fn validate(
             Ok(false) => (false, told(validation, message), validation.reason),
         };
         if !error || policy.policy.required {
-            objections.push(Objection { index, message, reason, failed: error });
+            violations.push(Violation { index, message, reason, failed: error });
         }
     }
-    Ok(objections)
+    Ok(violations)
 }
 
 /// What the client is told of a validation that failed.
@@ -154,9 +154,9 @@ fn annotate<'e>(expressions: &'e Expressions, scope: Scope<'_>) -> Result<Annota
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admission::authorizer::{Check, Who};
+    use crate::admission::authorizer::{Check, Requester};
     use crate::auth::UserInfo;
-    use crate::authorize::AlwaysAllow;
+    use crate::auth::authorize::AlwaysAllow;
     use object::{Value, json};
     use std::sync::Arc;
 
@@ -170,22 +170,22 @@ mod tests {
             r#"{{"metadata":{{"name":"p"}},"spec":{spec}}}"#
         )));
         let (object, params) = (value(object), value(r#"{"max":3}"#));
-        let who = Who::new(Arc::new(AlwaysAllow), Arc::new(UserInfo::default()));
-        let check = Check::new(who.clone(), "g", "r");
+        let requester = Requester::new(Arc::new(AlwaysAllow), Arc::new(UserInfo::default()));
+        let check = Check::new(requester.clone(), "g", "r");
         let scope = Scope {
             object: &object,
             old: &Value::Null,
             request: &Value::Null,
             namespace: &Value::Null,
             params: &params,
-            authorizer: Some((&who, &check)),
+            authorizer: Some((&requester, &check)),
         };
         reach(&policy, scope, scope)
     }
 
     fn messages(spec: &str, object: &str) -> Vec<String> {
         verdict(spec, object)
-            .objections
+            .violations
             .into_iter()
             .map(|o| format!("{} {} {}", o.index, o.reason, o.message))
             .collect()
@@ -252,8 +252,8 @@ mod tests {
                 "auditAnnotations":[{{"key":"k","valueExpression":"string({allowed})"}}]}}"#
         );
         let verdict = verdict(&spec, "{}");
-        assert_eq!(verdict.objections.len(), 1);
-        assert_eq!(verdict.objections[0].message, "failed expression: false");
+        assert_eq!(verdict.violations.len(), 1);
+        assert_eq!(verdict.violations[0].message, "failed expression: false");
         assert!(verdict.errors[0].ends_with("no such attribute(s): authorizer"), "{verdict:?}");
     }
 

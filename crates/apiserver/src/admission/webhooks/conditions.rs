@@ -1,9 +1,9 @@
 //! The conditions of a webhook, judged for a request.
 
 use super::configured::Hook;
-use crate::admission::cel::{Judgement, Run, Scope, Variables, judge};
+use crate::admission::cel::{ConditionsResult, Run, Scope, Variables, evaluate_conditions};
 use crate::admission::matching::{Matching, Place};
-use crate::answer::Outcome;
+use crate::api::response::Outcome;
 use object::field::aggregate;
 use object::{Status, Value};
 
@@ -21,22 +21,22 @@ pub(super) fn hold(
     let mut request = matching.request_of_expressions(place);
     // Conditions see the kind of the webhook's version, and the resource of the request's.
     request.set_at(&["resource"], matching.resource(&matching.place()));
-    let (who, check) = matching.authorizer();
+    let (requester, check) = matching.authorizer();
     let scope = Scope {
         object: object.unwrap_or(&Value::Null),
         old: old.unwrap_or(&Value::Null),
         request: &request,
         namespace: &Value::Null,
         params: &Value::Null,
-        authorizer: Some((&who, &check)),
+        authorizer: Some((&requester, &check)),
     };
     let none = Variables::default();
     let run = Run::new(scope, &none);
-    match judge(&hook.conditions, &run) {
-        Judgement::Match => Ok(true),
-        Judgement::Other => Ok(false),
-        Judgement::Errors(_) if !hook.required => Ok(false),
-        Judgement::Errors(errors) => {
+    match evaluate_conditions(&hook.conditions, &run) {
+        ConditionsResult::Match => Ok(true),
+        ConditionsResult::Other => Ok(false),
+        ConditionsResult::Errors(_) if !hook.required => Ok(false),
+        ConditionsResult::Errors(errors) => {
             let attributes = matching.attributes;
             let why = aggregate(&errors);
             Err(Status::forbidden(attributes.resource.qualified(), attributes.name, &why).into())

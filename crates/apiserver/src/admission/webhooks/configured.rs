@@ -2,8 +2,8 @@
 
 use crate::admission::cel::Expression;
 use crate::admission::matching::Criteria;
+use crate::api::webhooks::{ClientConfig, Review};
 use crate::registry;
-use crate::webhooks::{ClientConfig, Review};
 use object::Value;
 use std::time::Duration;
 use store::{ListOptions, Range, ReadError, Store};

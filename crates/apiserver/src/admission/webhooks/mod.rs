@@ -13,13 +13,12 @@ use self::configured::{Configured, Hook};
 use super::latest::Latest;
 use super::matching::Matching;
 use super::plugins::{Plugin, Plugins};
-use super::{Admission, Attributes, Phase, Rounds, Step};
-use crate::Server;
-use crate::answer::Failure;
-use crate::catalogue::Resource;
-use crate::metrics::Called;
+use super::{Admit, Attributes, Context, Phase, Rounds, Step};
+use crate::api::metrics::Called;
+use crate::api::response::Failure;
+use crate::api::webhooks::WebhookClient;
 use crate::registry;
-use crate::webhooks::WebhookClient;
+use crate::registry::catalogue::Resource;
 use object::{Status, Value};
 use std::sync::Arc;
 use std::time::Instant;
@@ -60,10 +59,10 @@ impl Webhooks {
     }
 }
 
-impl Admission for Webhooks {
+impl Admit for Webhooks {
     fn mutate_in<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a mut Value>,
         rounds: &'a mut Rounds,
@@ -76,13 +75,13 @@ impl Admission for Webhooks {
             }
             let calls = mutating::Calls { client: &self.client, attribute: self.attribute };
             let reinvocation = rounds.of_webhooks();
-            mutating::dispatch(calls, server, &configured.mutating, attributes, object, reinvocation, warnings).await
+            mutating::dispatch(calls, context, &configured.mutating, attributes, object, reinvocation, warnings).await
         })
     }
 
     fn validate<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a Value>,
         warnings: &'a mut Vec<String>,
@@ -92,7 +91,7 @@ impl Admission for Webhooks {
             if configured.validating.is_empty() {
                 return Ok(());
             }
-            validating::dispatch(&self.client, server, &configured.validating, attributes, object, warnings).await
+            validating::dispatch(&self.client, context, &configured.validating, attributes, object, warnings).await
         })
     }
 
@@ -105,22 +104,26 @@ impl Admission for Webhooks {
     }
 
     fn concerns(&self, resource: &Resource) -> bool {
-        let configured = self.configured.look();
+        let configured = self.configured.peek();
         !configured.is_empty()
             && !(resource.group == "admissionregistration.k8s.io" && EXEMPT.contains(&resource.plural.as_str()))
             && configured.concern(&resource.group, &resource.plural)
     }
 
-    fn configure<'a>(&'a self, server: &'a Server) -> Step<'a, ()> {
-        Box::pin(self.configured.renew(async |_| {
-            let mut configured = Configured::read(&*server.store).await.map_err(registry::read_failure)?;
+    fn configure<'a>(&'a self, context: &'a Context) -> Step<'a, ()> {
+        Box::pin(self.configured.rebuild(async |_| {
+            let mut configured = Configured::read(&*context.registry.store).await.map_err(registry::read_failure)?;
             for (mutating, on, hooks) in
                 [(true, self.mutating, &mut configured.mutating), (false, self.validating, &mut configured.validating)]
             {
                 if !on {
                     hooks.clear();
                 }
-                server.metrics.admission.keep_webhooks(mutating, |name| hooks.iter().any(|hook| hook.name == name));
+                context
+                    .registry
+                    .metrics
+                    .admission
+                    .retain_webhooks(mutating, |name| hooks.iter().any(|hook| hook.name == name));
             }
             Ok(configured)
         }))
@@ -128,33 +131,33 @@ impl Admission for Webhooks {
 }
 
 /// Counts the call of a webhook that began then.
-fn count<T>(matching: &Matching<'_>, hook: &Hook, mutating: bool, answer: &Result<T, Refusal>, began: Instant) {
+fn count<T>(matching: &Matching<'_>, hook: &Hook, mutating: bool, answer: &Result<T, Rejection>, began: Instant) {
     let outcome = match answer {
         Ok(_) => Called::Admitted,
-        Err(Refusal::Call(_)) if !hook.required => Called::Ignored,
-        Err(Refusal::Call(_)) => Called::Failed,
-        Err(Refusal::Request(failure)) => Called::Refused(failure.code()),
+        Err(Rejection::Call(_)) if !hook.required => Called::Ignored,
+        Err(Rejection::Call(_)) => Called::Failed,
+        Err(Rejection::Request(failure)) => Called::Refused(failure.code()),
     };
     let operation = matching.attributes.operation;
-    matching.server.metrics.admission.called(&hook.name, operation, mutating, outcome, began.elapsed());
+    matching.context.registry.metrics.admission.called(&hook.name, operation, mutating, outcome, began.elapsed());
 }
 
 /// Why a call of a webhook did not let a request pass.
-enum Refusal {
+enum Rejection {
     /// It could not be called, or did not answer as it should: a matter of the failure policy.
     Call(String),
     /// It refused, or its answer cannot be used.
     Request(Failure),
 }
 
-impl From<Failure> for Refusal {
+impl From<Failure> for Rejection {
     fn from(failure: Failure) -> Self {
-        Refusal::Request(failure)
+        Rejection::Request(failure)
     }
 }
 
-impl From<Status> for Refusal {
+impl From<Status> for Rejection {
     fn from(status: Status) -> Self {
-        Refusal::Request(status.into())
+        Rejection::Request(status.into())
     }
 }

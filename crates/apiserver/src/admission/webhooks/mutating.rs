@@ -1,16 +1,14 @@
 //! Webhooks that may change an object. They are called one after the other, each sees what the one before made; those
 //! that ask for it are called once more when somebody changed something afterwards.
 
-use super::Refusal;
-use super::conditions;
 use super::configured::Hook;
 use super::review::Call;
-use crate::Server;
-use crate::admission::Attributes;
+use super::{Rejection, conditions};
 use crate::admission::matching::{Current, Matching, Place};
 use crate::admission::rounds::Reinvocation;
-use crate::answer::Outcome;
-use crate::webhooks::WebhookClient;
+use crate::admission::{Attributes, Context};
+use crate::api::response::Outcome;
+use crate::api::webhooks::WebhookClient;
 use object::{Status, Value, go, json};
 use patch::json_patch::JsonPatch;
 use std::time::Instant;
@@ -27,14 +25,14 @@ pub(super) struct Calls<'a> {
 /// Lets webhooks change the object of a request; tells whether one did.
 pub(super) async fn dispatch(
     calls: Calls<'_>,
-    server: &Server,
+    context: &Context,
     hooks: &[Hook],
     attributes: Attributes<'_>,
     object: Option<&mut Value>,
     reinvocation: &mut Reinvocation,
     warnings: &mut Vec<String>,
 ) -> Outcome<bool> {
-    let mut matching = Matching::new(server, attributes);
+    let mut matching = Matching::new(context, attributes);
     let mut current = Current::new(&matching, object.as_deref());
     for hook in hooks {
         if reinvocation.runs(&hook.uid) {
@@ -53,7 +51,7 @@ async fn one(
     reinvocation: &mut Reinvocation,
     warnings: &mut Vec<String>,
 ) -> Outcome<()> {
-    let called = matching.meant(&hook.criteria, current.object.as_ref(), current.old.as_ref()).await?;
+    let called = matching.find_match(&hook.criteria, current.object.as_ref(), current.old.as_ref()).await?;
     let Some(place) = called else { return Ok(()) };
     current.bring_to(matching, &place).await?;
     // What a client's object says that it is counts for nothing here; what a webhook makes of it does.
@@ -70,13 +68,13 @@ async fn one(
     let call = Call { client: calls.client, hook, mutating: true, request: &request, object, old, options };
     let began = Instant::now();
     let answer = call.send(warnings).await;
-    super::count(matching, hook, true, &answer, began);
+    crate::admission::webhooks::count(matching, hook, true, &answer, began);
     let changed = match answer {
         Ok(answer) => match answer.patch {
             Some(patch) => apply(calls.attribute, hook, matching, current, &patch).await,
             None => Ok(false),
         },
-        Err(refusal) => Err(refusal),
+        Err(rejection) => Err(rejection),
     };
     if let Ok(true) = changed {
         reinvocation.changed();
@@ -86,12 +84,12 @@ async fn one(
     }
     match changed {
         Ok(_) => Ok(()),
-        Err(Refusal::Call(why)) if !hook.required => {
+        Err(Rejection::Call(why)) if !hook.required => {
             tracing::warn!(webhook = hook.name, why, "failed to call a webhook; failing open");
             Ok(())
         }
-        Err(Refusal::Call(why)) => Err(Status::internal(why).into()),
-        Err(Refusal::Request(failure)) => Err(failure),
+        Err(Rejection::Call(why)) => Err(Status::internal(why).into()),
+        Err(Rejection::Request(failure)) => Err(failure),
     }
 }
 
@@ -102,7 +100,7 @@ async fn apply(
     matching: &Matching<'_>,
     current: &mut Current<'_>,
     patch: &[u8],
-) -> Result<bool, Refusal> {
+) -> Result<bool, Rejection> {
     let read = json::parse(patch).map_err(|e| e.to_string()).and_then(JsonPatch::read);
     let patch = read.map_err(Status::internal)?;
     if patch.is_empty() {

@@ -1,10 +1,10 @@
 //! What webhooks are asked, and what their answers mean.
 
-use super::Refusal;
+use super::Rejection;
 use super::configured::Hook;
-use crate::answer::Failure;
-use crate::generated::uid;
-use crate::webhooks::{Review, WebhookClient};
+use crate::api::generated::uid;
+use crate::api::response::Failure;
+use crate::api::webhooks::{Review, WebhookClient};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, go, json};
@@ -36,9 +36,9 @@ pub(super) struct Call<'a> {
 
 impl Call<'_> {
     /// Calls the webhook. Its warnings are added to `warnings`.
-    pub async fn send(self, warnings: &mut Vec<String>) -> Result<Admitted, Refusal> {
+    pub async fn send(self, warnings: &mut Vec<String>) -> Result<Admitted, Rejection> {
         let Call { client, hook, mutating, .. } = self;
-        let failed = |why: String| Refusal::Call(format!("failed calling webhook {}: {why}", go::quote(&hook.name)));
+        let failed = |why: String| Rejection::Call(format!("failed calling webhook {}: {why}", go::quote(&hook.name)));
         let review = hook.review.ok_or_else(|| {
             failed(
                 "could not create admission objects: webhook does not accept known AdmissionReview versions (v1, v1beta1)"
@@ -60,7 +60,7 @@ impl Call<'_> {
         let given = response.get("warnings").and_then(Value::as_array).unwrap_or_default();
         warnings.extend(given.iter().filter_map(Value::as_str).map(str::to_owned));
         if response.get("allowed").and_then(Value::as_bool) != Some(true) {
-            return Err(Refusal::Request(denial(&hook.name, response.get("status"))));
+            return Err(Rejection::Request(denial(&hook.name, response.get("status"))));
         }
         let patch = response.str_at(&["patch"]).filter(|_| mutating);
         let patch = patch.and_then(|p| STANDARD.decode(p).ok()).filter(|p| !p.is_empty());

@@ -1,14 +1,12 @@
 //! Webhooks that may refuse a request. They are called side by side.
 
-use super::Refusal;
-use super::conditions;
 use super::configured::Hook;
 use super::review::Call;
-use crate::Server;
-use crate::admission::Attributes;
+use super::{Rejection, conditions};
 use crate::admission::matching::{Matching, Place, Versions};
-use crate::answer::Outcome;
-use crate::webhooks::WebhookClient;
+use crate::admission::{Attributes, Context};
+use crate::api::response::Outcome;
+use crate::api::webhooks::WebhookClient;
 use futures_util::future::join_all;
 use object::{Status, Value};
 use std::time::Instant;
@@ -16,18 +14,18 @@ use std::time::Instant;
 /// Asks the webhooks that are called for a request.
 pub(super) async fn dispatch(
     client: &WebhookClient,
-    server: &Server,
+    context: &Context,
     hooks: &[Hook],
     attributes: Attributes<'_>,
     object: Option<&Value>,
     warnings: &mut Vec<String>,
 ) -> Outcome<()> {
-    let mut matching = Matching::new(server, attributes);
+    let mut matching = Matching::new(context, attributes);
     let mut versions = Versions::new(&matching, object);
     let mut calls: Vec<(&Hook, Place)> = Vec::new();
     for hook in hooks {
-        let meant = matching.meant(&hook.criteria, object, attributes.old).await?;
-        let Some(place) = meant else { continue };
+        let matched = matching.find_match(&hook.criteria, object, attributes.old).await?;
+        let Some(place) = matched else { continue };
         versions.prepare(&matching, &place).await?;
         let (object, old) = versions.get(&place);
         if conditions::hold(&matching, hook, &place, object, old)? {
@@ -43,7 +41,7 @@ pub(super) async fn dispatch(
         let call = Call { client, hook, mutating: false, request: &request, object, old, options };
         let began = Instant::now();
         let answer = call.send(&mut warnings).await;
-        super::count(matching, hook, false, &answer, began);
+        crate::admission::webhooks::count(matching, hook, false, &answer, began);
         (answer, warnings)
     });
     let answers = join_all(answers).await;
@@ -52,12 +50,12 @@ pub(super) async fn dispatch(
         warnings.extend(given);
         let failure = match answer {
             Ok(_) => continue,
-            Err(Refusal::Call(why)) if !hook.required => {
+            Err(Rejection::Call(why)) if !hook.required => {
                 tracing::warn!(webhook = hook.name, why, "failed to call a webhook; failing open");
                 continue;
             }
-            Err(Refusal::Call(why)) => Status::internal(why).into(),
-            Err(Refusal::Request(failure)) => failure,
+            Err(Rejection::Call(why)) => Status::internal(why).into(),
+            Err(Rejection::Request(failure)) => failure,
         };
         refused.get_or_insert(failure);
     }

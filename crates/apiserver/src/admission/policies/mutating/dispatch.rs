@@ -2,18 +2,19 @@
 
 use super::definition::{Definition, Expressions, Mutation};
 use super::patch::{self, Failed};
-use crate::Server;
-use crate::admission::cel::{Judgement, OUT_OF_BUDGET, POLICY_BUDGET, Run, Scope, Variables, judge};
+use crate::admission::cel::{
+    ConditionsResult, OUT_OF_BUDGET, POLICY_BUDGET, Run, Scope, Variables, evaluate_conditions,
+};
 use crate::admission::matching::{Current, Matching, Place};
 use crate::admission::policies::binding::Binding;
 use crate::admission::policies::configured::{Bound, Configured};
 use crate::admission::policies::params::text;
 use crate::admission::policies::select::{self, Seen};
 use crate::admission::rounds::Reinvocation;
-use crate::admission::{Attributes, forbidden};
-use crate::answer::Outcome;
-use crate::ownership;
-use crate::strategy::unknown_field;
+use crate::admission::{Attributes, Context, forbidden};
+use crate::api::response::Outcome;
+use crate::registry::ownership;
+use crate::registry::strategy::unknown_field;
 use object::field::aggregate;
 use object::{Status, Value, go};
 
@@ -31,18 +32,18 @@ struct Errors(Vec<(String, bool)>);
 
 /// Lets policies change the object; tells whether one did.
 pub(super) async fn dispatch(
-    server: &Server,
+    context: &Context,
     configured: &Configured<Definition>,
     attributes: Attributes<'_>,
     object: Option<&mut Value>,
     reinvocation: &mut Reinvocation,
 ) -> Outcome<bool> {
-    let mut matching = Matching::new(server, attributes);
+    let mut matching = Matching::new(context, attributes);
     let mut errors = Errors::default();
     let mut invocations = Vec::new();
     // Which policies apply is settled before any of them changes something.
     for bound in &configured.bound {
-        choose(server, bound, &mut matching, object.as_deref(), &mut invocations, &mut errors).await;
+        choose(context, bound, &mut matching, object.as_deref(), &mut invocations, &mut errors).await;
     }
     if invocations.is_empty() && errors.0.is_empty() {
         return Ok(false);
@@ -51,15 +52,15 @@ pub(super) async fn dispatch(
     for invocation in &invocations {
         one(invocation, &mut matching, &mut current, reinvocation, &mut errors).await?;
     }
-    if let Some(refusal) = errors.refusal(attributes, object.as_deref()) {
-        return Err(refusal.into());
+    if let Some(rejection) = errors.rejection(attributes, object.as_deref()) {
+        return Err(rejection.into());
     }
     current.finish(&matching, object).await
 }
 
 /// Finds the bindings by which a policy applies.
 async fn choose<'c>(
-    server: &Server,
+    context: &Context,
     bound: &'c Bound<Definition>,
     matching: &mut Matching<'_>,
     object: Option<&Value>,
@@ -68,17 +69,17 @@ async fn choose<'c>(
 ) {
     let definition = &*bound.policy;
     let old = matching.attributes.old;
-    let meant = match select::meant(matching, &definition.policy, object, old).await {
-        Ok(Some(meant)) => meant,
+    let matched = match select::find_match(matching, &definition.policy, object, old).await {
+        Ok(Some(matched)) => matched,
         Ok(None) => return,
         Err(why) => return errors.misconfigured(definition, None, &why),
     };
     for binding in &bound.bindings {
-        match select::params(server, matching, binding, &meant, object, old).await {
+        match select::params(context, matching, binding, &matched, object, old).await {
             Ok(params) => invocations.extend(params.into_iter().map(|param| Invocation {
                 definition,
                 binding,
-                place: meant.place.clone(),
+                place: matched.place.clone(),
                 param,
             })),
             Err(why) => errors.misconfigured(definition, Some(binding), &why),
@@ -108,14 +109,14 @@ async fn one(
         true => matching.namespace_object().await?,
         false => Value::Null,
     };
-    let (who, check) = matching.authorizer();
-    let seen = Seen::new(matching, place, &who, &check);
+    let (requester, check) = matching.authorizer();
+    let seen = Seen::new(matching, place, &requester, &check);
     let old = current.old.as_ref();
     let (_, scope) = seen.scopes((current.object.as_ref(), old), &namespace, param);
     match judged(expressions, scope) {
-        Judgement::Match => {}
-        Judgement::Other => return Ok(()),
-        Judgement::Errors(why) => {
+        ConditionsResult::Match => {}
+        ConditionsResult::Other => return Ok(()),
+        ConditionsResult::Errors(why) => {
             errors.failed(definition, binding, &aggregate(&why));
             return Ok(());
         }
@@ -145,9 +146,9 @@ async fn one(
 }
 
 /// Whether the conditions of a policy hold.
-fn judged(expressions: &Expressions, scope: Scope<'_>) -> Judgement {
+fn judged(expressions: &Expressions, scope: Scope<'_>) -> ConditionsResult {
     let run = Run::new(scope, &expressions.variables);
-    judge(&expressions.conditions, &run)
+    evaluate_conditions(&expressions.conditions, &run)
 }
 
 /// What a mutation makes of an object; nothing if it leaves it alone.
@@ -215,7 +216,7 @@ impl Errors {
     }
 
     /// The answer to the request, if there is anything wrong: in upstream's order, set-up first.
-    fn refusal(mut self, attributes: Attributes<'_>, object: Option<&Value>) -> Option<Status> {
+    fn rejection(mut self, attributes: Attributes<'_>, object: Option<&Value>) -> Option<Status> {
         self.0.sort_by_key(|(_, setup)| !setup);
         let (first, setup) = self.0.first()?;
         let mut status = forbidden(attributes, object, "");

@@ -6,21 +6,20 @@ mod patch;
 mod value;
 
 use self::definition::Definition;
-use super::Kept;
-use crate::Server;
+use super::PolicyCache;
 use crate::admission::plugins::Plugin;
-use crate::admission::{Admission, Attributes, Phase, Rounds, Step};
-use crate::catalogue::Resource;
+use crate::admission::{Admit, Attributes, Context, Phase, Rounds, Step};
+use crate::registry::catalogue::Resource;
 use object::Value;
 
 /// Lets the mutating policies that are bound change objects.
 #[derive(Debug, Default)]
-pub struct MutatingPolicies(Kept<Definition>);
+pub struct MutatingPolicies(PolicyCache<Definition>);
 
-impl Admission for MutatingPolicies {
+impl Admit for MutatingPolicies {
     fn mutate_in<'a>(
         &'a self,
-        server: &'a Server,
+        context: &'a Context,
         attributes: Attributes<'a>,
         object: Option<&'a mut Value>,
         rounds: &'a mut Rounds,
@@ -32,7 +31,7 @@ impl Admission for MutatingPolicies {
                 return Ok(false);
             }
             let configured = self.0.get();
-            dispatch::dispatch(server, &configured, attributes, object, rounds.of_policies()).await
+            dispatch::dispatch(context, &configured, attributes, object, rounds.of_policies()).await
         })
     }
 
@@ -44,7 +43,7 @@ impl Admission for MutatingPolicies {
         self.0.concern(resource)
     }
 
-    fn configure<'a>(&'a self, server: &'a Server) -> Step<'a, ()> {
-        Box::pin(self.0.read(server))
+    fn configure<'a>(&'a self, context: &'a Context) -> Step<'a, ()> {
+        Box::pin(self.0.read(context))
     }
 }

@@ -35,7 +35,7 @@ pub(super) fn apply(schema: &TypeSchema, made: &Cel<'_>, object: &Value) -> Resu
     if !mismatches.is_empty() {
         return Err(format!("type mismatch: {}", mismatches.join("\n")));
     }
-    let mut config = to_json(made, Numbers::Kept)?;
+    let mut config = to_json(made, Numbers::PolicyCache)?;
     budget::charge_bytes(budget::size(object) + budget::size(&config))?;
     for key in ["apiVersion", "kind"] {
         if let Some(value) = object.get(key) {

@@ -15,7 +15,7 @@ const MAX_BYTES: usize = 4 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Numbers {
     /// As they are.
-    Kept,
+    PolicyCache,
     /// As upstream's JSON has them, whose numbers are doubles: integers that those cannot hold are strings.
     AsJson,
 }

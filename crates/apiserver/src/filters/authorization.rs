@@ -1,0 +1,39 @@
+//! The authorization filter.
+
+use crate::api::annotations;
+use crate::api::metrics::Metrics;
+use crate::api::request::RequestInfo;
+use crate::api::response::{Failure, Outcome};
+use crate::auth::UserInfo;
+use crate::auth::authorize::{Authorizer, Decision};
+use crate::auth::request::{attributes, forbidden};
+
+/// Returns 403 unless the request is allowed, and records the decision in the audit annotations and the metrics.
+pub(super) async fn authorize(
+    authorizer: &dyn Authorizer,
+    metrics: &Metrics,
+    info: &RequestInfo,
+    user: &UserInfo,
+) -> Outcome<()> {
+    let method = info.method.as_str().to_ascii_lowercase();
+    let attributes = attributes(info, user, if info.is_resource { info.verb.name() } else { &method });
+    let evaluation = authorizer.evaluate(attributes).await;
+    match evaluation.decision {
+        Decision::Allow(reason) => {
+            metrics.identity.authorized(true);
+            annotations::annotate("authorization.k8s.io/decision", || "allow".to_owned());
+            annotations::annotate("authorization.k8s.io/reason", || reason.to_string());
+            Ok(())
+        }
+        Decision::Deny(reason) => {
+            metrics.identity.authorized(false);
+            if let Some(error) = evaluation.error {
+                annotations::annotate("authorization.k8s.io/reason", || "internal error".to_owned());
+                return Err(Failure::Text(500, format!("Internal Server Error: {:?}: {error}\n", info.path)));
+            }
+            annotations::annotate("authorization.k8s.io/decision", || "forbid".to_owned());
+            annotations::annotate("authorization.k8s.io/reason", || reason.clone());
+            Err(forbidden(&attributes, &reason).into())
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The stages before the endpoints: audit, impersonation, flow control, authorization and routing.
+
+pub(crate) mod audit;
+mod authorization;
+pub(crate) mod flow_control;
+mod routing;
+
+use crate::admission::Dispatcher;
+use crate::api::metrics::{self, Metrics};
+use crate::api::request::{Query, RequestInfo};
+use crate::api::response::{Failure, Outcome, Response, Warnings};
+use crate::auth::authorize::Authorizer;
+use crate::auth::{UserInfo, impersonation};
+use crate::endpoints;
+use bytes::Bytes;
+use flow_control::{FlowControl, Seat};
+use http::Request;
+use http::request::Parts;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// What the pipeline needs from the server that runs it.
+pub(crate) trait Host: Dispatcher {
+    /// Returns the response of an endpoint that reports on the server itself, such as `/readyz`, if the path is one.
+    fn status_endpoint(&self, parts: &Parts, info: &RequestInfo, body: &Bytes) -> Option<Response>;
+}
+
+/// The request pipeline after authentication.
+pub(crate) struct Filters {
+    pub audit: Option<Arc<audit::Log>>,
+    pub flow_control: FlowControl,
+    pub authorizer: Arc<dyn Authorizer>,
+    pub endpoints: endpoints::Context,
+}
+
+/// The parsed head of a request.
+#[derive(Clone, Copy)]
+struct Head<'a> {
+    parts: &'a Parts,
+    query: &'a Query,
+    info: &'a RequestInfo,
+}
+
+impl Filters {
+    /// Handles a request, and records it in the audit log and the metrics.
+    pub async fn handle(&self, host: &dyn Host, request: Request<Bytes>, user: UserInfo) -> Response {
+        let (parts, body) = request.into_parts();
+        let query = Query::of_request(&parts);
+        let info = RequestInfo::new(&parts.method, parts.uri.path(), &query);
+        let head = Head { parts: &parts, query: &query, info: &info };
+        let (began, _in_flight) = (Instant::now(), self.metrics().begin(&info));
+        let entry = match &self.audit {
+            // Boxed to keep the future of unaudited requests small.
+            Some(log) => Box::pin(log.begin(&parts, &info, &user, &body)).await,
+            None => None,
+        };
+        let mut response = match entry {
+            None => self.respond(host, head, body, user, None).await,
+            Some(mut entry) => {
+                let impersonated = Mutex::default();
+                let responding = self.respond(host, head, body, user, Some(&impersonated));
+                let mut response = Box::pin(entry.during(responding)).await;
+                if let Some(user) = impersonated.into_inner() {
+                    entry.acts_as(&user);
+                }
+                Box::pin(entry.complete(&mut response)).await;
+                response
+            }
+        };
+        let is_served = self.endpoints.rest.registry.catalogue().serves(&info);
+        let observed = metrics::ObservedRequest { info: &info, query: &query, headers: &parts.headers };
+        self.metrics().record_response(observed, is_served, &mut response, began.elapsed());
+        response
+    }
+
+    /// Filters and routes a request. `impersonated` receives the impersonated user, if any.
+    async fn respond(
+        &self,
+        host: &dyn Host,
+        head: Head<'_>,
+        body: Bytes,
+        sender: UserInfo,
+        impersonated: Option<&Mutex<Option<UserInfo>>>,
+    ) -> Response {
+        let (result, warnings) = match self.enter(head, sender, impersonated).await {
+            Ok((user, seat)) => routing::route(&self.endpoints, host, head, body, &user, seat).await,
+            Err(failure) => (Err(failure), Warnings::default()),
+        };
+        let mut response = result.unwrap_or_else(|failure| endpoints::error_response(failure, head.parts, head.query));
+        warnings.write_to(&mut response);
+        response
+    }
+
+    /// Applies impersonation, waits for a seat and authorizes the request. Returns the effective user.
+    async fn enter(
+        &self,
+        Head { parts, info, .. }: Head<'_>,
+        sender: UserInfo,
+        impersonated: Option<&Mutex<Option<UserInfo>>>,
+    ) -> Outcome<(UserInfo, Seat)> {
+        let target = parts.uri.path_and_query().map_or(parts.uri.path(), |target| target.as_str());
+        let audited = impersonated.map(|impersonated| (impersonated, sender.clone()));
+        let user = impersonation::user(&*self.authorizer, sender, &parts.headers, target).await?;
+        if let Some((impersonated, sender)) = audited
+            && sender != user
+        {
+            *impersonated.lock() = Some(user.clone());
+        }
+        let seat = self.flow_control.enter(info, &user).await.ok_or(Failure::Busy)?;
+        authorization::authorize(&*self.authorizer, self.metrics(), info, &user).await?;
+        Ok((user, seat))
+    }
+
+    fn metrics(&self) -> &Metrics {
+        &self.endpoints.rest.registry.metrics
+    }
+}

@@ -1,0 +1,92 @@
+//! Direct writes by the server itself, which bypass admission and validation.
+
+use super::catalogue::Resource;
+use super::{Registry, Stored};
+use crate::api::generated::{time, uid};
+use crate::api::response::Outcome;
+use crate::registry;
+use object::{Map, Value};
+use store::{Expect, Write, WriteError};
+
+impl Registry {
+    /// A new object of the server's own, with what every object has; its fields are `manager`'s.
+    pub(crate) fn new_object(&self, resource: &Resource, mut object: Value, manager: &str) -> Outcome<Value> {
+        let now = (self.clock)();
+        let meta = object.metadata_mut();
+        meta.insert("uid", uid()?);
+        meta.insert("creationTimestamp", time(now));
+        Ok(resource.strategy.ownership().created(object, manager, now.as_second()))
+    }
+
+    /// Writes what every cluster has, in one trip. Where another server over the same store was faster, what it wrote stays.
+    pub(crate) async fn write_bootstrap(&self, writes: Vec<Write>) -> Outcome<()> {
+        for result in self.store.write_all(writes).await {
+            match result {
+                Ok(_) | Err(WriteError::Conflict { .. }) => {}
+                // The server has to start on full storage, so that objects can be read and deleted.
+                Err(error) if self.store.out_of_space().is_some() && self.store.replica().stats().keys > 0 => {
+                    tracing::error!(%error, "failed to write a built-in object; restart the server once there is space");
+                }
+                Err(error) => return Err(registry::write_failure(&error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes a stored object, as often as it takes; `change` gives nothing to leave it as it is. Gives the object as
+    /// it is then, with its version, or nothing if it is not there.
+    pub(crate) async fn rewrite<F>(&self, key: &str, mut change: F) -> Outcome<Option<(Value, u64)>>
+    where
+        F: FnMut(&Value) -> Option<Value>,
+    {
+        loop {
+            let entry = self.store.get(key, None).await.map_err(registry::read_failure)?;
+            let Some(entry) = entry else { return Ok(None) };
+            let stored = registry::stored(&entry)?;
+            let object = stored.value(entry.mod_revision);
+            let Some(new) = change(&object) else { return Ok(Some((object, entry.mod_revision))) };
+            let stored = Stored::new(&new, stored.fingerprint());
+            let write = Write::put(entry.key.clone(), Expect::Revision(entry.mod_revision), stored.raw().clone());
+            match self.store.write(write).await {
+                Ok(version) => return Ok(Some((new, version))),
+                Err(WriteError::Conflict { .. }) => {}
+                Err(error) => return Err(registry::write_failure(&error)),
+            }
+        }
+    }
+
+    /// Deletes an object that has no finalizers, or marks it as going away. Tells whether it is gone.
+    pub(crate) async fn delete_or_mark(&self, key: &str) -> Outcome<bool> {
+        loop {
+            let entry = self.store.get(key, None).await.map_err(registry::read_failure)?;
+            let Some(entry) = entry else { return Ok(true) };
+            let stored = registry::stored(&entry)?;
+            let meta = stored.metadata();
+            let holds = meta.get("finalizers").and_then(Value::as_array).is_some_and(|f| !f.is_empty());
+            if holds && meta.get("deletionTimestamp").is_some_and(|t| !t.is_null()) {
+                return Ok(false);
+            }
+            let expect = Expect::Revision(entry.mod_revision);
+            let write = if holds {
+                let mut object = stored.value(0);
+                mark_going(object.metadata_mut(), time((self.clock)()));
+                Write::put(entry.key.clone(), expect, Stored::new(&object, stored.fingerprint()).raw().clone())
+            } else {
+                Write::delete(entry.key.clone(), expect)
+            };
+            match self.store.write(write).await {
+                Ok(_) => return Ok(!holds),
+                Err(WriteError::Conflict { .. }) => {}
+                Err(error) => return Err(registry::write_failure(&error)),
+            }
+        }
+    }
+}
+
+fn mark_going(meta: &mut Map, time: String) {
+    meta.insert("deletionTimestamp", time);
+    meta.insert("deletionGracePeriodSeconds", 0);
+    if let Some(generation) = meta.get("generation").and_then(Value::as_int).filter(|g| *g > 0) {
+        meta.insert("generation", generation + 1);
+    }
+}

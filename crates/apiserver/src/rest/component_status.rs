@@ -1,0 +1,27 @@
+//! The statuses of the control plane's components, which are made when they are asked for and kept nowhere.
+
+use super::hooks::Hooks;
+use crate::registry::Stored;
+use crate::registry::catalogue::Resource;
+use object::{Value, map};
+
+/// There is one component beside the server that answers: its store, under upstream's name.
+fn statuses(resource: &Resource) -> Vec<(&'static str, Stored)> {
+    let healthy = map! { "type" => "Healthy", "status" => "True", "message" => "ok" };
+    let status = map! {
+        "apiVersion" => "v1",
+        "kind" => "ComponentStatus",
+        "metadata" => map! { "name" => "etcd-0", "creationTimestamp" => Value::Null },
+        "conditions" => vec![healthy],
+    };
+    let fingerprint = resource.strategy.fingerprint();
+    vec![("etcd-0", Stored::new(&Value::Object(status), fingerprint))]
+}
+
+pub(super) struct ComponentStatuses;
+
+impl Hooks for ComponentStatuses {
+    fn computed_objects(&self, resource: &Resource) -> Option<Vec<(&'static str, Stored)>> {
+        Some(statuses(resource))
+    }
+}

@@ -1,0 +1,367 @@
+//! Definitions: from a stored CustomResourceDefinition to a served resource, and back to nothing.
+//!
+//! The work is done while the request that changes a definition is answered, so that its resource serves when the
+//! answer is sent. Only the instances of a deleted one are removed afterwards.
+
+use super::{naming, serving};
+use crate::api::conditions::set_condition;
+use crate::api::generated::time;
+use crate::api::response::Failure;
+use crate::registry::catalogue::Resource;
+use crate::registry::strategy::Part;
+use crate::registry::{self, Registry, definition};
+use crate::rest::hooks::CreateTransaction;
+use futures_util::future::BoxFuture;
+use jiff::Timestamp;
+use object::Value;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+use store::{ListOptions, Range, ReadError, Revision};
+use tokio::sync::MutexGuard;
+
+/// The finalizer of definitions: their instances go first.
+const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
+/// After how long all servers of a store know that a definition goes away.
+const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
+/// What the keys of definitions start with.
+pub(crate) const PREFIX: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
+
+/// Serves the resources of CRDs, and deletes their custom resources with them.
+pub(crate) struct Controller {
+    registry: Arc<Registry>,
+    known: tokio::sync::Mutex<Groups>,
+    /// The CRDs whose custom resources are about to be deleted.
+    pending_cleanups: parking_lot::Mutex<HashSet<String>>,
+}
+
+impl Controller {
+    pub fn new(registry: Arc<Registry>) -> Self {
+        Controller { registry, known: Default::default(), pending_cleanups: Default::default() }
+    }
+}
+
+/// The definitions that are known, by group.
+#[derive(Debug, Default)]
+struct Groups {
+    groups: BTreeMap<String, GroupState>,
+}
+
+/// The definitions of a group by name, and what is to be known of all of them.
+#[derive(Debug, Default)]
+struct GroupState {
+    definitions: BTreeMap<String, Serving>,
+    taken: naming::ClaimedNames,
+    /// Those that wait for names that others have.
+    waiting: BTreeSet<String>,
+    deleting: BTreeSet<String>,
+    /// Those that are other ones than before, or gone, and are still served as they were.
+    outdated: Vec<String>,
+}
+
+#[derive(Debug)]
+struct Serving {
+    /// The version that was read.
+    revision: Revision,
+    about: Arc<Value>,
+    resources: Vec<Arc<Resource>>,
+}
+
+impl GroupState {
+    /// Puts a definition in the place of the one of its name. Its resources are kept if nothing of them changed.
+    fn put(
+        &mut self,
+        name: &str,
+        revision: Revision,
+        about: Arc<Value>,
+        resources: impl FnOnce(&Arc<Value>) -> Vec<Arc<Resource>>,
+    ) {
+        let held = self.take(name);
+        if held.as_ref().is_some_and(|held| !keeps_watches(&held.about, &about)) {
+            self.outdated.push(name.to_owned());
+        }
+        let resources = match held {
+            Some(held) if same_resources(&held.about, &about) => held.resources,
+            _ => resources(&about),
+        };
+        self.taken.add(&about);
+        if !naming::is_true(conditions(&about), "NamesAccepted") {
+            self.waiting.insert(name.to_owned());
+        }
+        if !about.meta_str("deletionTimestamp").is_empty() {
+            self.deleting.insert(name.to_owned());
+        }
+        self.definitions.insert(name.to_owned(), Serving { revision, about, resources });
+    }
+
+    fn remove(&mut self, name: &str) {
+        if self.take(name).is_some() {
+            self.outdated.push(name.to_owned());
+        }
+    }
+
+    fn take(&mut self, name: &str) -> Option<Serving> {
+        self.waiting.remove(name);
+        self.deleting.remove(name);
+        let held = self.definitions.remove(name)?;
+        self.taken.remove(&held.about);
+        Some(held)
+    }
+}
+
+/// A new definition on its way to the store. Until it is served no other gets names.
+pub(crate) struct Naming<'s> {
+    controller: &'s Arc<Controller>,
+    known: MutexGuard<'s, Groups>,
+}
+
+impl<'s> Naming<'s> {
+    pub async fn start(controller: &'s Arc<Controller>) -> Self {
+        Naming { controller, known: controller.known.lock().await }
+    }
+}
+
+impl<'s> CreateTransaction<'s> for Naming<'s> {
+    /// Adds the accepted names. Upstream stores them in a second write, after the response.
+    fn complete(&self, definition: &Value) -> Value {
+        let none = naming::ClaimedNames::default();
+        let taken = self.known.groups.get(group_of(definition.name())).map_or(&none, |group| &group.taken);
+        named(self.controller, definition, taken).unwrap_or_else(|| definition.clone())
+    }
+
+    fn commit(mut self: Box<Self>, key: String) -> BoxFuture<'s, ()> {
+        Box::pin(async move { reconcile_or_log(self.controller, &mut self.known, &key).await })
+    }
+}
+
+/// A definition is called PLURAL.GROUP.
+fn group_of(name: &str) -> &str {
+    name.split_once('.').map_or("", |(_, group)| group)
+}
+
+/// The definition with the names it gets; nothing if it stays as it is.
+fn named(controller: &Controller, definition: &Value, taken: &naming::ClaimedNames) -> Option<Value> {
+    let now = (controller.registry.clock)();
+    let status = naming::status(definition, taken, &time(now))?;
+    let mut new = definition.clone();
+    new.set_at(&["status"], status);
+    let catalogue = controller.registry.catalogue();
+    let resource = catalogue.resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")?;
+    let ownership = resource.strategy.ownership();
+    Some(ownership.updated(Part::Status, definition, new, "kube-apiserver", now.as_second(), None))
+}
+
+/// A definition marked for deletion: it gets its finalizer and a condition. The generation stays.
+pub(crate) fn mark_deleted(definition: &Value, now: Timestamp) -> Value {
+    let mut out = definition.clone();
+    let meta = out.metadata_mut();
+    meta.insert("deletionTimestamp", time(now));
+    let mut finalizers: Vec<String> = definition.meta_list("finalizers").into_iter().map(str::to_owned).collect();
+    if !finalizers.iter().any(|f| f == FINALIZER) {
+        finalizers.push(FINALIZER.to_owned());
+    }
+    out.metadata_mut().insert("finalizers", finalizers);
+    let message = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon";
+    terminating(&mut out, "True", "InstanceDeletionPending", message, now);
+    out
+}
+
+fn terminating(definition: &mut Value, status: &str, reason: &str, message: &str, now: Timestamp) {
+    let held = definition.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
+    let mut conditions = held.to_vec();
+    set_condition(&mut conditions, "Terminating", status, reason, message, &time(now));
+    definition.set_at(&["status", "conditions"], Value::Array(conditions));
+}
+
+/// Reads all definitions at the start.
+pub(crate) async fn start(controller: &Arc<Controller>) -> Result<(), ReadError> {
+    let page = controller.registry.store.list(&Range::prefix(PREFIX), ListOptions::default()).await?;
+    for entry in page.entries {
+        changed(controller, &entry.key).await;
+    }
+    Ok(())
+}
+
+/// Whether a definition is known as it was written at a revision, or that it is gone.
+pub(crate) async fn is_current(controller: &Controller, key: &str, written: Option<Revision>) -> bool {
+    let name = key.strip_prefix(PREFIX).unwrap_or(key);
+    let known = controller.known.lock().await;
+    let held = known.groups.get(group_of(name)).and_then(|group| group.definitions.get(name));
+    match (held, written) {
+        (Some(held), Some(written)) => held.revision >= written,
+        (held, written) => held.is_none() && written.is_none(),
+    }
+}
+
+/// The keys of all definitions that are known.
+pub(crate) async fn known_keys(controller: &Controller) -> Vec<String> {
+    let known = controller.known.lock().await;
+    let names = known.groups.values().flat_map(|group| group.definitions.keys());
+    names.map(|name| format!("{PREFIX}{name}")).collect()
+}
+
+/// A definition was written: works out its names and those of its group, and what is served.
+pub(crate) async fn changed(controller: &Arc<Controller>, key: &str) {
+    let mut known = controller.known.lock().await;
+    reconcile_or_log(controller, &mut known, key).await;
+}
+
+async fn reconcile_or_log(controller: &Arc<Controller>, known: &mut Groups, key: &str) {
+    if let Err(failure) = reconcile(controller, known, key).await {
+        tracing::error!(?failure, key, "failed to serve a CRD");
+    }
+}
+
+async fn reconcile(controller: &Arc<Controller>, known: &mut Groups, key: &str) -> Result<(), Failure> {
+    let name = key.strip_prefix(PREFIX).unwrap_or(key);
+    let group = group_of(name);
+    let held = known.groups.entry(group.to_owned()).or_default();
+    read(controller, held, name).await?;
+    // One definition's names may free those that another waits for.
+    let mut open: Vec<String> = vec![name.to_owned()];
+    open.extend(held.waiting.iter().filter(|n| *n != name).cloned());
+    for name in open {
+        assign_names(controller, held, &name).await?;
+    }
+    let resources = held.definitions.values().flat_map(|s| s.resources.iter().cloned());
+    controller.registry.serve_group(serving::group(group, resources));
+    held.outdated.drain(..).for_each(|name| controller.registry.crd_changes.notify(&name));
+    for name in &held.deleting {
+        start_cleanup(controller, name);
+    }
+    if held.definitions.is_empty() {
+        known.groups.remove(group);
+    }
+    Ok(())
+}
+
+fn conditions(definition: &Value) -> &[Value] {
+    definition.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default()
+}
+
+/// Reads one definition anew.
+async fn read(controller: &Arc<Controller>, group: &mut GroupState, name: &str) -> Result<(), Failure> {
+    let entry =
+        controller.registry.store.get(&format!("{PREFIX}{name}"), None).await.map_err(registry::read_failure)?;
+    let Some(entry) = entry else {
+        group.remove(name);
+        return Ok(());
+    };
+    let stored = registry::stored(&entry)?;
+    let definition = stored.value(entry.mod_revision);
+    let about = Arc::new(definition::about(&definition));
+    group.put(name, entry.mod_revision, about, |about| {
+        serving::resources(&definition, about, stored, &controller.registry.converter)
+    });
+    Ok(())
+}
+
+fn same_resources(a: &Value, b: &Value) -> bool {
+    let deleting = |d: &Value| !d.meta_str("deletionTimestamp").is_empty();
+    a.meta_str("uid") == b.meta_str("uid")
+        && deleting(a) == deleting(b)
+        && a.get("status") == b.get("status")
+        && definition::generation(a) == definition::generation(b)
+}
+
+/// Whether watches of a definition's objects can go on; its deletion alone does not end them.
+fn keeps_watches(a: &Value, b: &Value) -> bool {
+    a.meta_str("uid") == b.meta_str("uid")
+        && definition::generation(a) == definition::generation(b)
+        && a.at(&["status", "acceptedNames"]) == b.at(&["status", "acceptedNames"])
+}
+
+/// Works out the names of a definition and stores them.
+async fn assign_names(controller: &Arc<Controller>, group: &mut GroupState, name: &str) -> Result<(), Failure> {
+    let Some(own) = group.definitions.get(name) else { return Ok(()) };
+    if naming::status(&own.about, &group.taken, &time((controller.registry.clock)())).is_none() {
+        return Ok(());
+    }
+    controller
+        .registry
+        .rewrite(&format!("{PREFIX}{name}"), |definition| named(controller, definition, &group.taken))
+        .await?;
+    read(controller, group, name).await
+}
+
+/// Removes the instances of a definition that is going away, then the definition; in the background.
+pub(crate) fn start_cleanup(controller: &Arc<Controller>, name: &str) {
+    if !controller.pending_cleanups.lock().insert(name.to_owned()) {
+        return;
+    }
+    let (controller, name) = (controller.clone(), name.to_owned());
+    tokio::spawn(async move {
+        if controller.registry.shared {
+            // Until the others know, they still take new instances.
+            tokio::time::sleep(PROPAGATION_DELAY).await;
+        }
+        // What is written while this runs is looked at again: the mark goes first.
+        controller.pending_cleanups.lock().remove(&name);
+        if let Err(failure) = remove_instances(&controller, &name).await {
+            tracing::error!(?failure, name, "failed to delete the custom resources of a CRD");
+        }
+    });
+}
+
+async fn remove_instances(controller: &Arc<Controller>, name: &str) -> Result<(), Failure> {
+    let key = format!("{PREFIX}{name}");
+    let Some(entry) = controller.registry.store.get(&key, None).await.map_err(registry::read_failure)? else {
+        return Ok(());
+    };
+    let definition = registry::stored(&entry)?.value(entry.mod_revision);
+    let finalizers = definition.meta_list("finalizers");
+    if definition.meta_str("deletionTimestamp").is_empty() || !finalizers.contains(&FINALIZER) {
+        return Ok(());
+    }
+    let text = |path: &[&str]| definition.str_at(path).unwrap_or_default();
+    let prefix = format!("/registry/{}/{}/", text(&["spec", "group"]), text(&["spec", "names", "plural"]));
+    let page = controller
+        .registry
+        .store
+        .list(&Range::prefix(prefix), ListOptions::default())
+        .await
+        .map_err(registry::read_failure)?;
+    let mut left = 0;
+    for entry in page.entries {
+        left += usize::from(!controller.registry.delete_or_mark(&entry.key).await?);
+    }
+    let now = (controller.registry.clock)();
+    if left > 0 {
+        let (reason, message) = ("InstanceDeletionInProgress", "CustomResource deletion is in progress");
+        controller
+            .registry
+            .rewrite(&key, |definition| {
+                let mut new = definition.clone();
+                terminating(&mut new, "True", reason, message, now);
+                (new != *definition).then_some(new)
+            })
+            .await?;
+        changed(controller, &key).await;
+        return Ok(());
+    }
+    let mut last = false;
+    controller
+        .registry
+        .rewrite(&key, |definition| {
+            let rest: Vec<String> =
+                definition.meta_list("finalizers").into_iter().filter(|f| *f != FINALIZER).map(str::to_owned).collect();
+            last = rest.is_empty();
+            if last {
+                return None;
+            }
+            let mut new = definition.clone();
+            new.metadata_mut().insert("finalizers", rest);
+            terminating(&mut new, "False", "InstanceDeletionCompleted", "removed all instances", now);
+            Some(new)
+        })
+        .await?;
+    if last {
+        let write = store::Write::delete(key.as_str(), store::Expect::Any);
+        match controller.registry.store.write(write).await {
+            Ok(_) | Err(store::WriteError::Conflict { .. }) => {}
+            Err(error) => return Err(registry::write_failure(&error)),
+        }
+    }
+    Box::pin(changed(controller, &key)).await;
+    Ok(())
+}

@@ -1,0 +1,311 @@
+//! Deleting objects.
+
+use super::encode::Versioned;
+use super::write;
+use crate::admission::Attributes;
+use crate::api::generated::time;
+use crate::api::request::delete::{DeleteOptions, Propagation};
+use crate::api::request::{Verb, deadline};
+use crate::api::response::{Failure, Outcome};
+use crate::registry::strategy::normalize_grace;
+use crate::registry::{self, place};
+use crate::rest::Request;
+use crate::rest::hooks::Precondition;
+use object::{Status, Value};
+use store::{Entry, Expect, WriteError};
+
+/// What a delete came to.
+pub(crate) enum Deleted {
+    /// The object is gone.
+    Removed(Value),
+    /// It stays until its finalizers are gone.
+    Pending(Versioned),
+}
+
+/// Deletes an object, or marks it as going away, without a word from admission.
+pub(crate) async fn without_admission(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outcome<()> {
+    remove(request, key, options, None).await.map(drop)
+}
+
+/// Deletes one object, or marks it as going away. Admission is asked if there is a place for its `warnings`.
+pub(crate) async fn remove(
+    request: &Request<'_>,
+    key: &str,
+    options: &DeleteOptions,
+    mut warnings: Option<&mut Vec<String>>,
+) -> Outcome<Deleted> {
+    let registry = request.registry;
+    let resource = request.resource.clone();
+    let (_, name) = place(&resource, key);
+    let name = name.to_owned();
+    loop {
+        let entry = registry.store.get(key, None).await.map_err(registry::read_failure)?;
+        let Some(entry) = entry else { return Err(Status::not_found(resource.qualified(), &name).into()) };
+        let stored = registry::stored(&entry)?;
+        let live = registry.load(&resource, &stored, entry.mod_revision).await?;
+        preconditions(request, &live, options)?;
+        if let Some(warnings) = warnings.as_deref_mut() {
+            deadline::bound(admit(request, &live, &name, options, warnings)).await?;
+        }
+        let result = match mark(request, &live, options) {
+            Deletion::Later(marked) if marked != live => change(request, &entry, marked, options).await,
+            Deletion::Later(_) => Ok(Deleted::Pending(Versioned { stored, version: entry.mod_revision })),
+            Deletion::Now(last) if last != live => delete_immediately(request, &entry, last, options).await,
+            Deletion::Now(last) => drop_entry(request, &entry, options).await.map(|()| Deleted::Removed(last)),
+        };
+        match result {
+            Err(None) => continue,
+            Err(Some(failure)) => return Err(failure),
+            Ok(deleted) => return Ok(deleted),
+        }
+    }
+}
+
+/// Returns 409 unless the object meets the preconditions of a delete.
+pub(crate) fn preconditions(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Outcome<()> {
+    for (field, expected, key, cause) in [
+        ("UID", &options.uid, "uid", "deleted and then recreated"),
+        ("ResourceVersion", &options.version, "resourceVersion", "modified"),
+    ] {
+        let actual = live.meta_str(key);
+        let Some(expected) = expected.as_deref().filter(|expected| *expected != actual) else { continue };
+        let (resource, name) = (&request.resource, live.name());
+        let own = request.hooks.precondition_error(resource, name, Precondition { field, expected, actual });
+        let generic = || {
+            let why = format!(
+                "the {field} in the precondition ({expected}) does not match the {field} in record ({actual}). The object might have been {cause}"
+            );
+            Status::conflict(resource.qualified_kind(), name, &why)
+        };
+        return Err(own.unwrap_or_else(generic).into());
+    }
+    Ok(())
+}
+
+async fn admit(
+    request: &Request<'_>,
+    live: &Value,
+    name: &str,
+    options: &DeleteOptions,
+    warnings: &mut Vec<String>,
+) -> Outcome<()> {
+    let resource = request.resource.clone();
+    if !request.admission.concerns(&resource) {
+        return Ok(());
+    }
+    let old = write::external(request, live);
+    // Of a collection no object is named.
+    let name = if request.info.verb == Verb::DeleteCollection { "" } else { name };
+    let mut given = options.object.clone();
+    given.set_at(&["apiVersion"], "meta.k8s.io/v1".into());
+    let attributes = Attributes {
+        operation: "DELETE",
+        resource: &resource,
+        subresource: "",
+        namespace: live.namespace(),
+        name,
+        user: request.user,
+        dry_run: options.dry_run,
+        old: Some(&old),
+        options: &given,
+        now: request.now,
+    };
+    request.admission.mutate(attributes, None, warnings).await?;
+    request.admission.validate(attributes, None, warnings).await
+}
+
+/// When an object goes, and how it looks then.
+pub(crate) enum Deletion {
+    /// At once; this is its last state.
+    Now(Value),
+    /// Later; until then it is this.
+    Later(Value),
+}
+
+/// What a delete makes of an object.
+fn mark(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Deletion {
+    if let Some(end) = request.hooks.mark_deleted(request, live, options) {
+        return end;
+    }
+    let resource = &request.resource;
+    let is_terminating = !live.meta_str("deletionTimestamp").is_empty();
+    let finalizers = finalizers(request, live, options);
+    let grace = resource.strategy.grace(live, options.grace);
+    if is_terminating && grace.is_some() {
+        return shortened(live, options.grace, finalizers);
+    }
+    let now = finalizers.is_empty() && grace.unwrap_or(0) == 0;
+    if now && grace.is_none() {
+        return Deletion::Now(live.clone());
+    }
+    let grace = grace.unwrap_or(0);
+    let mut object = live.clone();
+    let meta = object.metadata_mut();
+    if !finalizers.is_empty() {
+        meta.insert("finalizers", finalizers);
+    }
+    if !is_terminating {
+        let end = request.now.saturating_add(jiff::SignedDuration::from_secs(grace)).unwrap_or(request.now);
+        meta.insert("deletionTimestamp", time(end));
+        // The object's content is about to change: its end is new.
+        if let Some(generation) = meta.get("generation").and_then(Value::as_int).filter(|g| *g > 0) {
+            meta.insert("generation", generation + 1);
+        }
+    }
+    let before = meta.get("deletionGracePeriodSeconds").and_then(Value::as_int);
+    meta.insert("deletionGracePeriodSeconds", before.filter(|_| is_terminating).map_or(grace, |b| b.min(grace)));
+    if now { Deletion::Now(object) } else { Deletion::Later(object) }
+}
+
+/// What another delete makes of an object that is being stopped: its time can only get shorter, and while it runs nothing
+/// else changes.
+fn shortened(live: &Value, requested: Option<i64>, finalizers: Vec<String>) -> Deletion {
+    const GRACE: &str = "deletionGracePeriodSeconds";
+    let held = normalize_grace(live.at(&["metadata", GRACE]).and_then(Value::as_int).unwrap_or(0));
+    let requested = requested.map(normalize_grace);
+    let left = match requested {
+        _ if held == 0 => 0,
+        Some(requested) if requested < held => requested,
+        _ => return Deletion::Later(live.clone()),
+    };
+    let is_last = left == 0 && finalizers.is_empty();
+    if held == 0 && is_last {
+        return Deletion::Now(live.clone());
+    }
+    let mut object = live.clone();
+    let end = live.meta_str("deletionTimestamp").parse::<jiff::Timestamp>();
+    let meta = object.metadata_mut();
+    if let Some(end) = end.ok().and_then(|end| end.checked_sub(jiff::SignedDuration::from_secs(held - left)).ok()) {
+        meta.insert("deletionTimestamp", time(end));
+    }
+    meta.insert(GRACE, left);
+    if finalizers.is_empty() {
+        meta.remove("finalizers");
+    } else {
+        meta.insert("finalizers", finalizers);
+    }
+    if is_last { Deletion::Now(object) } else { Deletion::Later(object) }
+}
+
+/// The finalizers after a delete: those of the garbage collector follow the policy.
+pub(crate) fn finalizers(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Vec<String> {
+    const ORPHAN: &str = "orphan";
+    const FOREGROUND: &str = "foregroundDeletion";
+    let mut out: Vec<String> = live.meta_list("finalizers").into_iter().map(str::to_owned).collect();
+    let has = |name: &str| out.iter().any(|f| f == name);
+    let (orphan, foreground) = match options.propagation {
+        _ if !request.resource.strategy.has_dependents() => (false, false),
+        Some(Propagation::Orphan) => (true, false),
+        Some(Propagation::Foreground) => (false, true),
+        Some(Propagation::Background) => (false, false),
+        None if has(ORPHAN) || has(FOREGROUND) => (has(ORPHAN), has(FOREGROUND)),
+        None => (request.resource.strategy.orphans_by_default(), false),
+    };
+    let before = (has(ORPHAN), has(FOREGROUND));
+    if before == (orphan, foreground) {
+        return out;
+    }
+    out.retain(|f| f != ORPHAN && f != FOREGROUND);
+    if orphan {
+        out.push(ORPHAN.to_owned());
+    }
+    if foreground {
+        out.push(FOREGROUND.to_owned());
+    }
+    out
+}
+
+/// Stores the object as it stays. `Err(None)` is to be tried again.
+async fn change(
+    request: &Request<'_>,
+    entry: &Entry,
+    object: Value,
+    options: &DeleteOptions,
+) -> Result<Deleted, Option<Failure>> {
+    let registry = request.registry;
+    let stored = registry.save(&request.resource, object).await.map_err(Some)?;
+    if options.dry_run {
+        return Ok(Deleted::Pending(Versioned { stored, version: entry.mod_revision }));
+    }
+    let write = write::put(request, entry.key.clone(), Expect::Revision(entry.mod_revision), &stored);
+    let version = write_entry(request, write).await?;
+    request.committed(&request.resource, &entry.key).await;
+    Ok(Deleted::Pending(Versioned { stored, version }))
+}
+
+/// Ends an object without grace that could have some: it is marked as going away first, so that watches see both.
+/// `Err(None)` is to be tried again.
+async fn delete_immediately(
+    request: &Request<'_>,
+    entry: &Entry,
+    last: Value,
+    options: &DeleteOptions,
+) -> Result<Deleted, Option<Failure>> {
+    match change(request, entry, last.clone(), options).await? {
+        Deleted::Pending(Versioned { version, .. }) if !options.dry_run => {
+            let marked = Entry { mod_revision: version, ..entry.clone() };
+            match drop_entry(request, &marked, options).await {
+                // A kubelet, say, that sees the mark may be faster: the object is gone, as was asked for.
+                Err(None) => {
+                    let left = request.registry.store.get(&entry.key, None).await;
+                    let left = left.map_err(|error| Some(registry::read_failure(error)))?;
+                    if left.is_none() { Ok(Deleted::Removed(last)) } else { Err(None) }
+                }
+                dropped => dropped.map(|()| Deleted::Removed(last)),
+            }
+        }
+        _ => Ok(Deleted::Removed(last)),
+    }
+}
+
+/// Takes the object out of the store. `Err(None)` is to be tried again.
+async fn drop_entry(request: &Request<'_>, entry: &Entry, options: &DeleteOptions) -> Result<(), Option<Failure>> {
+    if !options.dry_run {
+        let write = store::Write::delete(entry.key.clone(), Expect::Revision(entry.mod_revision));
+        write_entry(request, write).await?;
+        request.removed(&entry.key).await;
+    }
+    Ok(())
+}
+
+async fn write_entry(request: &Request<'_>, write: store::Write) -> Result<u64, Option<Failure>> {
+    request.registry.store.write(write).await.map_err(|error| match error {
+        WriteError::Conflict { .. } => None,
+        error => Some(registry::write_failure(&error)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use object::json;
+
+    #[test]
+    fn the_time_of_an_object_that_is_being_stopped_gets_shorter_only() {
+        let pod = |second: u32, grace: i64, more: &str| {
+            format!(
+                r#"{{"metadata":{{"deletionGracePeriodSeconds":{grace},"deletionTimestamp":"2020-01-01T00:00:{second:02}Z"{more},"name":"p"}}}}"#
+            )
+        };
+        const HELD: &str = r#","finalizers":["a.io/b"]"#;
+        for (live, requested, finalizers, now, wanted) in [
+            (pod(40, 30, ""), None, vec![], false, pod(40, 30, "")),
+            (pod(40, 30, ""), Some(30), vec![], false, pod(40, 30, "")),
+            (pod(40, 30, ""), Some(60), vec!["a.io/b"], false, pod(40, 30, "")),
+            (pod(40, 30, ""), Some(10), vec![], false, pod(20, 10, "")),
+            (pod(40, 30, ""), Some(-5), vec![], false, pod(11, 1, "")),
+            (pod(40, 30, ""), Some(0), vec![], true, pod(10, 0, "")),
+            (pod(40, 30, HELD), Some(0), vec!["a.io/b"], false, pod(10, 0, HELD)),
+            (pod(40, 0, ""), Some(5), vec![], true, pod(40, 0, "")),
+            (pod(40, 0, ""), None, vec!["a.io/b"], false, pod(40, 0, HELD)),
+        ] {
+            let live = json::parse(live.as_bytes()).unwrap();
+            let finalizers = finalizers.into_iter().map(str::to_owned).collect();
+            let (is_now, object) = match shortened(&live, requested, finalizers) {
+                Deletion::Now(object) => (true, object),
+                Deletion::Later(object) => (false, object),
+            };
+            assert_eq!((is_now, json::to_string(&object)), (now, wanted), "{requested:?}");
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! The storage operations that all kinds share. They call a kind's strategy and hooks, and name no kind themselves.
+
+pub(crate) mod create;
+pub(crate) mod decode;
+pub(crate) mod delete;
+pub(crate) mod encode;
+pub(crate) mod indent;
+pub(crate) mod read;
+pub(super) mod request;
+mod size;
+pub(crate) mod subresource;
+pub(crate) mod write;

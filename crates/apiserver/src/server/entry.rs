@@ -1,0 +1,67 @@
+//! The entry points of the request pipeline.
+
+use super::listener::Handler;
+use super::{Server, debug, health, metrics};
+use crate::admission::Pipeline;
+use crate::api::request::{Query, RequestInfo};
+use crate::api::response::{Body, Response};
+use crate::auth::UserInfo;
+use crate::filters::Host;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use http::Request;
+use http::request::Parts;
+use std::sync::Arc;
+
+impl Server {
+    /// Handles a request whose body has been read.
+    pub async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
+        self.handle_erased(request, user).await
+    }
+
+    /// Erases the pipeline's type. Otherwise an optimized build compiles it again in every crate that awaits it.
+    #[inline(never)]
+    fn handle_erased(&self, request: Request<Bytes>, user: UserInfo) -> BoxFuture<'_, Response> {
+        Box::pin(self.filters.handle(self, request, user))
+    }
+}
+
+impl Pipeline for Server {
+    fn handle_loopback(&self, request: Request<Bytes>) -> BoxFuture<'_, Response> {
+        self.handle_erased(request, UserInfo::server())
+    }
+}
+
+impl Host for Server {
+    fn status_endpoint(&self, parts: &Parts, info: &RequestInfo, body: &Bytes) -> Option<Response> {
+        health::respond(self, info, parts)
+            .or_else(|| debug::respond(self.options.verbosity.as_ref(), info, body))
+            .or_else(|| metrics::respond(self, info))
+    }
+}
+
+impl Handler for Server {
+    type Body = Body;
+
+    async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
+        self.registry.metrics.identity.authenticated(&user.name);
+        Server::handle(self, request, user).await
+    }
+
+    fn certified(&self, end: i64) {
+        self.registry.metrics.identity.certified(end - (self.options.clock)().as_second());
+    }
+
+    async fn refused(&self, parts: &Parts) {
+        self.registry.metrics.identity.refused(parts.headers.contains_key(http::header::AUTHORIZATION));
+        if let Some(log) = &self.options.audit {
+            let query = Query::parse(parts.uri.query());
+            let info = RequestInfo::new(&parts.method, parts.uri.path(), &query);
+            Box::pin(log.unauthenticated(parts, &info)).await;
+        }
+    }
+
+    fn wants_peers(&self) -> bool {
+        self.options.audit.is_some()
+    }
+}

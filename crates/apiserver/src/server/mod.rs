@@ -1,0 +1,66 @@
+//! The server: start-up, the listener, the status endpoints and the entry points of the request pipeline.
+
+pub(crate) mod admission;
+pub(crate) mod chain;
+pub(crate) mod debug;
+mod entry;
+mod followers;
+pub(crate) mod health;
+pub(crate) mod listener;
+pub(crate) mod metrics;
+mod options;
+mod process;
+pub(crate) mod settings;
+mod startup;
+
+pub use options::{MoreMetrics, Options};
+pub use startup::StartError;
+
+use crate::auth::Tokens;
+use crate::filters::Filters;
+use crate::registry::Registry;
+use crate::registry::catalogue::Catalogue;
+use crate::rest::Rest;
+use std::sync::Arc;
+use store::Store;
+
+/// An API server without a listener.
+pub struct Server {
+    options: Options,
+    registry: Arc<Registry>,
+    pub(crate) rest: Arc<Rest>,
+    pub(crate) filters: Filters,
+}
+
+impl Server {
+    /// Returns the resources that are currently served.
+    pub fn catalogue(&self) -> Arc<Catalogue> {
+        self.registry.catalogue()
+    }
+
+    /// Returns the accepted tokens and the signer of ServiceAccount tokens.
+    pub fn tokens(&self) -> &Arc<Tokens> {
+        &self.options.tokens
+    }
+
+    /// Returns the store.
+    pub fn store(&self) -> &Arc<dyn Store> {
+        &self.registry.store
+    }
+
+    /// Makes `/readyz` fail, because the server is about to stop. Nothing is interrupted yet.
+    pub fn announce_end(&self) {
+        self.registry.shutdown.announce();
+    }
+
+    /// Stops all watches and the controllers. Other requests are still served.
+    pub fn shutdown(&self) {
+        self.registry.shutdown.start();
+    }
+}
+
+impl std::fmt::Debug for Server {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Server").finish_non_exhaustive()
+    }
+}

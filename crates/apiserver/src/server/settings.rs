@@ -1,0 +1,31 @@
+//! Cluster settings that correspond to kube-apiserver flags.
+
+use crate::admission::plugins;
+use crate::rest::config::{FrontProxy, PortRange, RuntimeConfig, ServiceCidrs};
+use std::time::Duration;
+
+/// Settings for [`Server::with_settings`](crate::server::Server::with_settings). Start from the default and assign fields.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The settings of the built-in admission plugins.
+    pub admission: plugins::Configuration,
+    /// The built-in APIs to serve.
+    pub apis: RuntimeConfig,
+    /// The ranges of the default ServiceCIDR. Pass their families to
+    /// [`configure_families`](kinds::admission::service_ips::configure_families) unless they are IPv4 only.
+    pub service_cidrs: ServiceCidrs,
+    /// The ports available to NodePort and LoadBalancer Services.
+    pub node_ports: PortRange,
+    /// How this server authenticates to extension API servers.
+    pub front_proxy: FrontProxy,
+    /// How long Events are retained, if not for one hour. Zero retains them indefinitely.
+    pub event_ttl: Option<Duration>,
+    /// The `host:port` published in discovery documents, if it differs from the advertised address.
+    pub external_address: Option<String>,
+    /// The size of the cache of encoded list items, if not [`LIST_CACHE_MIB`]. Zero disables the cache.
+    pub list_cache_bytes: Option<usize>,
+}
+
+/// The default size of the cache of encoded list items, in MiB.
+pub const LIST_CACHE_MIB: usize = 512;
