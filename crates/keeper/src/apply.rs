@@ -202,7 +202,11 @@ impl Work<'_> {
         if !item.identity.namespace.is_empty() {
             object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
         }
-        let others = Others { created: rivals.created || rivals.handed_over };
+        // After a crash, the creator's inventory may not record the creation. Sharing the provenance label anyway
+        // keeps it on the object until the last parent leaves, which then deletes the object.
+        let is_shared =
+            plan.live.is_some_and(|live| self.keeper.shared.index.lock().is_created_by_other(&key, live, manager));
+        let others = Others { created: rivals.created || rivals.handed_over || is_shared };
         // With an owner reference, a foreground deletion of the parent would delete an orphan too.
         let unreferenced =
             (desired.policy.deletion == Deletion::Orphan).then(|| Parent { owner_reference: None, ..parent.clone() });
@@ -305,6 +309,9 @@ impl Work<'_> {
     ) -> Done {
         let mut item = target.item.clone();
         let is_ours = live.is_some_and(|live| managed::applied(live, target.manager).is_some());
+        if let Some(message) = self.future_conflict(target, desired, live.filter(|_| is_ours), rivals) {
+            return self.failed(item, &message);
+        }
         let inherited = rivals.handed_over && is_ours && !item.state.created && !self.dry_run;
         item.state.created |= inherited;
         let key = item.identity.object();
@@ -324,6 +331,21 @@ impl Work<'_> {
         item.state.ready = Some(true);
         item.state.message = "ConditionNotMet: apply skipped".to_owned();
         Done { inherited, ..Done::kept(item, 0) }
+    }
+
+    /// Returns why a skipped target cannot be applied once its condition is true. `live` has fields of this manager, so an
+    /// earlier parent of the same name orphaned it.
+    fn future_conflict(
+        &self,
+        target: Target<'_>,
+        desired: &Desired,
+        live: Option<&Value>,
+        rivals: Rivals,
+    ) -> Option<String> {
+        let message = plan::adopt(live, target, self.creation(target, desired, live), rivals).err()?;
+        // A condition such as `object == null` is false for any object, and never leads to an apply.
+        let is_create_only = desired.condition.as_ref()?(Some(&object::Map::new().into())) == Ok(false);
+        (!is_create_only).then(|| format!("{message}; set policy.creation to Merge to manage it again"))
     }
 
     /// Changes nothing but tracking.

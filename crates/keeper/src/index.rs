@@ -362,6 +362,13 @@ impl Index {
             .any(|claim| *claim.manager != *manager && is_peer(claim) && managed::owns_provenance(live, &claim.manager))
     }
 
+    /// Returns whether `live` itself shows that an item other than `manager`'s created or inherited it.
+    pub fn is_created_by_other(&self, key: &ObjectKey, live: &Value, manager: &str) -> bool {
+        self.claims(key)
+            .filter(|claim| *claim.manager != *manager)
+            .any(|claim| managed::owns_provenance(live, &claim.manager) && managed::came_first(live, &claim.manager))
+    }
+
     /// The parents that protect an object.
     pub fn protectors(&self, key: &ObjectKey) -> Vec<Arc<str>> {
         self.claims(key).filter(|claim| claim.protects.is_some()).map(|claim| claim.parent.clone()).collect()

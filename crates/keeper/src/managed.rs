@@ -30,9 +30,8 @@ pub fn is_sole(live: &Value, manager: &str) -> bool {
     entries(live).iter().all(|entry| is_applied_by(entry, manager))
 }
 
-/// Whether the apply of `manager`, or of those who are no longer there, brought the object into being, as well as that can
-/// be told afterwards: no other manager's entry is as old as the object, or `manager`'s own is. Times have a resolution of
-/// one second; no subresource makes an object.
+/// Returns whether `manager` or another parent created the object, as far as the object shows: `manager`'s entry is as old
+/// as the object, or no foreign entry is. Times have a resolution of one second, and subresources create nothing.
 pub fn came_first(live: &Value, manager: &str) -> bool {
     applied(live, manager).is_some_and(|entry| is_first(live, entry)) || came_first_without(live, manager, manager)
 }
@@ -44,7 +43,8 @@ pub fn inherits(live: &Value, heir: &str, leaving: &str) -> bool {
 
 fn came_first_without(live: &Value, manager: &str, leaving: &str) -> bool {
     let is_other = |entry: &&Value| !is_applied_by(entry, manager) && !is_applied_by(entry, leaving);
-    !entries(live).iter().filter(is_other).any(|entry| is_first(live, entry))
+    let is_foreign = |entry: &&Value| !entry.str_at(&["manager"]).is_some_and(names::is_keeper_manager);
+    !entries(live).iter().filter(is_other).filter(is_foreign).any(|entry| is_first(live, entry))
 }
 
 fn is_first(live: &Value, entry: &Value) -> bool {

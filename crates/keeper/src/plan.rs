@@ -153,7 +153,8 @@ pub fn release(
     if !is_ours(live, target) {
         return Release::Forget;
     }
-    let created = is_created(live, target, rivals);
+    // Without heirs, another item's record of the creation is outdated, and must not keep the object alive.
+    let created = is_created(live, target, Rivals { created: rivals.created && heirs != Heirs::None, ..rivals });
     let deleting = live.at(&["metadata", "deletionTimestamp"]).is_some();
     match (heirs, deletion(item, parent)) {
         (Heirs::Waiting, Deletion::Remove) => Release::Wait("waiting for another parent to adopt the object"),

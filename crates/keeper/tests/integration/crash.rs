@@ -301,6 +301,27 @@ async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
     }
 }
 
+#[tokio::test]
+async fn the_last_parent_deletes_a_shared_object_whose_creation_was_never_recorded() {
+    for heir in [parent("heir"), permit("heir")] {
+        let f = Fixture::new().await;
+        let party = |parent, data| Party { parent, wants: vec![map("a", data, MERGE)], recorded: Recorded::default() };
+        let (mut maker, mut heir) = (party(parent("maker"), r#"{"k":"1"}"#), party(heir, r#"{"h":"1"}"#));
+        // Only the record that precedes the write survives.
+        let (inventory, desired) = (Vec::new(), maker.wants.clone());
+        let run = keeper::Run { parent: &maker.parent, inventory, desired, extent: Extent::Whole, verify: false };
+        started([&maker, &heir]).reconcile(&f.client, run, &maker.recorded).await.unwrap();
+        heir.run(&f.client, &started([&maker, &heir]), &heir.recorded).await.unwrap();
+
+        maker.wants.clear();
+        maker.run(&f.client, &started([&maker, &heir]), &maker.recorded).await.unwrap();
+        assert_eq!((f.data("a").await.as_str(), maker.recorded.items().len()), (r#"{"h":"1"}"#, 0));
+        heir.wants.clear();
+        heir.run(&f.client, &started([&maker, &heir]), &heir.recorded).await.unwrap();
+        assert_eq!(f.live("a").await, None);
+    }
+}
+
 fn items(recorded: &Recorded) -> Vec<String> {
     let mut items = recorded.items();
     for item in &mut items {
