@@ -8,6 +8,7 @@ mod common;
 mod fairness;
 mod hostile;
 mod namespaces;
+mod permit_model;
 mod permits;
 mod replications;
 mod tables;

@@ -9,6 +9,7 @@
 
 pub mod approval;
 pub(crate) mod controller;
+mod deadline;
 pub mod phase;
 pub mod record;
 pub mod render;

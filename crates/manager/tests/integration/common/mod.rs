@@ -33,7 +33,14 @@ struct Gate {
 }
 
 /// The manager's part in admission, as the program wires it; and a server that is slow.
-struct Managed(manager::Admission, Arc<Gate>);
+pub struct Managed(manager::Admission, Arc<Gate>);
+
+impl Managed {
+    /// Returns admission that delays no write.
+    pub fn new(admission: manager::Admission) -> Self {
+        Managed(admission, Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() }))
+    }
+}
 
 fn request<'a>(a: &Attributes<'a>) -> manager::admission::Request<'a> {
     manager::admission::Request {

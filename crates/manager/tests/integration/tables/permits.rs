@@ -327,6 +327,17 @@ async fn permits_end_as_in_5_5_and_5_6() {
             Is("ConfigMap solar-b/NAME-taken", "{metadata: {labels: null}}"),
             Permit(GONE),
         ]),
+        ("5.5 targets are deleted although the account lost its permissions", &[
+            Foreign(ACCOUNT),
+            Foreign(RIGHTS),
+            Template(POWERLESS),
+            Ask(""),
+            Permit("{status: {phase: Active}}"),
+            Delete("rbac.authorization.k8s.io/v1/RoleBinding solar-a/NAME"),
+            Move("alice", "{phase: Expired}"),
+            Is("ConfigMap solar-a/NAME", GONE),
+            Permit(GONE),
+        ]),
         ("5.5 an apply whose record was lost is cleaned up", &[
             Template("{approvals: {auto: true}, resources: [{targets: [{MAP}]}]}"),
             Ask(""),

@@ -1,13 +1,14 @@
 //! The controller of ResourcePermit: the whole life of a permit.
 
 mod prepare;
+mod writer;
 
+use super::deadline::{self, deadline};
 use super::record::{self, Transition, phase, system, with_transitions};
 use super::{Actor, Phase, approval};
-use crate::api::labels::FINALIZER;
 use crate::api::{PERMIT_TEMPLATES, PERMITS};
 use crate::index::is_terminating;
-use crate::replication::controller::{Record, is_global, items, spare};
+use crate::replication::controller::{is_global, spare};
 use crate::resources::block;
 use crate::resources::condition::{ApplyCondition, Mode};
 use crate::resources::identity::Account;
@@ -15,14 +16,15 @@ use crate::resources::identity::acting_as;
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
 use client::events::{EventType, Marks};
-use client::{DeleteParams, Error};
-use jiff::{SignedDuration, Timestamp};
-use keeper::{Desired, Extent, Family, Item, Journal, Naming, Outcome, Parent, Policy, Run};
-use object::{Map, Value, duration, map};
+use client::{DeleteParams, Error, Queue};
+use jiff::Timestamp;
+use keeper::{Desired, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run};
+use object::{Map, Value, map};
 use runtime::runner::Reconciler;
 use runtime::status::{self, Condition, is_deleted, rfc3339};
 use std::sync::Arc;
 use std::time::Duration;
+use writer::Writer;
 
 /// What the keys of permits begin with in the keeper.
 pub(crate) const PREFIX: &str = "permit/";
@@ -40,6 +42,7 @@ const LATER: Duration = Duration::from_secs(60);
 
 pub(crate) struct Permits {
     shared: Arc<Shared>,
+    queue: Queue,
 }
 
 /// Why a permit cannot be prepared.
@@ -58,24 +61,45 @@ impl Reconciler for Permits {
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+        let result = self.reconcile(key).await;
+        // The backoff after errors must not postpone the deletion of targets.
+        let cached = self.shared.permits.get_key(key).filter(|_| result.is_err());
+        if let Some(permit) = cached.filter(|permit| !block::list(permit, &["status", "processedItems"]).is_empty()) {
+            let remaining = deadline(&permit).and_then(|deadline| until(self.shared.now(), deadline));
+            self.queue.after(key.to_owned(), remaining.unwrap_or(SOON));
+        }
+        result
+    }
+}
+
+impl Permits {
+    pub fn new(shared: Arc<Shared>, queue: Queue) -> Self {
+        Permits { shared, queue }
+    }
+
+    async fn reconcile(&self, key: &str) -> Result<Option<Duration>, Error> {
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let api = self.shared.client.api(&PERMITS);
-        let Some(permit) = api.find(namespace, name).await? else {
+        let Some(permit) = api.find(namespace, name).await?.map(Arc::new) else {
             let key = format!("{PREFIX}{key}");
             self.shared.acts_as(&key, None);
             self.shared.keeper.forget(&key);
             return Ok(None);
         };
-        let record = Record::new(&api, &permit);
-        let step = Step { shared: &self.shared, permit: &permit, record: &record, now: self.shared.now() };
+        let writer = Writer::new(&api, permit.clone());
+        let step = Step { shared: &self.shared, permit: &permit, writer: &writer, now: self.shared.now() };
         if is_deleted(&permit) {
             return step.end().await;
         }
-        step.tell().await?;
-        match phase(&permit) {
+        let deadline = deadline(&permit);
+        if deadline.is_some_and(|deadline| deadline <= step.now) {
+            return step.expire().await;
+        }
+        // An expired permit loses its targets even if its status cannot be written.
+        let recorded = step.record_events().await;
+        let again = match phase(&permit) {
             Phase::New => step.created().await,
             Phase::Created => step.prepare(Phase::Created).await,
-            Phase::Requested => step.requested().await,
             Phase::Approved => step.activate(Phase::Approved).await,
             Phase::Retrying => match permit.str_at(&["status", "failure", "stage"]) {
                 Some("Activation") => step.activate(Phase::Retrying).await,
@@ -83,17 +107,13 @@ impl Reconciler for Permits {
             },
             Phase::Active => step.keep().await,
             Phase::Expired => step.end().await,
-            Phase::Pending | Phase::Denied | Phase::Failed => {
-                step.ready(phase(&permit)).await?;
-                Ok(None)
+            Phase::Requested | Phase::Pending | Phase::Denied | Phase::Failed => {
+                step.ready(phase(&permit)).await.map(|()| None)
             }
-        }
-    }
-}
-
-impl Permits {
-    pub fn new(shared: Arc<Shared>) -> Self {
-        Permits { shared }
+        }?;
+        recorded?;
+        let remaining = deadline.map(|deadline| until(self.shared.now(), deadline).unwrap_or_default());
+        Ok(again.into_iter().chain(remaining).min())
     }
 
     /// Makes known what a permit managed before.
@@ -108,7 +128,7 @@ impl Permits {
 struct Step<'a> {
     shared: &'a Shared,
     permit: &'a Value,
-    record: &'a Record<'a>,
+    writer: &'a Writer<'a>,
     now: Timestamp,
 }
 
@@ -131,13 +151,27 @@ impl Step<'_> {
             transitions.push(Transition { phase: at, actor, reason, message, time: self.now });
         }
         more.insert("phase", at.name());
-        more.insert("transitions", with_transitions(self.permit.get("status"), &transitions));
         if !more.contains_key("conditions") {
             let (ready, message) = at.ready();
             let reason = if ready == Some(false) { "Failed" } else { "Succeeded" };
             more.insert("conditions", self.conditions(ready, reason, message));
         }
-        self.record.status(more).await
+        let status = |latest: &Value| {
+            let mut status = more.clone();
+            status.insert("transitions", with_transitions(latest.get("status"), &transitions));
+            status
+        };
+        self.writer.status_with(status).await
+    }
+
+    /// Expires a permit whose deadline has passed.
+    async fn expire(&self) -> Result<Option<Duration>, Error> {
+        let steps = [(Phase::Expired, "ExpiredBySystem", "", &system())];
+        if let Err(error) = self.become_phase(phase(self.permit), &steps, Map::new()).await {
+            self.release().await?;
+            return Err(error);
+        }
+        Ok(Some(Duration::ZERO))
     }
 
     fn conditions(&self, status: Option<bool>, reason: &'static str, message: &str) -> Value {
@@ -150,13 +184,13 @@ impl Step<'_> {
     async fn ready(&self, phase: Phase) -> Result<(), Error> {
         let (ready, message) = phase.ready();
         let reason = if ready == Some(false) { "Failed" } else { "Succeeded" };
-        self.record.status(map! { "conditions" => self.conditions(ready, reason, message) }).await
+        self.writer.status(map! { "conditions" => self.conditions(ready, reason, message) }).await
     }
 
-    /// Tells people of transitions, each once.
-    async fn tell(&self) -> Result<(), Error> {
+    /// Records an event for each transition that has none yet.
+    async fn record_events(&self) -> Result<(), Error> {
         let mut all = block::list(self.permit, &["status", "transitions"]).to_vec();
-        let mut told = false;
+        let mut is_changed = false;
         for transition in &mut all {
             let phase = transition.str_at(&["type"]).and_then(Phase::of).unwrap_or(Phase::New);
             if !record::is_told(phase) || transition.get("eventTime").is_some() {
@@ -173,10 +207,10 @@ impl Step<'_> {
             let marks = Marks { labels, ..Marks::default() };
             self.shared.recorder.event_with(self.permit, marks, EventType::Normal, &reason, text.trim());
             transition.set_at(&["eventTime"], rfc3339(self.now).into());
-            told = true;
+            is_changed = true;
         }
-        if told {
-            self.record.status(map! { "transitions" => all }).await?;
+        if is_changed {
+            self.writer.status(map! { "transitions" => all }).await?;
         }
         Ok(())
     }
@@ -192,7 +226,7 @@ impl Step<'_> {
             "transitions" => with_transitions(None, &[first]),
             "conditions" => self.conditions(None, "Reconciling", Phase::Created.ready().1),
         };
-        self.record.status(more).await?;
+        self.writer.status(more).await?;
         Ok(Some(Duration::ZERO))
     }
 
@@ -207,7 +241,7 @@ impl Step<'_> {
                     self.shared.warn(self.permit, reason, &message);
                 }
                 more.insert("conditions", self.conditions(Some(false), reason, &message));
-                self.record.status(more).await?;
+                self.writer.status(more).await?;
                 Ok(Some(LATER))
             }
             Trouble::Fail { reason, message } => {
@@ -230,20 +264,13 @@ impl Step<'_> {
         from == Phase::Approved || from == Phase::Retrying && retried
     }
 
-    /// The permit waits for review. Its dry run is repeated when the template's facts change, by whoever retries.
-    async fn requested(&self) -> Result<Option<Duration>, Error> {
-        self.ready(Phase::Requested).await?;
-        Ok(None)
-    }
-
     /// Applies the snapshot, if everything that let the permit be approved still holds.
     async fn activate(&self, from: Phase) -> Result<Option<Duration>, Error> {
         if from == Phase::Approved {
             self.ready(from).await?;
         }
-        let start = self.permit.str_at(&["status", "request", "startTime"]).and_then(|t| t.parse::<Timestamp>().ok());
-        if let Some(wait) = start.and_then(|start| until(self.now, start)) {
-            self.record.finalizers(true).await?;
+        if let Some(wait) = deadline::start_time(self.permit).and_then(|start| until(self.now, start)) {
+            self.writer.set_finalizer(true).await?;
             return Ok(Some(wait));
         }
         let nothing = Value::Null;
@@ -253,8 +280,9 @@ impl Step<'_> {
         if let Err(message) = approval::check(approvals, self.permit, reviewer) {
             return self.trouble(from, Trouble::Fail { reason: "ApprovalInvalid", message }, Map::new()).await;
         }
-        let length = self.length("duration");
-        let end = length.and_then(|length| self.now.checked_add(SignedDuration::try_from(length).ok()?).ok());
+        // A repeated activation does not extend the time for which targets exist.
+        let start = deadline::activation_start(self.permit).unwrap_or(self.now);
+        let end = deadline::after(self.permit, "duration", start);
         let desired = match self.desired(end, None) {
             Ok(desired) => desired,
             Err(message) => {
@@ -262,12 +290,11 @@ impl Step<'_> {
             }
         };
         let outcome = self.run(desired, Extent::Whole).await?;
-        let inventory = items(&outcome.items);
+        self.writer.inventory(&outcome.items).await?;
         if let Err(message) = problems(&outcome) {
-            return self.trouble(from, Trouble::Fail { reason: "ResourceApplyFailed", message }, inventory).await;
+            return self.trouble(from, Trouble::Fail { reason: "ResourceApplyFailed", message }, Map::new()).await;
         }
-        let mut active = map! { "from" => rfc3339(self.now) };
-        let mut more = inventory;
+        let (mut active, mut more) = (map! { "from" => rfc3339(start) }, Map::new());
         if let Some(end) = end {
             active.insert("until", rfc3339(end));
             if let Some(keep) = self.keep_until(end) {
@@ -290,49 +317,51 @@ impl Step<'_> {
 
     /// Keeps what was applied as it is, until the permit ends.
     async fn keep(&self) -> Result<Option<Duration>, Error> {
-        let end = self.permit.str_at(&["status", "active", "until"]).and_then(|t| t.parse::<Timestamp>().ok());
-        if end.is_some_and(|end| until(self.now, end).is_none()) {
-            let system = system();
-            let steps = [(Phase::Expired, "ExpiredBySystem", "", &system)];
-            self.become_phase(Phase::Active, &steps, Map::new()).await?;
-            return Ok(Some(Duration::ZERO));
-        }
+        let end = deadline(self.permit);
         let inventory = Item::read_all(self.permit.at(&["status", "processedItems"]));
         let mut retry = None;
         if let Ok(desired) = self.desired(end, Some(&inventory)) {
             let outcome = self.run(desired, Extent::Part).await?;
-            if !outcome.items.is_empty() && !self.permit.meta_list("finalizers").contains(&FINALIZER) {
-                self.record.finalizers(true).await?;
+            if !outcome.items.is_empty() {
+                self.writer.set_finalizer(true).await?;
             }
-            let mut more = items(&outcome.items);
+            self.writer.inventory(&outcome.items).await?;
             let (ready, message) = match problems(&outcome) {
                 Ok(()) => (true, Phase::Active.ready().1.to_owned()),
                 Err(message) => (false, message),
             };
             let reason = if ready { "Succeeded" } else { "Failed" };
-            more.insert("conditions", self.conditions(Some(ready), reason, &message));
-            self.record.status(more).await?;
+            self.writer.status(map! { "conditions" => self.conditions(Some(ready), reason, &message) }).await?;
             retry = if ready { outcome.retry_after } else { Some(outcome.retry_after.unwrap_or(LATER)) };
         }
-        let end = end.and_then(|end| until(self.now, end));
-        Ok([retry, end].into_iter().flatten().min())
+        Ok(retry)
+    }
+
+    /// Deletes or orphans all targets. Returns when to try again if some remain.
+    async fn release(&self) -> Result<Option<Duration>, Error> {
+        if block::list(self.permit, &["status", "processedItems"]).is_empty() {
+            return Ok(None);
+        }
+        let mut outcome = self.run(Vec::new(), Extent::Whole).await?;
+        // Revoking the execution account's permissions must not extend the permit.
+        if outcome.release_failures > 0 && recorded_account(self.permit).is_some() {
+            let (parent, inventory) = (parent(self.permit), outcome.items);
+            let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+            outcome = self.shared.keeper.reconcile(&self.shared.client, run, self.writer).await?;
+        }
+        self.writer.inventory(&outcome.items).await?;
+        if let Err(message) = problems(&outcome) {
+            self.writer.status(map! { "conditions" => self.conditions(Some(false), "Failed", &message) }).await?;
+        }
+        Ok((!outcome.items.is_empty()).then(|| outcome.retry_after.unwrap_or(SOON)))
     }
 
     /// Lets go of everything, keeps the permit as long as it is to be kept, and then deletes it.
     async fn end(&self) -> Result<Option<Duration>, Error> {
         let namespace = self.shared.tenancy.namespace(self.permit.namespace());
         let goes_with_namespace = namespace.is_none_or(|n| is_terminating(&n));
-        let inventory = Item::read_all(self.permit.at(&["status", "processedItems"]));
-        if !inventory.is_empty() {
-            let outcome = self.run(Vec::new(), Extent::Whole).await?;
-            let mut more = items(&outcome.items);
-            if let Err(message) = problems(&outcome) {
-                more.insert("conditions", self.conditions(Some(false), "Failed", &message));
-            }
-            self.record.status(more).await?;
-            if !outcome.items.is_empty() {
-                return Ok(Some(outcome.retry_after.unwrap_or(SOON)));
-            }
+        if let Some(wait) = self.release().await? {
+            return Ok(Some(wait));
         }
         let is_expired = phase(self.permit) == Phase::Expired;
         if is_expired {
@@ -348,12 +377,12 @@ impl Step<'_> {
                     more.insert("keepUntil", rfc3339(keep));
                 }
             }
-            self.record.status(more).await?;
+            self.writer.status(more).await?;
             if let Some(wait) = keep.and_then(|keep| until(self.now, keep)).filter(|_| !goes_with_namespace) {
                 return Ok(Some(wait));
             }
         }
-        self.record.finalizers(false).await?;
+        self.writer.set_finalizer(false).await?;
         self.shared.keeper.forget(&parent(self.permit).key);
         if is_expired && !is_deleted(self.permit) {
             let params = DeleteParams::default().with_uid(self.permit.meta_str("uid"));
@@ -366,14 +395,8 @@ impl Step<'_> {
         Ok(None)
     }
 
-    /// A duration of the request that is not zero.
-    fn length(&self, key: &str) -> Option<Duration> {
-        let text = self.permit.str_at(&["status", "request", key])?;
-        duration::extended(text).ok().filter(|d| !d.is_zero())
-    }
-
     fn keep_until(&self, end: Timestamp) -> Option<Timestamp> {
-        end.checked_add(SignedDuration::try_from(self.length("keepFor")?).ok()?).ok()
+        deadline::after(self.permit, "keepFor", end)
     }
 
     /// The targets of the recorded snapshot; of an active permit only those that were applied, whatever their condition.
@@ -394,7 +417,7 @@ impl Step<'_> {
         }
         let client = acting_as(&self.shared.client, account.as_ref());
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
-        self.shared.keeper.reconcile(&client, run, self.record as &dyn Journal).await
+        self.shared.keeper.reconcile(&client, run, self.writer).await
     }
 }
 

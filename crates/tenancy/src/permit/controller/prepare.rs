@@ -13,7 +13,7 @@ use crate::resources::identity::acting_as;
 use crate::resources::load::Loader;
 use client::resources::SERVICE_ACCOUNTS;
 use client::{Client, Error};
-use keeper::{Extent, Journal, Policy, Run, tracking};
+use keeper::{Extent, Policy, Run, tracking};
 use object::{Map, Value, json, map};
 use runtime::runner::compute;
 use runtime::status::rfc3339;
@@ -84,7 +84,7 @@ impl Step<'_> {
         if recorded_account(self.permit) != account {
             // Admission lets only a recorded account try out what is protected, in whichever replica it is asked.
             let impersonation = request.get("impersonation").cloned().unwrap_or_default();
-            self.record.status(map! { "request" => map! { "impersonation" => impersonation } }).await?;
+            self.writer.status(map! { "request" => map! { "impersonation" => impersonation } }).await?;
         }
         let client = acting_as(&self.shared.client, account.as_ref());
         let mut loader = Loader::new(client.clone());
@@ -188,7 +188,7 @@ impl Step<'_> {
         let parent = parent(self.permit);
         self.shared.keeper.set_restricted(&parent.key, crate::resources::boundary::is_restricted(self.permit));
         let run = Run { parent: &parent, inventory: Vec::new(), desired, extent: Extent::DryRun, verify: true };
-        let outcome = self.shared.keeper.reconcile(client, run, self.record as &dyn Journal).await?;
+        let outcome = self.shared.keeper.reconcile(client, run, self.writer).await?;
         Ok(problems(&outcome))
     }
 }

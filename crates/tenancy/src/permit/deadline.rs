@@ -1,0 +1,76 @@
+//! When a permit expires, in any phase.
+
+use super::Phase;
+use super::record::phase;
+use jiff::{SignedDuration, Timestamp};
+use kinds::read::Read;
+use object::{Value, duration};
+
+/// How long a permit that is not active may stay in one phase.
+const IDLE: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+/// Returns when a permit expires. Only an expired permit, or an active one without a duration, has no deadline.
+pub(super) fn deadline(permit: &Value) -> Option<Timestamp> {
+    let status = permit.sub("status");
+    match phase(permit) {
+        Phase::New | Phase::Expired => None,
+        Phase::Active => time(status.sub("active"), "until"),
+        _ => {
+            let entered = status.list("transitions").last().and_then(|transition| time(transition, "timestamp"));
+            let since = entered.or(time(permit.sub("metadata"), "creationTimestamp")).max(start_time(permit));
+            let idle = since.and_then(|since| since.checked_add(IDLE).ok());
+            let granted = activation_start(permit).and_then(|start| after(permit, "duration", start));
+            idle.into_iter().chain(granted).min()
+        }
+    }
+}
+
+/// Returns when an unfinished activation began, at the earliest. Targets enter the inventory before they are written, so
+/// this holds after a crash too.
+pub(super) fn activation_start(permit: &Value) -> Option<Timestamp> {
+    let status = permit.sub("status");
+    status.list("processedItems").first()?;
+    let approval = status.list("transitions").iter().find(|step| step.text("type") == Phase::Approved.name());
+    approval.and_then(|approval| time(approval, "timestamp")).max(start_time(permit))
+}
+
+/// Returns the earliest time of the activation.
+pub(super) fn start_time(permit: &Value) -> Option<Timestamp> {
+    time(permit.sub("status").sub("request"), "startTime")
+}
+
+/// Adds the duration in a field of `status.request` to `start`. Returns `None` if it is absent or zero.
+pub(super) fn after(permit: &Value, field: &str, start: Timestamp) -> Option<Timestamp> {
+    let length = duration::extended(permit.str_at(&["status", "request", field])?).ok().filter(|d| !d.is_zero())?;
+    start.checked_add(SignedDuration::try_from(length).ok()?).ok()
+}
+
+fn time(parent: &Value, field: &str) -> Option<Timestamp> {
+    parent.text(field).parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_phase_has_a_deadline() {
+        let history =
+            "transitions: [{type: Approved, timestamp: '2026-01-01T00:00:00Z'}, {timestamp: '2026-01-01T00:30:00Z'}]";
+        for (status, expected) in [
+            ("phase: Requested, request: {duration: 1h}", Some("2026-01-31T00:30:00Z")),
+            ("phase: Denied", Some("2026-01-31T00:30:00Z")),
+            ("phase: Approved, request: {startTime: '2026-03-01T00:00:00Z'}", Some("2026-03-31T00:00:00Z")),
+            ("phase: Approved, request: {duration: 1h}, processedItems: [{}]", Some("2026-01-01T01:00:00Z")),
+            ("phase: Failed, request: {duration: 1h}, processedItems: [{}]", Some("2026-01-01T01:00:00Z")),
+            ("phase: Retrying, request: {duration: 1h}, processedItems: [{}]", Some("2026-01-01T01:00:00Z")),
+            ("phase: Failed, processedItems: [{}]", Some("2026-01-31T00:30:00Z")),
+            ("phase: Active, active: {until: '2026-06-01T00:00:00Z'}", Some("2026-06-01T00:00:00Z")),
+            ("phase: Active", None),
+            ("phase: Expired", None),
+        ] {
+            let permit = object::yaml::parse(format!("status: {{{status}, {history}}}").as_bytes()).unwrap();
+            assert_eq!(deadline(&permit).map(|time| time.to_string()).as_deref(), expected, "{status}");
+        }
+    }
+}
