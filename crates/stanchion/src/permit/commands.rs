@@ -9,8 +9,9 @@ use jiff::Timestamp;
 use manager::kinds::{GLOBAL_PERMIT_TEMPLATES, GROUP, PERMIT_TEMPLATES, PERMITS};
 use manager::permit::Phase;
 use manager::permit::record::phase;
-use object::{Map, Value, map};
+use object::{Value, map};
 use std::time::{Duration, Instant};
+use tenancy::ops::review::request_digest;
 
 /// How many permits come in one piece of a list.
 const PAGE: u32 = 500;
@@ -18,6 +19,9 @@ const PAGE: u32 = 500;
 /// that is just starting is waited for.
 const MOMENT: Duration = Duration::from_secs(5);
 const START: Duration = Duration::from_secs(20);
+
+/// How often an approval is sent while the controller keeps updating the permit's status.
+const ATTEMPTS: usize = 5;
 
 /// A cluster and a namespace.
 pub struct Session {
@@ -228,45 +232,86 @@ impl Session {
         let style = Style::of_stdout();
         let snapshot = review::snapshot(&self.client, &permit, show_secrets, style).await?;
         print(&(view::facts(&permit, style) + &snapshot));
+        if matches!(phase(&permit), Phase::Requested | Phase::Pending) {
+            let (name, namespace, digest) = (permit.name(), permit.namespace(), request_digest(&permit));
+            print(&format!(
+                "\nTo approve exactly this request:\n  stanchion permit approve {name} -n {namespace} --digest {digest}\n"
+            ));
+        }
         Ok(())
     }
 
-    /// Moves permits to a phase, one after the other; what fails does not keep the others from it.
+    /// Moves permits to a phase. A failure does not stop the remaining ones.
     pub async fn advance(
         &self,
         names: &[String],
         to: &str,
         message: Option<String>,
-        adjusted: &[(&str, Option<String>)],
         wait: Option<Wait>,
     ) -> Result<(), Failure> {
-        let mut status = map! { "phase" => to };
-        if let Some(message) = message {
-            status.insert("review", map! { "message" => message });
-        }
-        let mut request = Map::new();
-        for (key, value) in adjusted {
-            if let Some(value) = value {
-                request.insert(*key, value.as_str());
-            }
-        }
-        if !request.is_empty() {
-            status.insert("request", request);
-        }
-        let patch = Patch::Merge(map! { "status" => status }.into());
-        let mut failed = Vec::new();
-        for name in names {
-            if let Err(error) = self.advance_one(name, to, &patch, wait.filter(|wait| wait.wait)).await {
-                failed.push(error.to_string());
-            }
-        }
-        if failed.is_empty() { Ok(()) } else { Err(failed.join("\n").into()) }
+        let (api, params) = (self.client.api(&PERMITS), PatchParams::status());
+        let patch = Patch::Merge(transition(to, message));
+        for_each(names, async |name| {
+            let written = started(async || api.patch(&self.namespace, name, &patch, &params).await).await?;
+            self.report(written, to, wait).await
+        })
+        .await
     }
 
-    async fn advance_one(&self, name: &str, to: &str, patch: &Patch, wait: Option<Wait>) -> Result<(), Failure> {
-        let (api, name) = (self.client.api(&PERMITS), plain(name)?);
-        let params = PatchParams::status();
-        let written = started(async || api.patch(&self.namespace, name, patch, &params).await).await?;
+    /// Approves permits. `adjusted` has the fields of the request that the reviewer changes.
+    pub async fn approve(
+        &self,
+        names: &[String],
+        message: Option<String>,
+        adjusted: &[(&str, Option<String>)],
+        digest: Option<&str>,
+        wait: Wait,
+    ) -> Result<(), Failure> {
+        if digest.is_some() && names.len() > 1 {
+            return Err("--digest applies to one permit".into());
+        }
+        let mut patch = transition("Approved", message);
+        for (field, value) in adjusted {
+            if let Some(value) = value {
+                patch.set_at(&["status", "request", field], value.as_str().into());
+            }
+        }
+        for_each(names, async |name| {
+            let written = started(async || self.approve_unchanged(name, patch.clone(), digest).await).await?;
+            if self.output.is_none() {
+                eprint!("{}", view::grant(&written));
+            }
+            self.report(written, "Approved", Some(wait)).await
+        })
+        .await
+    }
+
+    /// Sends an approval. With a digest, the server accepts it only for the version of the permit that has that digest.
+    async fn approve_unchanged(&self, name: &str, mut patch: Value, digest: Option<&str>) -> client::Result<Value> {
+        let (api, mut attempts) = (self.client.api(&PERMITS), 0);
+        loop {
+            if let Some(digest) = digest {
+                let permit = api.get(&self.namespace, name).await?;
+                if request_digest(&permit) != digest {
+                    return Err(Error::Content(format!(
+                        "resourcepermit/{name} is not the request that was reviewed; review it again: \
+                         stanchion permit review {name} -n {}",
+                        self.namespace
+                    )));
+                }
+                patch.set_at(&["metadata", "resourceVersion"], permit.meta_str("resourceVersion").into());
+            }
+            attempts += 1;
+            match api.patch(&self.namespace, name, &Patch::Merge(patch.clone()), &PatchParams::status()).await {
+                Err(error) if error.is_conflict() && attempts < ATTEMPTS => {}
+                written => return written,
+            }
+        }
+    }
+
+    /// Prints the result of a transition, after waiting for it if requested.
+    async fn report(&self, written: Value, to: &str, wait: Option<Wait>) -> Result<(), Failure> {
+        let (name, wait) = (&written.name().to_owned(), wait.filter(|wait| wait.wait));
         let (goal, done) = match to {
             "Expired" => (Goal::Over, "expired"),
             "Approved" => (Goal::Active, "approved"),
@@ -304,6 +349,26 @@ impl Session {
             tokio::time::sleep(LOOK).await;
         }
     }
+}
+
+/// Returns the patch that requests a phase.
+fn transition(to: &str, message: Option<String>) -> Value {
+    let mut status = map! { "phase" => to };
+    if let Some(message) = message {
+        status.insert("review", map! { "message" => message });
+    }
+    map! { "status" => status }.into()
+}
+
+/// Runs an action for each named permit, and joins the errors.
+async fn for_each(names: &[String], action: impl AsyncFn(&str) -> Result<(), Failure>) -> Result<(), Failure> {
+    let mut failed = Vec::new();
+    for name in names {
+        if let Err(error) = async { action(plain(name)?).await }.await {
+            failed.push(error.to_string());
+        }
+    }
+    if failed.is_empty() { Ok(()) } else { Err(failed.join("\n").into()) }
 }
 
 /// The name of a permit, which may be given as kubectl prints it.

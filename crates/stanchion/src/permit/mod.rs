@@ -85,6 +85,9 @@ enum Command {
         /// Retention period after expiry, such as 7d
         #[arg(long, value_name = "DURATION")]
         keep_for: Option<String>,
+        /// Approve only if the request still has this digest, which `stanchion permit review` prints
+        #[arg(long, value_name = "DIGEST")]
+        digest: Option<String>,
         #[command(flatten)]
         wait: Wait,
     },
@@ -159,16 +162,14 @@ pub fn run(args: Args) -> Result<(), Failure> {
                 session.list(all_namespaces, asked).await
             }
             Command::Review { name, show_secrets } => session.review(&name, show_secrets).await,
-            Command::Approve { names, message, duration, start_time, keep_for, wait } => {
+            Command::Approve { names, message, duration, start_time, keep_for, digest, wait } => {
                 let adjusted = [("duration", duration), ("startTime", start_time), ("keepFor", keep_for)];
-                session.advance(&names, "Approved", message, &adjusted, Some(wait)).await
+                session.approve(&names, message, &adjusted, digest.as_deref(), wait).await
             }
-            Command::Deny { names, message } => session.advance(&names, "Denied", message, &[], None).await,
-            Command::Activate { names, wait } => session.advance(&names, "Active", None, &[], Some(wait)).await,
-            Command::Expire { names, message, wait } => {
-                session.advance(&names, "Expired", message, &[], Some(wait)).await
-            }
-            Command::Retry { names, wait } => session.advance(&names, "Retrying", None, &[], Some(wait)).await,
+            Command::Deny { names, message } => session.advance(&names, "Denied", message, None).await,
+            Command::Activate { names, wait } => session.advance(&names, "Active", None, Some(wait)).await,
+            Command::Expire { names, message, wait } => session.advance(&names, "Expired", message, Some(wait)).await,
+            Command::Retry { names, wait } => session.advance(&names, "Retrying", None, Some(wait)).await,
         }
     })
 }

@@ -109,6 +109,18 @@ pub fn facts(permit: &Value, style: Style) -> String {
     out + &history(permit) + &problem(permit, style)
 }
 
+/// Summarizes what an approved permit grants: to whom, for how long, and which objects.
+pub fn grant(permit: &Value) -> String {
+    let permit = &printable(permit);
+    let requester = text(permit, &["spec", "requester", "name"]);
+    let duration = Some(text(permit, &["status", "request", "duration"])).filter(|text| !text.is_empty());
+    let mut out = format!("approved for {requester}, duration {}:\n", duration.unwrap_or("unlimited"));
+    for target in list(permit, &["status", "request", "resources"]).iter().flat_map(|block| list(block, &["targets"])) {
+        out += &format!("  {} {}\n", text(target, &["kind"]), client::cache::key(target));
+    }
+    out
+}
+
 fn approvers(permit: &Value) -> String {
     let all = list(permit, &["status", "request", "approvals", "approvers"]);
     let names = all.iter().map(|a| format!("{} {}", text(a, &["kind"]), text(a, &["name"])));

@@ -172,6 +172,27 @@ fn a_permit_lives_from_the_terminal() {
 }
 
 #[test]
+fn an_approval_with_a_digest_covers_only_the_reviewed_request() {
+    let f = Fixture::new(&["--manager"]);
+    f.apply(TEMPLATE);
+    f.apply(PEOPLE);
+    let approval = || {
+        let review = f.permit("review p --as alice");
+        format!("{} --as alice", review.trim_end().rsplit_once("stanchion permit ").unwrap().1)
+    };
+    f.permit("request access --name p -p name=x --as bob --wait");
+    let reviewed = approval();
+    f.permit("expire p --as bob --wait");
+    f.permit("request access --name p -p name=y --as bob --wait");
+    assert!(f.refused(&reviewed).contains("resourcepermit/p is not the request that was reviewed"));
+    assert!(f.permit("list").contains("Requested"));
+
+    let approved = f.run(&format!("permit {}", approval()).split(' ').collect::<Vec<_>>(), "");
+    assert_eq!(approved.out, "resourcepermit/p approved\n");
+    assert_eq!(approved.err, "approved for bob, duration 30m:\n  ConfigMap default/cm-y\n  Secret default/s-y\n");
+}
+
+#[test]
 fn what_is_wrong_is_said_in_words_that_help() {
     let f = Fixture::new(&["--manager"]);
     f.apply(TEMPLATE);

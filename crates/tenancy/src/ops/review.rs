@@ -66,6 +66,14 @@ pub async fn preview(client: &Client, permit: &Value, block: &Value, target: &Va
     Ok(Preview::Update { live, applied, rejection, must_not_exist })
 }
 
+/// Returns a digest of everything that a review covers: the permit's identity, its spec and the rendered request.
+#[doc(hidden)]
+pub fn request_digest(permit: &Value) -> String {
+    let parts = [&["metadata", "uid"][..], &["spec"], &["status", "request"]];
+    let reviewed: Vec<Value> = parts.iter().map(|path| permit.at(path).cloned().unwrap_or_default()).collect();
+    crate::quota::digest(&json::to_string(&reviewed.into()), 12)
+}
+
 /// Merges `from` into `onto`, replacing lists.
 fn overlay(onto: &mut Value, from: &Value) {
     match (onto, from) {
