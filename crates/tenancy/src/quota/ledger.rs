@@ -1,17 +1,20 @@
 //! The QuantityLedger of a budget: measured usage plus reservations for writes that were admitted since.
 //!
-//! The sum never understates the real usage. A measurement is taken after the ledger is read and is stored with that
-//! resource version, and it drops only the reservations whose objects it counted, or that have expired. A request is
-//! rejected only after a fresh measurement, so deleting an object frees its share immediately.
+//! The sum never understates the real usage, because the write that stores a measurement drops only the reservations
+//! that it accounts for. Only the process that runs the controllers stores measurements, from watches that it opens when it
+//! becomes the leader, so no measurement is older than the one before. Other replicas only add reservations.
+//!
+//! The namespace quota is the exception: every replica measures it, with one consistent list.
 
-use super::usage::{Amounts, Usage, add, amounts, excess, get, to_map};
+use super::usage::{Amounts, Usage, add, amounts, excess, get, object_id, to_map};
 use super::{Budget, Source};
 use crate::api::subject::split_account;
 use crate::api::{GROUP, LEDGERS, labels};
 use crate::generated::reference;
 use crate::shared::Shared;
+use crate::shared::watches::Watch;
 use client::resources::NAMESPACES;
-use client::{Error, Queue, Resource};
+use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
 use object::{Value, map};
@@ -23,10 +26,12 @@ use std::time::Duration;
 pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
 /// How often a reservation is attempted while other replicas write theirs.
 pub const ATTEMPTS: usize = 20;
+/// How many written ledgers a process remembers.
+const REMEMBERED: usize = 1024;
 
 /// A write that increases usage.
 pub struct Claim {
-    /// See [`object_id`](super::usage::object_id).
+    /// See [`object_id`].
     pub id: String,
     /// The reservation's `objectRef`.
     pub object: Value,
@@ -34,7 +39,6 @@ pub struct Claim {
     pub usage: Amounts,
     /// The increase.
     pub delta: Amounts,
-    pub is_create: bool,
 }
 
 /// The result of [`reserve`].
@@ -48,16 +52,19 @@ pub enum Reservation {
 /// Checks that a write fits the budget and, unless `dry_run` is set, reserves its share.
 pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, Error> {
     let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
+    // The conditional write verifies a remembered ledger, which saves reading it.
+    let written = shared.written_ledgers.lock().get(&budget.ledger_name()).filter(|_| !dry_run).cloned();
+    let admits = |ledger: &Ledger| ledger.is_current && fits(budget, &ledger.allocated(&claim.id), &claim.delta);
+    let mut remembered = Some(Ledger::new(shared, budget, written)).filter(admits);
     for _ in 0..ATTEMPTS {
-        let mut ledger = Ledger::read(shared, budget).await?;
-        if !ledger.is_current || !fits(budget, &ledger.allocated(&claim.id), &claim.delta) {
-            let usage = ledger.measure(shared, budget).await?;
-            // The server responds with AlreadyExists.
-            if claim.is_create && usage.by_object.contains_key(&claim.id) {
-                return Ok(Reservation::Granted);
-            }
-        }
-        let current = ledger.allocated(&claim.id);
+        let mut ledger = match remembered.take() {
+            Some(ledger) => ledger,
+            None => Ledger::read(shared, budget).await?,
+        };
+        let current = match admits(&ledger) {
+            true => ledger.allocated(&claim.id),
+            false => ledger.recount(shared, budget, &claim.id).await?,
+        };
         if !fits(budget, &current, &claim.delta) {
             return Ok(Reservation::Exceeded(current));
         }
@@ -71,10 +78,14 @@ pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_ru
 
 /// Measures a budget and updates its ledger. Also returns when to do so again if reservations remain.
 pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Option<Duration>), Error> {
+    let watches = match budget.source {
+        Source::Namespaces => None,
+        _ => Some(budget.open_watches(shared).await?),
+    };
     let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
     for _ in 0..ATTEMPTS {
         let mut ledger = Ledger::read(shared, budget).await?;
-        let usage = ledger.measure(shared, budget).await?;
+        let usage = ledger.measure(shared, budget, watches.as_deref()).await?;
         let is_needed = ledger.stored.is_some() || budget.source == Source::Global;
         if !is_needed || ledger.write(shared, budget).await? {
             return Ok((usage, (!ledger.reservations.is_empty()).then_some(Duration::from_millis(500))));
@@ -83,32 +94,13 @@ pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Opti
     Err(contended(budget))
 }
 
-/// Drops the reservation of an object that is being deleted, in case no measurement has seen the object yet.
-pub async fn settle_object(shared: &Shared, budget: &Budget<'_>, id: &str) -> Result<(), Error> {
-    if Ledger::read(shared, budget).await?.reservations.iter().any(|reservation| reservation.text("id") == id) {
-        settle(shared, budget).await?;
-    }
-    Ok(())
-}
-
-/// Opens a cache that enqueues the owner of each ledger that has reservations.
-pub fn watch(shared: &Shared, tenants: Queue, global_quotas: Queue) -> Arc<client::Cache> {
-    let selection = client::cache::Selection { namespace: namespace(shared).to_owned(), ..Default::default() };
-    let cache = client::Cache::open(shared.client.api(&LEDGERS), selection);
-    cache.subscribe(move |change| {
-        let target = change.object().sub("spec").sub("targetRef");
-        if !change.object().sub("status").sub("resourceQuota").list("reservations").is_empty() {
-            let queue = if target.text("kind") == "Tenant" { &tenants } else { &global_quotas };
-            queue.after(target.text("name").to_owned(), Duration::from_millis(50));
-        }
-    });
-    cache
-}
-
+#[derive(Clone)]
 struct Ledger {
     stored: Option<Value>,
     /// Whether `used` was measured for the present limits and namespaces.
     is_current: bool,
+    /// The owner's generation and the namespaces for which `used` was measured.
+    generation: i64,
     namespaces: Vec<String>,
     used: Amounts,
     reservations: Vec<Value>,
@@ -117,25 +109,54 @@ struct Ledger {
 impl Ledger {
     async fn read(shared: &Shared, budget: &Budget<'_>) -> Result<Self, Error> {
         let stored = shared.client.api(&LEDGERS).find(namespace(shared), &budget.ledger_name()).await?;
-        let state = stored.as_ref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
-        let namespaces = budget.namespaces(&shared.tenancy);
-        // Administrators add namespaces without a reservation, and annotations do not change the generation.
-        let is_current = matches!(budget.source, Source::Global | Source::Item(_))
-            && state.int("observedGeneration") == generation(budget.owner)
-            && state.strings("namespaces") == namespaces;
-        let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
-        Ok(Ledger { stored, is_current, namespaces, used, reservations })
+        Ok(Ledger::new(shared, budget, stored))
     }
 
-    async fn measure(&mut self, shared: &Shared, budget: &Budget<'_>) -> Result<Usage, Error> {
+    fn new(shared: &Shared, budget: &Budget<'_>, stored: Option<Value>) -> Self {
+        let state = stored.as_ref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
+        let namespaces: Vec<String> = state.strings("namespaces").into_iter().map(str::to_owned).collect();
+        let observed = state.int("observedGeneration");
+        // Administrators add namespaces without a reservation.
+        let is_current = budget.source != Source::Namespaces
+            && observed == generation(budget.owner)
+            && namespaces == budget.namespaces(&shared.tenancy);
+        let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
+        Ledger { stored, is_current, generation: observed, namespaces, used, reservations }
+    }
+
+    /// Returns [`Ledger::allocated`] from the newest measurement that this process can take.
+    async fn recount(&mut self, shared: &Shared, budget: &Budget<'_>, except: &str) -> Result<Amounts, Error> {
+        if budget.source == Source::Namespaces {
+            self.measure(shared, budget, None).await?;
+        } else if let Some(watches) = budget.synced_watches(shared).await? {
+            self.measure(shared, budget, Some(&watches)).await?;
+        } else if !self.is_current {
+            // A list may be ahead of the leader's watches, so it must not drop stored reservations.
+            let mut listed = self.clone();
+            listed.measure(shared, budget, None).await?;
+            return Ok(listed.allocated(except));
+        }
+        Ok(self.allocated(except))
+    }
+
+    /// Measures from watches, or else from lists, and drops the reservations that are settled.
+    async fn measure(
+        &mut self,
+        shared: &Shared,
+        budget: &Budget<'_>,
+        watches: Option<&[Arc<Watch>]>,
+    ) -> Result<Usage, Error> {
         let now = shared.now();
-        let usage = budget.measure(shared, &self.namespaces).await?;
-        self.reservations.retain(|reservation| {
-            let counted = usage.by_object.get(reservation.text("id"));
-            let is_counted =
-                counted.is_some_and(|counted| excess(&amounts(reservation.members("usage")), counted).is_empty());
-            !is_counted && reservation.text("expiresAt").parse().is_ok_and(|expiry: Timestamp| expiry > now)
-        });
+        (self.generation, self.namespaces) = (generation(budget.owner), budget.namespaces(&shared.tenancy));
+        let usage = match watches {
+            Some(watches) => budget.tally(watches, &self.namespaces, now),
+            None => budget.list(shared, &self.namespaces).await?,
+        };
+        for reservation in std::mem::take(&mut self.reservations) {
+            if !is_settled(shared, &reservation, &usage, watches.unwrap_or_default(), now).await? {
+                self.reservations.push(reservation);
+            }
+        }
         self.used.clone_from(&usage.total);
         Ok(usage)
     }
@@ -171,7 +192,7 @@ impl Ledger {
         let Some(stored) = &self.stored else { return create(shared, budget).await.map(|()| false) };
         let allocated = self.allocated("");
         let state = map! {
-            "initialized" => true, "observedGeneration" => generation(budget.owner), "namespaces" => self.namespaces.clone(),
+            "initialized" => true, "observedGeneration" => self.generation, "namespaces" => self.namespaces.clone(),
             "used" => to_map(&self.used), "reserved" => to_map(&excess(&allocated, &self.used)),
             "allocated" => to_map(&allocated), "reservations" => self.reservations.clone(),
         };
@@ -180,10 +201,51 @@ impl Ledger {
         }
         let mut updated = stored.clone();
         updated.set_at(&["status", "resourceQuota"], state.into());
-        match shared.client.api(&LEDGERS).update_status(&updated).await {
-            Err(error) if error.is_conflict() || error.is_not_found() => Ok(false),
-            written => written.map(|_| true),
+        let written = match shared.client.api(&LEDGERS).update_status(&updated).await {
+            Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
+            written => written?,
+        };
+        let mut remembered = shared.written_ledgers.lock();
+        if remembered.len() >= REMEMBERED {
+            remembered.clear();
         }
+        remembered.insert(budget.ledger_name(), written);
+        Ok(true)
+    }
+}
+
+/// Returns whether a reservation is no longer needed: `usage` includes its write, or the write can no longer add usage.
+async fn is_settled(
+    shared: &Shared,
+    reservation: &Value,
+    usage: &Usage,
+    watches: &[Arc<Watch>],
+    now: Timestamp,
+) -> Result<bool, Error> {
+    let (id, object) = (reservation.text("id"), reservation.sub("objectRef"));
+    let (uid, namespace, name) = (object.text("uid"), object.text("namespace"), object.text("name"));
+    let counted = usage.by_object.get(id);
+    let own = counted.filter(|counted| uid.is_empty() || counted.uid == uid);
+    if own.is_some_and(|own| own.is_finished || excess(&amounts(reservation.members("usage")), &own.amounts).is_empty())
+    {
+        return Ok(true);
+    }
+    let is_expired = !reservation.text("expiresAt").parse().is_ok_and(|expiry: Timestamp| expiry > now);
+    // The server responds to such a create with AlreadyExists.
+    let is_name_taken = counted.is_some() && own.is_none();
+    let watch = watches.iter().find(|w| object_id(&w.resource.group, &w.resource.plural, namespace, name) == id);
+    match watch {
+        None => Ok(is_expired || is_name_taken),
+        Some(watch) if watch.was_deleted(uid) => Ok(true),
+        // Its namespace has left the budget.
+        Some(_) if is_expired && !usage.by_namespace.contains_key(namespace) => Ok(true),
+        Some(watch) if is_expired || is_name_taken => {
+            // The write may have succeeded while the watch is behind.
+            let live = shared.client.api(&watch.resource).find(namespace, name).await?;
+            let version = live.as_ref().map(|live| live.meta_str("resourceVersion"));
+            Ok(version == counted.map(|counted| counted.resource_version.as_str()))
+        }
+        Some(_) => Ok(false),
     }
 }
 

@@ -5,11 +5,12 @@
 
 pub mod ledger;
 pub mod projection;
+pub mod triggers;
 pub mod usage;
 
 use crate::api::matching::selects;
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
-use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
+use crate::index::{TENANT_LABEL, Tenancy};
 use client::Resource;
 use kinds::read::Read;
 use object::{Value, map};
@@ -79,13 +80,13 @@ impl<'a> Budget<'a> {
         budgets
     }
 
-    /// Returns the names of the namespaces that share the budget.
+    /// Returns the names of the namespaces that share the budget. A terminating one counts until it is gone.
     pub fn namespaces(&self, tenancy: &Tenancy) -> Vec<String> {
         let namespaces = match &self.source {
             Source::Global => {
                 let mut all = confined_to(self.owner)
                     .map_or_else(|| tenancy.every_namespace(), |tenant| tenancy.all_namespaces(tenant));
-                all.retain(|namespace| covers(self.owner, namespace) && !is_terminating(namespace));
+                all.retain(|namespace| covers(self.owner, namespace));
                 all
             }
             _ => tenancy.all_namespaces(self.owner.name()),

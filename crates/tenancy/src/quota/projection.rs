@@ -109,8 +109,6 @@ pub async fn reconcile_tenant(
                     );
                     shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
                 }
-                // Nothing watches the counted resource for deletions.
-                next = next.or(Some(Duration::from_secs(30)));
             }
             Source::Global | Source::Namespaces => {}
         }

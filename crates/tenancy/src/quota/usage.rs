@@ -4,6 +4,7 @@ use super::{Budget, Source};
 use crate::api::discovery;
 use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
+use crate::shared::watches::{Watch, has_amounts};
 use client::resources::{
     CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICATION_CONTROLLERS, RESOURCE_QUOTAS, SECRETS,
     SERVICES,
@@ -15,6 +16,11 @@ use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::{Map, Value};
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a controller waits for the first list of a counted resource.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Quantities by the resource names of a ResourceQuota.
 pub type Amounts = BTreeMap<String, Quantity>;
@@ -25,7 +31,16 @@ pub struct Usage {
     pub total: Amounts,
     pub by_namespace: BTreeMap<String, Amounts>,
     /// By [`object_id`].
-    pub by_object: HashMap<String, Amounts>,
+    pub by_object: HashMap<String, Counted>,
+}
+
+/// One object in a measurement.
+pub struct Counted {
+    pub uid: String,
+    pub resource_version: String,
+    pub amounts: Amounts,
+    /// Whether it is a Pod in a terminal phase.
+    pub is_finished: bool,
 }
 
 impl Budget<'_> {
@@ -49,33 +64,80 @@ impl Budget<'_> {
     }
 
     /// Lists the objects in `namespaces` with consistent reads and adds up their usage.
-    pub async fn measure(&self, shared: &Shared, namespaces: &[String]) -> Result<Usage, Error> {
-        let zero: Amounts = self.hard.keys().map(|name| (name.clone(), Quantity::of_integer(0))).collect();
-        let by_namespace = namespaces.iter().map(|name| (name.clone(), zero.clone())).collect();
-        let mut usage = Usage { total: zero, by_namespace, ..Usage::default() };
+    pub async fn list(&self, shared: &Shared, namespaces: &[String]) -> Result<Usage, Error> {
+        let mut usage = self.unused(namespaces);
         let (namespaces, label_selector) = match self.source {
             Source::Namespaces => (vec![String::new()], format!("{TENANT_LABEL}={}", self.owner.name())),
             _ => (namespaces.to_vec(), String::new()),
         };
         for resource in self.resources(shared).await? {
-            let metadata_only = ![PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(&resource);
+            let metadata_only = !has_amounts(&resource);
             for namespace in &namespaces {
                 let params =
                     ListParams { metadata_only, label_selector: label_selector.clone(), ..ListParams::default() };
                 for object in discovery::list(&shared.client, &resource, namespace, params).await? {
-                    let used = self.usage_of(&resource.group, &resource.plural, &object, shared.now());
-                    add(&mut usage.total, &used);
-                    add(usage.by_namespace.entry(namespace.clone()).or_default(), &used);
-                    usage
-                        .by_object
-                        .insert(object_id(&resource.group, &resource.plural, namespace, object.name()), used);
+                    self.count(&mut usage, &resource, &object, shared.now());
                 }
             }
         }
         Ok(usage)
     }
 
-    fn limits(&self, group: &str, plural: &str) -> bool {
+    /// Adds up the usage of the cached objects in `namespaces`.
+    pub fn tally(&self, watches: &[Arc<Watch>], namespaces: &[String], now: Timestamp) -> Usage {
+        let mut usage = self.unused(namespaces);
+        for watch in watches {
+            for object in namespaces.iter().flat_map(|namespace| watch.cache.in_namespace(namespace)) {
+                self.count(&mut usage, &watch.resource, &object, now);
+            }
+        }
+        usage
+    }
+
+    /// Opens the watches of the limited resources and waits until they have synced.
+    pub async fn open_watches(&self, shared: &Shared) -> Result<Vec<Arc<Watch>>, Error> {
+        let mut watches = Vec::new();
+        for resource in self.resources(shared).await? {
+            let watch = shared.usage_watches.open(&shared.client, &resource).await?;
+            tokio::time::timeout(SYNC_TIMEOUT, watch.cache.synced())
+                .await
+                .map_err(|_| Error::Content(format!("timed out waiting for the cache of {}", resource.plural)))?;
+            watches.push(watch);
+        }
+        Ok(watches)
+    }
+
+    /// Returns the watches of the limited resources if this process has all of them synced.
+    pub async fn synced_watches(&self, shared: &Shared) -> Result<Option<Vec<Arc<Watch>>>, Error> {
+        if !shared.usage_watches.is_started() {
+            return Ok(None);
+        }
+        let synced = |resource: &Resource| shared.usage_watches.get(resource).filter(|watch| watch.cache.is_synced());
+        Ok(self.resources(shared).await?.iter().map(synced).collect())
+    }
+
+    fn unused(&self, namespaces: &[String]) -> Usage {
+        let zero: Amounts = self.hard.keys().map(|name| (name.clone(), Quantity::of_integer(0))).collect();
+        let by_namespace = namespaces.iter().map(|name| (name.clone(), zero.clone())).collect();
+        Usage { total: zero, by_namespace, ..Usage::default() }
+    }
+
+    fn count(&self, usage: &mut Usage, resource: &Resource, object: &Value, now: Timestamp) {
+        let amounts = self.usage_of(&resource.group, &resource.plural, object, now);
+        add(&mut usage.total, &amounts);
+        add(usage.by_namespace.entry(object.namespace().to_owned()).or_default(), &amounts);
+        let counted = Counted {
+            uid: object.meta_str("uid").to_owned(),
+            resource_version: object.meta_str("resourceVersion").to_owned(),
+            amounts,
+            is_finished: *resource == PODS && matches!(object.sub("status").text("phase"), "Succeeded" | "Failed"),
+        };
+        let id = object_id(&resource.group, &resource.plural, object.namespace(), object.name());
+        usage.by_object.insert(id, counted);
+    }
+
+    /// Returns whether objects of a resource use the budget.
+    pub fn limits(&self, group: &str, plural: &str) -> bool {
         self.hard.keys().any(|name| quota::is_about(group, plural, name))
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod classes;
 mod locks;
 pub(crate) mod pending;
 pub(crate) mod rules;
+pub(crate) mod watches;
 
 use crate::api::configuration::{self, Configuration};
 use crate::api::subject::{any_includes, is_superuser};
@@ -22,8 +23,9 @@ use rules::RuleCache;
 use runtime::admission::Request;
 use runtime::metrics::Metrics;
 use std::collections::HashMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use watches::Watches;
 
 /// The index of parents by the users that work for them.
 pub(crate) const BY_ACCOUNT: &str = "account";
@@ -51,9 +53,18 @@ pub(crate) struct Shared {
     pub classes: Classes,
     pub rules: RuleCache,
     pub ledger_locks: Locks,
+    /// The QuantityLedgers as this process last wrote them, by name.
+    pub written_ledgers: Mutex<HashMap<String, Value>>,
+    pub usage_watches: Watches,
+    /// Opened by the first write that a shared quota covers.
+    pub resource_quotas: OnceLock<Arc<Cache>>,
     pub hostname_locks: Locks,
+    /// Opened by the first collision check. The number is the highest resource version that the cache has held.
+    pub ingresses: OnceLock<(Arc<Cache>, Arc<AtomicU64>)>,
     /// Set when the API server is known not to call admission.
     pub lacks_admission: AtomicBool,
+    /// For each resource whose CRD lacked fields at startup, the warning for its writes.
+    pub schema_warnings: OnceLock<HashMap<String, String>>,
     pub tenant_resources: Arc<Cache>,
     pub global_tenant_resources: Arc<Cache>,
     pub permits: Arc<Cache>,

@@ -1,8 +1,8 @@
 //! `ingressOptions.hostnameCollisionScope`: a host and path belong to one Ingress, even under parallel requests.
 //!
-//! An admitted route is reserved in an annotation of a Lease until a list shows it. The Lease is read before the list and
-//! written with that resource version, so every replica sees a competing route in at least one of the two. Tenants with
-//! the scope `Cluster` share one Lease, and every other tenant has its own.
+//! An admitted route is reserved in an annotation of a Lease until a cache of Ingresses shows it. The write that drops a
+//! reservation records the resource version of that Ingress, and a replica whose cache is older lists instead. So every
+//! replica sees a competing route. Tenants with the scope `Cluster` share one Lease, and every other tenant has its own.
 
 use super::{Check, Write, deny};
 use crate::api::{TENANTS, discovery};
@@ -10,16 +10,23 @@ use crate::generated::reference;
 use crate::quota::digest;
 use crate::quota::ledger::{self, ATTEMPTS, LIFETIME};
 use crate::shared::Shared;
+use client::cache::Selection;
 use client::resources::LEASES;
-use client::{Error, ListParams, Resource};
+use client::{Cache, Error, ListParams, Resource};
 use kinds::read::Read;
 use object::{Value, json, map};
 use runtime::admission::Request;
+use runtime::status::generation;
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 pub const INGRESSES: Resource = Resource::known("networking.k8s.io", "v1", "ingresses", "Ingress", true);
 const SHARED_LEASE: &str = "stanchion-hostnames";
 const ANNOTATION: &str = "stanchion.dev/reservations";
+/// Holds the resource version that a cache must have reached, and until when, in Unix seconds.
+const WATERMARK: &str = "stanchion.dev/watermark";
+const BY_ROUTE: &str = "route";
 /// The bytes of the shared Lease that one tenant may reserve, out of the 256 KiB that annotations can hold.
 const TENANT_SHARE: usize = 24 << 10;
 
@@ -36,22 +43,32 @@ pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -
     }
     let competes = |namespace: &str, name: &str| match namespace == request.namespace {
         true => name != request.name,
-        false => scope(tenant) != "Namespace" && shared.tenancy.tenant_of(namespace).is_some(),
+        false => shared.tenancy.tenant_of(namespace).is_some_and(|other| match scope(tenant) {
+            "Cluster" => true,
+            "Tenant" => other == tenant.name(),
+            _ => false,
+        }),
     };
     let _guard = shared.hostname_locks.lock(&lease).await;
     for _ in 0..ATTEMPTS {
         let mut reservations = Reservations::read(shared, &lease).await?;
-        for other in list(write).await? {
-            let stored = routes(&other);
-            if competes(other.namespace(), other.name()) {
-                check_free(&added, stored.keys().map(String::as_str))?;
-            }
-            reservations.remove(other.namespace(), other.name(), &stored);
+        let ingresses = match cache(shared, reservations.watermark.0) {
+            Some(cache) => cache,
+            None => list(write).await?,
+        };
+        // In this order, a route whose reservation is dropped is in the index.
+        reservations.drop_stored(&ingresses);
+        let mut others: Vec<_> = added.keys().flat_map(|route| ingresses.indexed(BY_ROUTE, route)).collect();
+        others.dedup_by(|left, right| Arc::ptr_eq(left, right));
+        for other in others.iter().filter(|other| competes(other.namespace(), other.name())) {
+            // The cache may still show a route that was just removed.
+            let live = shared.client.api(&INGRESSES).find(other.namespace(), other.name()).await?;
+            check_free(&added, live.as_ref().map(routes).unwrap_or_default().keys().map(String::as_str))?;
         }
         for entry in reservations.entries.iter().filter(|entry| competes(entry.text("namespace"), entry.text("name"))) {
             check_free(&added, entry.strings("routes"))?;
         }
-        reservations.insert(request, tenant.name(), &added, shared.now().as_second() + LIFETIME.as_secs());
+        reservations.insert(request, ingress, tenant.name(), &added, shared.now().as_second() + LIFETIME.as_secs());
         if lease == SHARED_LEASE && reservations.size_of(tenant.name()) > TENANT_SHARE {
             let why =
                 "the tenant has too many pending Ingress paths; add at most 1,000 in one request, and retry later";
@@ -94,6 +111,8 @@ pub async fn release(shared: &Shared, request: &Request<'_>, ingress: Option<&Va
 struct Reservations {
     lease: Option<Value>,
     entries: Vec<Value>,
+    /// See [`WATERMARK`].
+    watermark: (u64, i64),
 }
 
 impl Reservations {
@@ -102,16 +121,37 @@ impl Reservations {
         let stored = lease.as_ref().and_then(|lease| json::parse(lease.annotation(ANNOTATION)?.as_bytes()).ok());
         let mut entries = stored.as_ref().and_then(Value::as_array).unwrap_or_default().to_vec();
         entries.retain(|entry| entry.int("expires") > shared.now().as_second());
-        Ok(Reservations { lease, entries })
+        let watermark = lease.as_ref().and_then(|lease| {
+            let (version, until) = lease.annotation(WATERMARK)?.split_once(' ')?;
+            version.parse().ok().zip(until.parse().ok().filter(|until| *until > shared.now().as_second()))
+        });
+        Ok(Reservations { lease, entries, watermark: watermark.unwrap_or_default() })
+    }
+
+    /// Drops the reservations whose write is stored.
+    fn drop_stored(&mut self, ingresses: &Cache) {
+        let watermark = &mut self.watermark;
+        self.entries.retain(|entry| {
+            let stored = ingresses.get(entry.text("namespace"), entry.text("name")).filter(|stored| {
+                let routes = stored.strings("routes");
+                stored.meta_str("uid") == entry.text("uid")
+                    && generation(stored) >= entry.int("generation")
+                    && entry.strings("routes").iter().all(|route| routes.binary_search(route).is_ok())
+            });
+            let Some(version) = stored.and_then(|stored| version(&stored)) else { return true };
+            *watermark = (watermark.0.max(version), watermark.1.max(entry.int("expires")));
+            false
+        });
     }
 
     /// Reserves routes until `expires`, in Unix seconds.
-    fn insert(&mut self, request: &Request<'_>, tenant: &str, routes: &Routes<'_>, expires: i64) {
+    fn insert(&mut self, request: &Request<'_>, ingress: &Value, tenant: &str, routes: &Routes<'_>, expires: i64) {
         let Request { namespace, name, .. } = *request;
         self.remove(namespace, name, routes);
         let routes: Vec<String> = routes.keys().cloned().collect();
         let entry = map! {
             "tenant" => tenant, "namespace" => namespace, "name" => name, "routes" => routes, "expires" => expires,
+            "uid" => request.old.unwrap_or(ingress).meta_str("uid"), "generation" => request.old.map_or(0, generation) + 1,
         };
         self.entries.push(entry.into());
     }
@@ -141,6 +181,8 @@ impl Reservations {
     async fn write(&self, shared: &Shared) -> Result<bool, Error> {
         let Some(mut lease) = self.lease.clone() else { return Ok(false) };
         lease.set_at(&["metadata", "annotations", ANNOTATION], json::to_string(&self.entries.clone().into()).into());
+        let (version, until) = self.watermark;
+        lease.set_at(&["metadata", "annotations", WATERMARK], format!("{version} {until}").into());
         match shared.client.api(&LEASES).update(&lease).await {
             Err(error) if error.is_conflict() || error.is_not_found() => Ok(false),
             written => written.map(|_| true),
@@ -157,8 +199,40 @@ async fn create(shared: &Shared, name: &str, tenant: &Value) -> Result<(), Error
     ledger::create_internal(shared, &LEASES, &lease.into()).await
 }
 
-/// Lists the Ingresses in the tenant's collision scope.
-async fn list(write: &Write<'_>) -> Result<Vec<Value>, Error> {
+/// Returns the cache of all Ingresses if it is healthy and has reached a resource version.
+fn cache(shared: &Shared, minimum: u64) -> Option<Arc<Cache>> {
+    let (cache, reached) = shared.ingresses.get_or_init(|| {
+        let cache = Cache::open_reduced(shared.client.api(&INGRESSES), Selection::default(), reduce);
+        cache.index(BY_ROUTE, indexed_routes);
+        let reached = Arc::new(AtomicU64::new(0));
+        let highest = reached.clone();
+        cache.subscribe(move |change| {
+            highest.fetch_max(version(change.object()).unwrap_or_default(), Ordering::Release);
+        });
+        (cache, reached)
+    });
+    let is_healthy = shared.client.monitor().is_none_or(|monitor| monitor.problems().is_empty());
+    (cache.is_synced() && is_healthy && reached.load(Ordering::Acquire) >= minimum).then(|| cache.clone())
+}
+
+/// Reduces an Ingress to its identity and the sorted digests of its routes.
+fn reduce(ingress: &mut Value) {
+    let fields = ["namespace", "name", "uid", "resourceVersion", "generation"];
+    let metadata: object::Map = fields.into_iter().map(|key| (key, ingress.sub("metadata").sub(key).clone())).collect();
+    let routes: Vec<String> = routes(ingress).into_keys().collect();
+    *ingress = map! { "metadata" => metadata, "routes" => routes }.into();
+}
+
+fn indexed_routes(reduced: &Value) -> Vec<String> {
+    reduced.strings("routes").into_iter().map(str::to_owned).collect()
+}
+
+fn version(ingress: &Value) -> Option<u64> {
+    ingress.meta_str("resourceVersion").parse().ok()
+}
+
+/// Lists the Ingresses in the tenant's collision scope, in the form of [`cache`].
+async fn list(write: &Write<'_>) -> Result<Arc<Cache>, Error> {
     let own = write.shared.tenancy.all_namespaces(write.tenant.name());
     let namespaces = match scope(write.tenant) {
         "Namespace" => vec![write.request.namespace],
@@ -169,7 +243,10 @@ async fn list(write: &Write<'_>) -> Result<Vec<Value>, Error> {
     for namespace in namespaces {
         ingresses.extend(discovery::list(&write.shared.client, &INGRESSES, namespace, ListParams::default()).await?);
     }
-    Ok(ingresses)
+    ingresses.iter_mut().for_each(reduce);
+    let listed = Cache::of(ingresses);
+    listed.index(BY_ROUTE, indexed_routes);
+    Ok(listed)
 }
 
 fn check_free<'a>(added: &Routes<'_>, used: impl IntoIterator<Item = &'a str>) -> Check {

@@ -1,0 +1,76 @@
+//! Queues the owner of a budget when its usage or its reservations change.
+
+use super::{Budget, candidates, covers, ledger};
+use crate::api::LEDGERS;
+use crate::index::TENANT_LABEL;
+use crate::shared::Shared;
+use client::cache::Selection;
+use client::{Cache, Queue, Resource};
+use kinds::read::Read;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The delay that combines a burst of changes into one measurement.
+const DEBOUNCE: Duration = Duration::from_millis(25);
+/// The interval at which unused watches are closed.
+const SWEEP: Duration = Duration::from_secs(60);
+
+/// While it exists, this process measures usage from watches.
+pub struct Triggers {
+    shared: Arc<Shared>,
+    _ledgers: Arc<Cache>,
+}
+
+impl Triggers {
+    /// Connects the ledgers and the usage watches to the queues of Tenants and GlobalResourceQuotas.
+    pub fn start(shared: &Arc<Shared>, tenants: Queue, global_quotas: Queue) -> Self {
+        let (weak, queues) = (Arc::downgrade(shared), (tenants.clone(), global_quotas.clone()));
+        shared.usage_watches.start(Arc::new(move |resource, namespace| {
+            if let Some(shared) = weak.upgrade() {
+                enqueue(&shared, resource, namespace, &queues.0, &queues.1);
+            }
+        }));
+        let selection = Selection { namespace: ledger::namespace(shared).to_owned(), ..Selection::default() };
+        let ledgers = Cache::open(shared.client.api(&LEDGERS), selection);
+        ledgers.subscribe(move |change| {
+            let target = change.object().sub("spec").sub("targetRef");
+            if !change.object().sub("status").sub("resourceQuota").list("reservations").is_empty() {
+                let queue = if target.text("kind") == "Tenant" { &tenants } else { &global_quotas };
+                queue.after(target.text("name").to_owned(), 2 * DEBOUNCE);
+            }
+        });
+        Triggers { shared: shared.clone(), _ledgers: ledgers }
+    }
+
+    /// Periodically closes the watches of resources that no budget limits.
+    pub async fn run(self) {
+        loop {
+            tokio::time::sleep(SWEEP).await;
+            let (tenants, quotas) = (self.shared.tenancy.tenants(), self.shared.global_quotas.list());
+            let mut budgets: Vec<_> = tenants.iter().flat_map(|tenant| Budget::of_tenant(tenant)).collect();
+            budgets.extend(quotas.iter().map(|quota| Budget::global(quota)));
+            let is_needed = |resource: &Resource| budgets.iter().any(|b| b.limits(&resource.group, &resource.plural));
+            self.shared.usage_watches.retain(is_needed);
+        }
+    }
+}
+
+impl Drop for Triggers {
+    fn drop(&mut self) {
+        self.shared.usage_watches.stop();
+    }
+}
+
+fn enqueue(shared: &Shared, resource: &Resource, namespace: &str, tenants: &Queue, global_quotas: &Queue) {
+    let Some(namespace) = shared.tenancy.namespace(namespace) else { return };
+    let limits = |budget: &Budget<'_>| budget.limits(&resource.group, &resource.plural);
+    let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenant(name));
+    if let Some(tenant) = tenant.filter(|tenant| Budget::of_tenant(tenant).iter().any(limits)) {
+        tenants.after(tenant.name().to_owned(), DEBOUNCE);
+    }
+    for quota in candidates(&shared.global_quotas, &namespace) {
+        if covers(&quota, &namespace) && limits(&Budget::global(&quota)) {
+            global_quotas.after(quota.name().to_owned(), DEBOUNCE);
+        }
+    }
+}
