@@ -57,8 +57,10 @@ pub async fn install(client: &Client, all: &[Value]) -> Result<(), Error> {
     Ok(())
 }
 
-/// `spec.versions` is atomic, so anyone who changes a schema takes over the whole field.
-fn is_ours(crd: &Value) -> bool {
+/// Returns whether Stanchion installed a CRD's schema. `spec.versions` is atomic, so anyone who changes a schema takes over
+/// the whole field.
+#[doc(hidden)]
+pub fn is_ours(crd: &Value) -> bool {
     let entries = crd.at(&["metadata", "managedFields"]).and_then(Value::as_array).unwrap_or_default();
     entries.iter().any(|entry| {
         entry.str_at(&["manager"]) == Some(MANAGER)

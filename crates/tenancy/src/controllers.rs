@@ -10,6 +10,7 @@ use crate::permit::controller as permit_controller;
 use crate::permit::controller::Permits;
 use crate::permit::template_controller::PermitTemplates;
 use crate::quota::{self, projection::GlobalQuotas};
+use crate::relabel::Relabeler;
 use crate::replication;
 use crate::replication::controller::Replications;
 use crate::resources::identity::Account;
@@ -59,6 +60,12 @@ pub struct Controllers {
 }
 
 impl Controllers {
+    /// Sets the limits for the prunes of replications.
+    #[doc(hidden)]
+    pub fn set_prune_rules(&self, rules: keeper::internal::prune::Rules) {
+        self.shared.keeper.set_prune_rules(rules);
+    }
+
     /// Opens the caches and waits until they have synced.
     pub async fn open(client: Client, options: Options) -> Self {
         let open = |resource: &client::Resource| Cache::open(client.api(resource), Selection::default());
@@ -84,8 +91,13 @@ impl Controllers {
             classes: Default::default(),
             rules: Default::default(),
             ledger_locks: Default::default(),
+            written_ledgers: Default::default(),
+            usage_watches: Default::default(),
+            resource_quotas: Default::default(),
             hostname_locks: Default::default(),
+            ingresses: Default::default(),
             lacks_admission: false.into(),
+            schema_warnings: Default::default(),
             tenant_resources: reduced(&TENANT_RESOURCES),
             global_tenant_resources: reduced(&GLOBAL_TENANT_RESOURCES),
             permits: open(&PERMITS),
@@ -127,6 +139,7 @@ impl Controllers {
             .global_quotas
             .index(quota::BY_TENANT, |quota| vec![quota::confined_to(quota).unwrap_or_default().to_owned()]);
         options.admission.begin(&shared);
+        tokio::spawn(inspect_crds(shared.clone()));
         let weak = Arc::downgrade(&shared);
         options.metrics.add_collector(move |out| {
             if let Some(shared) = weak.upgrade() {
@@ -151,7 +164,7 @@ impl Controllers {
         let Controllers { shared, tenants, namespaces } = self;
         let mut tasks = JoinSet::new();
 
-        let _ledgers = run_tenants(&mut tasks, &shared);
+        run_tenants(&mut tasks, &shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.
         let replications = Replications::new(shared.clone());
@@ -160,7 +173,7 @@ impl Controllers {
         runner::run(&mut tasks, Arc::new(replications), &shared.replications, fairness::WORKERS, &shared.metrics);
 
         let permits = fairness::queue(&namespaces);
-        let controller = Permits::new(shared.clone());
+        let controller = Permits::new(shared.clone(), permits.clone());
         shared.permits.list().iter().for_each(|permit| controller.load(permit));
         on_permits(&shared.permits, &permits);
         runner::run(&mut tasks, Arc::new(controller), &permits, fairness::WORKERS, &shared.metrics);
@@ -174,6 +187,14 @@ impl Controllers {
         tasks.spawn(async move { keeper.watch(cluster).await });
         tasks.spawn(heal(shared, permits));
         while tasks.join_next().await.is_some() {}
+    }
+}
+
+/// Reports what the installed CRDs accept or prune without effect.
+async fn inspect_crds(shared: Arc<Shared>) {
+    match crate::api::unenforced::inspect_crds(&shared.client).await {
+        Ok(warnings) => drop(shared.schema_warnings.set(warnings)),
+        Err(error) => tracing::warn!(%error, "failed to check the installed CRDs for missing fields"),
     }
 }
 
@@ -232,17 +253,19 @@ fn on_templates(templates: [&Arc<Cache>; 2], namespaces: &Cache, queue: &Queue) 
     });
 }
 
-/// Starts the controllers of Tenants and the kinds around them. Returns a cache that must be kept alive.
-fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) -> Arc<Cache> {
+/// Starts the controllers of Tenants and the kinds around them.
+fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let [tenants, quotas, rbac, summaries, volumes]: [Queue; 5] = Default::default();
     let metrics = &shared.metrics;
+    tasks.spawn(quota::triggers::Triggers::start(shared, tenants.clone(), quotas.clone()).run());
     tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
     runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
     runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);
     runner::run(tasks, Arc::new(GlobalQuotas::new(shared.clone(), &quotas)), &quotas, WIDTH, metrics);
     runner::run(tasks, Arc::new(Summaries::new(shared.clone(), &summaries)), &summaries, 1, metrics);
+    let moved = Queue::default();
+    runner::run(tasks, Arc::new(Relabeler::new(shared.clone(), &moved)), &moved, 1, metrics);
     runner::run(tasks, Arc::new(Volumes::new(shared.clone(), &volumes)), &volumes, 1, metrics);
-    quota::ledger::watch(shared, tenants, quotas)
 }
 
 fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {

@@ -18,6 +18,7 @@ mod metrics;
 pub mod ops;
 pub mod permit;
 mod quota;
+mod relabel;
 pub mod replication;
 pub mod resources;
 mod shared;
@@ -25,3 +26,11 @@ mod status;
 pub mod tenant;
 
 pub use controllers::{Controllers, Options};
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::admission::boundary::{Boundary, Standing};
+    pub use crate::admission::unmanaged::Unmanaged;
+    pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
+}

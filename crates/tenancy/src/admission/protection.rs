@@ -84,7 +84,9 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         return Ok(());
     }
     let is_account = shared.is_account(request.user);
-    if let Some(object) = object.filter(|_| !is_account) {
+    // A backup of a protected object has the labels.
+    let is_restore = request.operation == "CREATE" && shared.is_administrator(request);
+    if let Some(object) = object.filter(|_| !is_account && !is_restore) {
         forged(request.old, object)?;
     }
     if request.operation == "CREATE" && request.subresource.is_empty() {

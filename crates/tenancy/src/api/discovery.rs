@@ -22,16 +22,42 @@ pub async fn find(client: &Client, group: &str, name: &str) -> Result<Option<Res
         let list = client.get_path(&format!("{root}/{version}")).await?;
         let mut resources = list.list("resources").iter().filter(|resource| !resource.text("name").contains('/'));
         if let Some(found) = resources.find(|resource| resource.text("name") == name || resource.text("kind") == name) {
-            return Ok(Some(Resource {
-                group: group.to_owned().into(),
-                version: version.into(),
-                plural: found.text("name").to_owned().into(),
-                kind: found.text("kind").to_owned().into(),
-                namespaced: found.flag("namespaced"),
-            }));
+            return Ok(Some(read(group, &version, found)));
         }
     }
     Ok(None)
+}
+
+/// Returns the namespaced resources that can be listed and patched, in their group's preferred version. A group whose
+/// server is unavailable is omitted.
+pub async fn patchable(client: &Client) -> Result<Vec<Resource>, Error> {
+    let groups = client.get_path("/apis").await?;
+    let named =
+        groups.list("groups").iter().map(|group| (group.text("name"), group.sub("preferredVersion").text("version")));
+    let versions: Vec<_> = named.chain([("", "v1")]).collect();
+    let mut resources = Vec::new();
+    for (group, version) in versions {
+        let path = if group.is_empty() { "/api/v1".to_owned() } else { format!("/apis/{group}/{version}") };
+        let list = match client.get_path(&path).await {
+            Err(error) if matches!(error.code(), 404 | 503) => continue,
+            list => list?,
+        };
+        let is_patchable = |entry: &&Value| {
+            entry.flag("namespaced") && ["list", "patch"].iter().all(|verb| entry.strings("verbs").contains(verb))
+        };
+        resources.extend(list.list("resources").iter().filter(is_patchable).map(|entry| read(group, version, entry)));
+    }
+    Ok(resources)
+}
+
+fn read(group: &str, version: &str, entry: &Value) -> Resource {
+    Resource {
+        group: group.to_owned().into(),
+        version: version.to_owned().into(),
+        plural: entry.text("name").to_owned().into(),
+        kind: entry.text("kind").to_owned().into(),
+        namespaced: entry.flag("namespaced"),
+    }
 }
 
 /// Returns the resource for an entry of a metadata rule's `apiGroups`: `v1`, `GROUP` or `GROUP/VERSION`.

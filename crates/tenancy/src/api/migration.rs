@@ -6,9 +6,10 @@ use kinds::read::Read;
 use object::{Value, map};
 
 /// Removes Capsule's conversion webhooks and the versions that need them, unless objects are stored in those versions.
-pub async fn prepare(client: &Client, definitions: &[Value]) -> Result<(), Error> {
+/// Returns the definitions whose installed CRD came from elsewhere.
+pub async fn prepare<'a>(client: &Client, definitions: &'a [Value]) -> Result<Vec<&'a Value>, Error> {
     let api = client.api(&CUSTOM_RESOURCE_DEFINITIONS);
-    let mut converted = Vec::new();
+    let (mut converted, mut inherited) = (Vec::new(), Vec::new());
     for definition in definitions {
         let name = definition.name();
         let Some(live) = api.find("", name).await? else { continue };
@@ -19,6 +20,9 @@ pub async fn prepare(client: &Client, definitions: &[Value]) -> Result<(), Error
                 "failed to install CRD {name}: objects may still be stored as {old}, which only Capsule can convert; \
                  rewrite them while Capsule runs and remove {old} from status.storedVersions (see \"Migrating from Capsule\")"
             )));
+        }
+        if !runtime::crds::is_ours(&live) {
+            inherited.push(definition);
         }
         if live.str_at(&["spec", "conversion", "strategy"]) == Some("Webhook") {
             converted.push(live);
@@ -35,5 +39,5 @@ pub async fn prepare(client: &Client, definitions: &[Value]) -> Result<(), Error
         api.patch("", definition.name(), &Patch::Merge(map! { "spec" => spec }.into()), &PatchParams::default())
             .await?;
     }
-    Ok(())
+    Ok(inherited)
 }

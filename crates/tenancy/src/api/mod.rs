@@ -2,6 +2,7 @@
 
 pub(crate) mod configuration;
 pub(crate) mod discovery;
+pub(crate) mod inherited;
 pub(crate) mod labels;
 pub(crate) mod matching;
 mod migration;
@@ -55,14 +56,16 @@ pub fn definitions() -> Result<Vec<Value>, String> {
     Ok(all)
 }
 
-/// Makes the server serve the kinds, and waits until it does.
+/// Installs the CRDs and waits until they are served. A CRD that came from elsewhere only gains the fields that it lacks.
 ///
 /// # Errors
 ///
-/// The server refuses a definition, or its names.
+/// The server rejects a CRD.
 pub async fn install(client: &Client) -> Result<(), Error> {
     let all = definitions().map_err(Error::Content)?;
-    migration::prepare(client, &all).await?;
+    for inherited in migration::prepare(client, &all).await? {
+        inherited::extend(client, inherited).await?;
+    }
     crds::install(client, &all).await
 }
 

@@ -1,19 +1,22 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
+use super::failures::Failures;
 use super::{Replication, Scope};
 use crate::index::Tenancy;
-use crate::resources::block::Block;
-use crate::resources::boundary;
+use crate::resources::block::{Block, Generator};
 use crate::resources::load::Loader;
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
+use crate::resources::{boundary, inventory};
 use crate::shared::rules::template_data;
 use client::{Client, Clock};
-use keeper::Desired;
+use keeper::{Deletion, Desired};
+use kinds::read::Read;
 use object::selector::Labels;
 use object::{Map, Value};
 use runtime::runner::compute;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 use template::Data;
 
 /// The name that stands for the tenant of what is rendered once.
@@ -22,6 +25,8 @@ const NO_TENANT: &str = "None";
 /// list, and no more than the program can hold for many parents at once.
 const MOST: usize = 20_000;
 const LARGEST: usize = 32 << 20;
+/// The time that failed renderings may take before the remaining namespaces are given up.
+const FAILURE_BUDGET: Duration = Duration::from_secs(5);
 /// The label of objects that are copies themselves.
 const CREATED_BY: &str = "projectcapsule.dev/created-by";
 
@@ -61,39 +66,25 @@ pub async fn collect(
     moment: Moment,
     only: Option<&BTreeSet<String>>,
 ) -> Result<Collected, String> {
-    let loader = Loader::new(client);
-    let desired = Vec::new();
-    let mut collector = Collector { parent, metadata, tenancy, loader, clock, moment, only, desired, size: 0 };
-    if !parent.namespace.is_empty() {
-        let name = tenancy.tenant_of(&parent.namespace);
-        let tenant = name.as_deref().and_then(|name| tenancy.tenant(name));
-        let Some(tenant) = tenant else {
-            return Err(format!("namespace {:?} belongs to no tenant", parent.namespace));
-        };
-        collector.tenant(&tenant).await?;
-        return Ok(Collected { desired: collector.desired, tenants: Vec::new() });
-    }
-    let tenants = tenancy.select(&parent.tenants);
-    match parent.scope {
-        Scope::None => {
-            let turn = Turn { tenant: None, tenant_name: NO_TENANT, namespace: None };
-            collector.turn(&turn, |_| true).await?;
-        }
-        Scope::Tenant => {
-            for tenant in &tenants {
-                let clean = template_data(tenant);
-                let turn = Turn { tenant: Some(&clean), tenant_name: tenant.name(), namespace: None };
-                collector.turn(&turn, |_| true).await?;
-            }
-        }
-        Scope::Namespace => {
-            for tenant in &tenants {
-                collector.tenant(tenant).await?;
-            }
-        }
-    }
-    let tenants = tenants.iter().map(|t| t.name().to_owned()).collect();
-    Ok(Collected { desired: collector.desired, tenants })
+    let (collected, failures) = Collector::new(parent, metadata, tenancy, client, clock, moment, only).run().await?;
+    failures.first().map_or(Ok(collected), Err)
+}
+
+/// Collects like [`collect`] for the parent stored as `object`, but omits the namespaces and tenants whose rendering fails.
+/// Returns an error only if no rendering succeeds, or a limit is exceeded.
+pub(crate) async fn collect_partially(
+    parent: &Replication,
+    object: &Value,
+    tenancy: &Tenancy,
+    client: Client,
+    clock: &Clock,
+    moment: Moment,
+    only: Option<&BTreeSet<String>>,
+) -> Result<(Collected, Failures), String> {
+    let metadata: Value = object::map! { "metadata" => object.sub("metadata").clone() }.into();
+    let mut collector = Collector::new(parent, &metadata, tenancy, client, clock, moment, only);
+    collector.lacks_policy = object.sub("spec").list("resources").iter().map(|block| !block.has("policy")).collect();
+    collector.run().await
 }
 
 fn sanitised(object: &Arc<Value>) -> Value {
@@ -113,9 +104,71 @@ struct Collector<'a> {
     desired: Vec<Desired>,
     /// How large these are.
     size: usize,
+    /// For each block, whether it is stored without a policy.
+    lacks_policy: Vec<bool>,
+    failures: Failures,
+    /// The time that the failed renderings took.
+    wasted: Duration,
+    has_succeeded: bool,
 }
 
-impl Collector<'_> {
+impl<'a> Collector<'a> {
+    fn new(
+        parent: &'a Replication,
+        metadata: &'a Value,
+        tenancy: &'a Tenancy,
+        client: Client,
+        clock: &'a Clock,
+        moment: Moment,
+        only: Option<&'a BTreeSet<String>>,
+    ) -> Self {
+        Collector {
+            parent,
+            metadata,
+            tenancy,
+            loader: Loader::new(client),
+            clock,
+            moment,
+            only,
+            desired: Vec::new(),
+            size: 0,
+            lacks_policy: Vec::new(),
+            failures: Failures::default(),
+            wasted: Duration::ZERO,
+            has_succeeded: false,
+        }
+    }
+
+    async fn run(mut self) -> Result<(Collected, Failures), String> {
+        let (parent, tenancy) = (self.parent, self.tenancy);
+        let mut tenants = Vec::new();
+        if parent.namespace.is_empty() {
+            if parent.scope == Scope::None {
+                self.turn(&Turn { tenant: None, tenant_name: NO_TENANT, namespace: None }, |_| true).await?;
+            }
+            for tenant in tenancy.select(&parent.tenants) {
+                match parent.scope {
+                    Scope::None => {}
+                    Scope::Tenant => {
+                        let data = template_data(&tenant);
+                        let turn = Turn { tenant: Some(&data), tenant_name: tenant.name(), namespace: None };
+                        self.turn(&turn, |_| true).await?;
+                    }
+                    Scope::Namespace => self.tenant(&tenant).await?,
+                }
+                tenants.push(tenant.name().to_owned());
+            }
+        } else {
+            let tenant = tenancy.tenant_of(&parent.namespace).and_then(|name| tenancy.tenant(&name));
+            let tenant = tenant.ok_or_else(|| format!("namespace {:?} belongs to no tenant", parent.namespace))?;
+            self.tenant(&tenant).await?;
+        }
+        match self.failures.first() {
+            Some(error) if !self.has_succeeded && self.only.is_none() => Err(error),
+            _ => Ok((Collected { desired: self.desired, tenants }, self.failures)),
+        }
+    }
+
     /// Renders for every namespace of a tenant.
     async fn tenant(&mut self, tenant: &Arc<Value>) -> Result<(), String> {
         let clean = template_data(tenant);
@@ -131,16 +184,38 @@ impl Collector<'_> {
         Ok(())
     }
 
+    /// Renders all blocks for one namespace or tenant. If one fails, records the failure and discards the others.
     async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), String> {
-        let parent = self.parent;
+        let (parent, count, size, started) = (self.parent, self.desired.len(), self.size, Instant::now());
         let mut copied = HashSet::new();
         for (number, block) in parent.blocks.iter().enumerate() {
-            if selects(&block.namespaces) {
-                let place = |e| format!("spec.resources[{number}]: {e}");
-                self.block(number, block, turn, &mut copied).await.map_err(place)?;
+            if !selects(&block.namespaces) {
+                continue;
             }
+            let Err(error) = self.block(number, block, turn, &mut copied).await else { continue };
+            let error = format!("spec.resources[{number}]: {error}");
+            self.wasted += started.elapsed();
+            if self.is_too_large() || self.wasted > FAILURE_BUDGET {
+                return Err(error);
+            }
+            self.desired.truncate(count);
+            self.size = size;
+            self.failures.add(turn.tenant_name, turn.names().namespace, error);
+            return Ok(());
         }
+        self.has_succeeded = true;
         Ok(())
+    }
+
+    fn is_too_large(&self) -> bool {
+        self.desired.len() >= MOST || self.size > LARGEST
+    }
+
+    /// Renders a generator with a new seed. Otherwise all tenants would receive the same generated keys.
+    fn generate(&self, place: (usize, usize), generator: &Generator, data: &Data<'_>) -> Result<Vec<Rendered>, String> {
+        let mut moment = self.moment.clone();
+        getrandom::fill(&mut moment.seed).map_err(|error| format!("failed to get random data: {error}"))?;
+        compute(|| render::generator(place, generator, data, &moment))
     }
 
     async fn block(
@@ -164,11 +239,15 @@ impl Collector<'_> {
         if !block.generators.is_empty() {
             let context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
             for (i, generator) in block.generators.iter().enumerate() {
-                // Each rendering gets its own seed. Otherwise all tenants would receive the same generated keys.
-                getrandom::fill(&mut self.moment.seed)
-                    .map_err(|error| format!("failed to get random data: {error}"))?;
                 let data = self.data(turn, &context);
-                let made = compute(|| render::generator((number, i), generator, &data, &self.moment))?;
+                let mut made = self.generate((number, i), generator, &data)?;
+                // A CRD without the field prunes the policy that would have preserved a generated key.
+                if self.lacks_policy.get(number) == Some(&true) {
+                    let again = self.generate((number, i), generator, &data)?;
+                    for (target, _) in made.iter_mut().zip(again).filter(|(target, again)| **target != *again) {
+                        target.origin += inventory::RANDOM;
+                    }
+                }
                 rendered.extend(made);
             }
         }
@@ -199,21 +278,26 @@ impl Collector<'_> {
                     .map_err(|e| format!("{}: {e}", target.origin))?;
             }
             self.size += object::json::to_string(&target.object).len();
-            if self.desired.len() >= MOST || self.size > LARGEST {
+            if self.is_too_large() {
                 return Err(format!("the rendered resources exceed {MOST} objects or {} MiB", LARGEST >> 20));
             }
             let rendered_from = match &block.condition {
                 Some(_) => self.loader.seen(&target.object).map(Into::into),
                 None => None,
             };
-            self.desired.push(Desired {
+            let mut desired = Desired {
                 object: target.object,
                 tenant: turn.tenant_name.into(),
                 origin: target.origin.into(),
                 policy: block.policy,
                 condition: block.condition.clone().map(|c| c.into_keeper(self.clock.clone())),
                 rendered_from,
-            });
+            };
+            if desired.origin.ends_with(inventory::RANDOM) {
+                desired.policy.deletion = Deletion::Orphan;
+                desired.condition = Some(Arc::new(|live| Ok(live.is_none())));
+            }
+            self.desired.push(desired);
         }
         Ok(())
     }

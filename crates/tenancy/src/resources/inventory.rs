@@ -8,10 +8,17 @@ use kinds::read::Read;
 use object::Value;
 use std::collections::BTreeSet;
 
+/// Ends the origin of an item that has random content and whose block has no policy. Such an object is created once and
+/// never deleted. The origin records this, because a CRD that prunes the block's policy also prunes the item's.
+pub const RANDOM: &str = "-random";
+
 /// Returns a parent's items, except those in a namespace that is terminating or gone. These count as deleted, because the
 /// execution account loses its permissions there.
 pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<Vec<Item>, Error> {
     let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
+    for item in items.iter_mut().filter(|item| item.origin.ends_with(RANDOM)) {
+        item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
+    }
     let mut suspects: BTreeSet<_> = items.iter().map(|item| item.identity.namespace.clone()).collect();
     suspects.retain(|name| {
         object::names::dns1123_label(name).is_empty() && tenancy.namespace(name).is_none_or(|n| is_terminating(&n))

@@ -72,8 +72,12 @@ pub(super) async fn review(
     object: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), String> {
+    if shared.is_controller(request.user) {
+        return Ok(());
+    }
+    context.warnings.extend(shared.schema_warnings.get().and_then(|all| all.get(request.resource)).cloned());
     match request.resource {
-        _ if shared.is_controller(request.user) => {}
+        plural if unenforced::RESOURCES.contains(&plural) => context.warnings.push(unenforced::of_resource(plural)),
         "tenants" => {
             context.warnings.extend(unenforced::of_tenant(object));
             if !is_spec_unchanged(request, object) {
