@@ -1,4 +1,4 @@
-//! The variable `authorizer` of CEL: may somebody do something?
+//! The CEL variable `authorizer`.
 
 use crate::auth::UserInfo;
 use crate::auth::authorize::{Attributes, Authorizer, Decision};
@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Somebody, and the authoriser that is asked about them.
+/// A user and the authorizer that decides for them.
 #[derive(Clone)]
 pub(crate) struct Requester {
     authorizer: Arc<dyn Authorizer>,
@@ -42,7 +42,7 @@ impl Requester {
     }
 }
 
-/// What is asked of a resource.
+/// An authorization check on a resource.
 #[derive(Clone)]
 pub(crate) struct Check {
     requester: Requester,
@@ -67,7 +67,7 @@ impl Check {
         }
     }
 
-    /// With what a request names beside it.
+    /// Adds the subresource, namespace and name of a request.
     pub fn with(mut self, subresource: &str, namespace: &str, name: &str) -> Self {
         self.subresource = subresource.to_owned();
         self.namespace = namespace.to_owned();
@@ -163,7 +163,7 @@ pub(super) fn functions() -> Functions {
         ("subresource", |args| Some(Value::opaque(Check { subresource: text(args, 1)?, ..on::<Check>(args)? }))),
         ("namespace", |args| Some(Value::opaque(Check { namespace: text(args, 1)?, ..on::<Check>(args)? }))),
         ("name", |args| Some(Value::opaque(Check { name: text(args, 1)?, ..on::<Check>(args)? }))),
-        // Nothing here authorises by selectors: they narrow what is asked, which is then answered for all of it.
+        // No authorizer here uses selectors, so the check applies to the whole collection.
         ("fieldSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
         ("labelSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
         ("check", |args| Some(Value::opaque(ask(args)?))),
@@ -179,7 +179,7 @@ pub(super) fn functions() -> Functions {
     functions
 }
 
-/// What a function is called on.
+/// Returns the receiver of a function call.
 fn on<T: Clone + 'static>(args: &[Value<'_>]) -> Option<T> {
     args.first()?.downcast::<T>().cloned()
 }

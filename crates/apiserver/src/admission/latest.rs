@@ -1,4 +1,4 @@
-//! What is made of stored objects, and made anew when one of them changes while requests go on.
+//! A value that is derived from stored objects, and rebuilt without blocking requests.
 
 use crate::api::response::Outcome;
 use arc_swap::{ArcSwap, Guard};
@@ -8,7 +8,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(super) struct Latest<T> {
     held: ArcSwap<T>,
-    /// Held while it is made, so that an older reading never takes the place of a newer one.
+    /// Held during a rebuild, so that an older result never replaces a newer one.
     making: tokio::sync::Mutex<()>,
 }
 
@@ -19,17 +19,17 @@ impl<T: Default> Default for Latest<T> {
 }
 
 impl<T> Latest<T> {
-    /// What was made last, for a short look.
+    /// Borrows the current value briefly.
     pub fn peek(&self) -> Guard<Arc<T>> {
         self.held.load()
     }
 
-    /// What was made last, to keep.
+    /// Returns the current value.
     pub fn get(&self) -> Arc<T> {
         self.held.load_full()
     }
 
-    /// Makes it anew, of what was made before; that stays where this fails.
+    /// Rebuilds the value from the previous one, which is retained on failure.
     pub async fn rebuild(&self, make: impl AsyncFnOnce(&T) -> Outcome<T>) -> Outcome<()> {
         let _making = self.making.lock().await;
         let made = make(&self.get()).await?;

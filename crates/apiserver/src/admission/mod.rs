@@ -35,7 +35,7 @@ use plugins::{Plugin, Plugins};
 use std::future::Future;
 use std::pin::Pin;
 
-/// What a write does, for admission.
+/// The attributes of a write, as admission sees them.
 #[derive(Clone, Copy, Debug)]
 pub struct Attributes<'a> {
     /// `CREATE`, `UPDATE` or `DELETE`.
@@ -44,15 +44,15 @@ pub struct Attributes<'a> {
     pub resource: &'a Resource,
     /// The subresource; often empty.
     pub subresource: &'a str,
-    /// The namespace; empty for what is in none.
+    /// The namespace. Empty for a cluster-scoped resource.
     pub namespace: &'a str,
     /// The object's name; empty until one is generated.
     pub name: &'a str,
-    /// Who writes.
+    /// The user.
     pub user: &'a UserInfo,
-    /// Whether nothing is going to be stored.
+    /// Whether the request is a dry run.
     pub dry_run: bool,
-    /// The object as it is; none for a create.
+    /// The current object. `None` for a create.
     pub old: Option<&'a Value>,
     /// The options of the request, for example a `CreateOptions`.
     pub options: &'a Value,
@@ -63,7 +63,7 @@ pub struct Attributes<'a> {
 /// A future of an admission step.
 pub type Step<'a, T> = Pin<Box<dyn Future<Output = Result<T, Failure>> + Send + 'a>>;
 
-/// The answer to a request that is refused.
+/// Returns the 403 status of a rejected request.
 pub(crate) fn forbidden(attributes: Attributes<'_>, object: Option<&Value>, why: &str) -> Status {
     let own = |object: &Value| match object.name() {
         "" => Some(object.meta_str("generateName").to_owned()).filter(|prefix| !prefix.is_empty()),
@@ -76,14 +76,14 @@ pub(crate) fn forbidden(attributes: Attributes<'_>, object: Option<&Value>, why:
     Status::forbidden(attributes.resource.qualified(), &name, why)
 }
 
-/// Nothing is created in a namespace that is not there, or going away.
+/// Rejects a new object in a namespace that is missing or terminating.
 pub(crate) async fn check_namespace(
     context: &Context,
     resource: &Resource,
     namespace: &str,
     name: &str,
 ) -> Outcome<()> {
-    // Questions about access are answered everywhere.
+    // Access reviews are allowed in any namespace.
     if !resource.namespaced || resource.group == "authorization.k8s.io" {
         return Ok(());
     }
@@ -106,7 +106,7 @@ pub(crate) async fn check_namespace(
     Err(status.with_cause("NamespaceTerminating", "metadata.namespace", cause).into())
 }
 
-/// Nothing is changed in a namespace that is not there. (Objects outlive a namespace that was finalized by force.)
+/// Rejects an update in a missing namespace. Objects outlive a namespace that was finalized by force.
 pub(crate) async fn check_presence(context: &Context, resource: &Resource, namespace: &str) -> Outcome<()> {
     if !resource.namespaced || !requires_namespace(context.plugins) {
         return Ok(());
@@ -126,9 +126,9 @@ fn namespace_not_found(name: &str) -> Failure {
     Status::not_found(object::status::Qualified { group: "", name: "namespaces" }, name).into()
 }
 
-/// What the keys of namespaces start with.
+/// The key prefix of Namespaces.
 pub(crate) const NAMESPACES: &str = "/registry/namespaces/";
-/// What the keys of policies, bindings and webhooks begin with: what [`Admission::configure`] reads.
+/// The key prefixes of policies, their bindings and webhook configurations.
 pub(crate) const CONFIGURATION: [&str; 6] = [
     "/registry/mutatingadmissionpolicies/",
     "/registry/mutatingadmissionpolicybindings/",

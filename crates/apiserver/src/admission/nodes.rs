@@ -1,5 +1,5 @@
-//! The plugin `NodeRestriction`: a node, which is who `system:node:NAME` in the group `system:nodes` is, changes nothing
-//! but its own objects, and those that run on it.
+//! The NodeRestriction plugin. A node is a user `system:node:NAME` in the group `system:nodes`, and may change only its
+//! own objects and the pods that it runs.
 
 mod audiences;
 
@@ -52,7 +52,7 @@ impl Admit for NodeRestriction {
     }
 }
 
-/// The name of the node that a user is; empty for one whose name says none.
+/// Returns the node name of a user that is a node. It is empty if the user name contains none.
 fn node(user: &UserInfo) -> Option<&str> {
     user.name.strip_prefix(USER).filter(|_| user.in_group(GROUP))
 }
@@ -101,12 +101,12 @@ impl NodeRequest<'_> {
         Err(forbidden(self.attributes, self.object, why).into())
     }
 
-    /// Refuses in words that name the node.
+    /// Rejects the request with a message that names the node.
     fn deny(&self, why: &str) -> Outcome<()> {
         self.forbid(&format!("node {} {why}", go::quote(self.node)))
     }
 
-    /// The name of what is written.
+    /// Returns the name of the object.
     fn name(&self) -> &str {
         match self.attributes.name {
             "" => self.object.map(Value::name).unwrap_or_default(),
@@ -114,7 +114,7 @@ impl NodeRequest<'_> {
         }
     }
 
-    /// An object of the core group; 404 if it is not there.
+    /// Reads a core object, or returns 404.
     async fn get(&self, plural: &str, namespace: &str, name: &str) -> Outcome<Value> {
         let place = if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") };
         let entry = self.context.registry.store.get(&format!("/registry/{plural}/{place}"), None).await;
@@ -137,7 +137,7 @@ impl NodeRequest<'_> {
         }
     }
 
-    /// A pod that a node makes stands for one that it runs by itself.
+    /// Checks that a pod which a node creates is a mirror pod.
     async fn check_mirror(&self, pod: &Value) -> Outcome<()> {
         const MIRROR: &str = "kubernetes.io/config.mirror";
         if pod.at(&["metadata", "annotations", MIRROR]).is_none() {
@@ -263,7 +263,7 @@ impl NodeRequest<'_> {
         if old == new {
             return Ok(());
         }
-        // Upstream shows the difference in a form that is not meant to be stable.
+        // Upstream's message includes a diff, whose format is deliberately unstable.
         let difference = format!("-{}, +{}", json::to_string(&old), json::to_string(&new));
         self.deny(&format!(
             "is not allowed to update fields other than status.capacity and status.conditions: {difference}"
@@ -294,7 +294,7 @@ impl NodeRequest<'_> {
         self.check_audience(&pod).await
     }
 
-    /// A token is for somebody whom the pod names, or for whom the node has a right of its own.
+    /// Checks that the pod specifies the token's audience, or that the node is authorized for it.
     async fn check_audience(&self, pod: &Value) -> Outcome<()> {
         let asked = self.object.and_then(|request| request.at(&["spec", "audiences"])).and_then(Value::as_array);
         let audience = match asked.unwrap_or_default() {
@@ -332,7 +332,7 @@ fn runs_on(pod: &Value, node: &str) -> bool {
     pod.str_at(&["spec", "nodeName"]) == Some(node)
 }
 
-/// The members of a pod's spec, wherever they stand, by which it refers to other objects.
+/// The fields, at any depth, by which a pod spec refers to other objects.
 const REFERENCES: [(&[&str], &str); 4] = [
     (
         &[
@@ -352,7 +352,7 @@ const REFERENCES: [(&[&str], &str); 4] = [
     (&["persistentVolumeClaim"], "persistentvolumeclaims"),
 ];
 
-/// Whether one of some members stands anywhere in a value. (Objects nest as deep as their kind's schema lets them.)
+/// Returns whether a value contains one of the fields at any depth, which the kind's schema bounds.
 fn mentions(value: &Value, keys: &[&str]) -> bool {
     match value {
         Value::Object(members) => members.iter().any(|(key, value)| keys.contains(&key) || mentions(value, keys)),
@@ -374,7 +374,7 @@ fn modified_labels(old: &Value, new: &Value) -> BTreeSet<String> {
 
 /// Those of some labels that steer workloads, so that nodes may not set them.
 fn forbidden_labels(labels: BTreeSet<String>) -> Vec<String> {
-    /// What kubelets say of themselves.
+    /// The labels that kubelets set on their own nodes.
     const KUBELET: [&str; 11] = [
         "kubernetes.io/hostname",
         "topology.kubernetes.io/zone",

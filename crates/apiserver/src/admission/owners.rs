@@ -1,5 +1,5 @@
-//! The plugin `OwnerReferencesPermissionEnforcement`: who gives an object owners has to be allowed to delete it, and who
-//! lets it hold up an owner's deletion has to be allowed to change that owner's finalizers.
+//! The OwnerReferencesPermissionEnforcement plugin. Changing owner references requires permission to delete the object,
+//! and `blockOwnerDeletion` requires permission to update the owner's finalizers.
 
 use super::plugins::Plugin;
 use super::{Admit, Attributes, Context, Phase, Step, forbidden};

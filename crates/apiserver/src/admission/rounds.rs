@@ -1,11 +1,11 @@
-//! The two rounds in which an object may be changed.
+//! The two rounds of mutating admission.
 //!
-//! Policies and webhooks see an object one after the other. Some ask to see it once more if it was changed after they
-//! did: for them there is a second round, over the same steps in the same order.
+//! Policies and webhooks run in sequence. Those that request reinvocation run again, in the same order, if the object
+//! changed after they ran.
 
 use std::collections::HashSet;
 
-/// What steps that change an object know of each other, for one request.
+/// The reinvocation state of one request.
 #[derive(Debug, Default)]
 pub struct Rounds {
     second: bool,
@@ -33,7 +33,7 @@ impl Rounds {
         self.second
     }
 
-    /// Goes on to the second round, if there is a reason.
+    /// Starts the second round and returns true, if one is needed.
     pub(crate) fn next(&mut self) -> bool {
         if self.second || self.webhooks.changes + self.policies.changes == 0 {
             return false;
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_ran_before_a_change_runs_again() {
+    fn steps_before_a_change_are_reinvoked() {
         let mut rounds = Rounds::default();
         let policies = rounds.of_policies();
         policies.ran("a");
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_changed_is_seen_by_all_that_ask_for_it() {
+    fn changes_by_other_steps_cause_reinvocation() {
         let mut rounds = Rounds::default();
         rounds.of_policies().ran("a");
         let webhooks = rounds.of_webhooks();

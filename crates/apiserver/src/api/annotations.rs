@@ -9,7 +9,7 @@ tokio::task_local! {
     pub(crate) static ANNOTATIONS: Arc<Mutex<Map>>;
 }
 
-/// Notes something about the request that is handled, if it is audited. What is noted first stays.
+/// Adds an annotation to the current request if it is audited. The first value of a key is retained.
 pub(crate) fn annotate(key: &str, value: impl FnOnce() -> String) {
     let _ = ANNOTATIONS.try_with(|annotations| {
         let mut annotations = annotations.lock();

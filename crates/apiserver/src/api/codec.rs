@@ -1,10 +1,9 @@
-//! The stored form of an object: its JSON as it is served in the storage version, without `resourceVersion`, behind a
-//! small head that says where its parts are.
+//! The stored form of an object: a small header, then its JSON in the storage version without `resourceVersion`.
 //!
-//! The version of an object is the revision of its last write, which is not known while it is written; the head says
-//! where it belongs, so that an answer is three copies of bytes. It also says where the metadata and labels are, so
-//! that selectors and metadata-only clients cost no reading of the whole, and names the schema that the object went
-//! through: as long as that is the present one, what is stored is what is served.
+//! The resource version is the revision of the write, which is unknown while it is encoded. The header records where it
+//! belongs, so that a response is three byte copies. It also locates the metadata and the labels, so that selectors and
+//! metadata-only clients need not parse the rest. Finally, it has the fingerprint of the schema that was applied. While
+//! that schema is current, the stored bytes are served unchanged.
 
 use bytes::Bytes;
 use compact_str::CompactString;
@@ -16,7 +15,7 @@ const LAYOUT: u8 = 1;
 /// Bytes of the head: the layout, the fingerprint, the version's place and style, and four spans.
 const HEAD: usize = 1 + 8 + 4 + 1 + 4 * 8;
 
-/// Where the version goes, and which comma goes with it.
+/// The side of the inserted resource version that needs a comma.
 const COMMA_AFTER: u8 = 0;
 const COMMA_BEFORE: u8 = 1;
 const NO_COMMA: u8 = 2;
@@ -27,7 +26,7 @@ const NOWHERE: u8 = 3;
 const MAX_SCRATCH: usize = 64 * 1024;
 
 thread_local! {
-    /// Where objects are written, so that each is then kept in no more room than it takes.
+    /// The encoding buffer, so that each stored object is allocated at its exact size.
     static SCRATCH: Cell<String> = const { Cell::new(String::new()) };
 }
 
@@ -45,7 +44,7 @@ pub struct Stored {
 }
 
 impl Stored {
-    /// Reads the head of what the store holds; nothing if it is not of this layout.
+    /// Parses the header of a stored value. Returns `None` for another layout.
     pub fn read(raw: Bytes) -> Option<Self> {
         let head: [u8; HEAD] = *raw.first_chunk()?;
         if head[0] != LAYOUT {
@@ -77,11 +76,11 @@ impl Stored {
         .then_some(stored)
     }
 
-    /// Puts an object into the stored form; its `resourceVersion` is left out.
+    /// Encodes an object in the stored form, without its `resourceVersion`.
     pub fn new(object: &Value, fingerprint: u64) -> Self {
         let mut out = SCRATCH.take();
         out.clear();
-        // The head is filled in at the end; a string holds it until then.
+        // Reserve space for the header, which is filled in last.
         out.push_str(HEAD_SPACE);
         let mut parts = Places {
             version: (HEAD, NOWHERE),
@@ -130,7 +129,7 @@ impl Stored {
         (Stored::new(&object, stored.fingerprint).raw == *raw).then_some((object, stored.fingerprint))
     }
 
-    /// What the store keeps.
+    /// Returns the bytes to store.
     pub fn raw(&self) -> &Bytes {
         &self.raw
     }
@@ -182,8 +181,7 @@ impl Stored {
         self.write_span((end, self.raw.len()), out, version);
     }
 
-    /// Appends the JSON with its version but without `apiVersion` and `kind`, as it stands in the lists of built-in
-    /// kinds.
+    /// Appends the JSON without `apiVersion` and `kind`, as in the lists of built-in kinds.
     pub fn write_untyped(&self, out: &mut Vec<u8>, version: u64) {
         let mut skipped = [("\"apiVersion\":".len(), self.api_version), ("\"kind\":".len(), self.kind)];
         skipped.sort_unstable_by_key(|(_, span)| span.0);
@@ -191,7 +189,7 @@ impl Stored {
         for (name, (start, end)) in skipped.into_iter().filter(|(_, (start, end))| start != end) {
             self.write_span((at, start.saturating_sub(name).max(at)), out, version);
             at = end;
-            // The comma after it goes too; where it is the last member, the one before stays out.
+            // Remove the following comma too, or the preceding one for the last field.
             match self.raw.get(at) {
                 Some(b',') => at += 1,
                 _ if out.last() == Some(&b',') => {
@@ -232,7 +230,7 @@ impl Stored {
 
     /// The whole object; `version` 0 leaves its version out.
     pub fn value(&self, version: u64) -> Value {
-        // What was written by this module reads back.
+        // JSON that this module wrote always parses.
         let mut value = json::parse(self.json()).unwrap_or_default();
         if version != 0 && self.style != NOWHERE {
             value.metadata_mut().insert("resourceVersion", version.to_string());
@@ -253,7 +251,7 @@ impl Stored {
     /// The uid.
     pub fn uid(&self) -> Option<CompactString> {
         let metadata = self.span(self.metadata);
-        // By its name it stands last.
+        // It sorts last.
         if let Some(uid) = super::scan::last_string(metadata, "uid") {
             return Some(uid.into());
         }
@@ -263,7 +261,7 @@ impl Stored {
         }
     }
 
-    /// The labels; nothing where there are none.
+    /// Returns the labels, if there are any.
     pub fn labels(&self) -> Option<Map> {
         let span = self.span(self.labels);
         (!span.is_empty()).then(|| parse_map(span))
@@ -393,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn the_version_is_put_in_its_place() {
+    fn the_resource_version_is_inserted() {
         for (given, wanted) in [
             (
                 r#"{"apiVersion":"v1","metadata":{"name":"a","resourceVersion":"9","uid":"u"}}"#,

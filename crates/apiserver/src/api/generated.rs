@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// How many characters are generated.
 const RANDOM: usize = 5;
-/// What they are chosen from: no vowels, so that no words come out.
+/// The characters of a suffix. There are no vowels, so that it spells no word.
 const ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// The source of the current time.
@@ -35,7 +35,7 @@ pub(crate) fn uid() -> Outcome<String> {
     Ok(out)
 }
 
-/// The random end of a generated name.
+/// Returns the random suffix of a generated name.
 pub(crate) fn random_suffix() -> Outcome<String> {
     let mut random = [0u8; RANDOM];
     getrandom::fill(&mut random).map_err(Status::internal)?;

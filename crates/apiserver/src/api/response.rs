@@ -1,4 +1,4 @@
-//! Answers: bodies, the `Status` of a failure, and the warnings that go along.
+//! Responses: bodies, failures and warnings.
 
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode, header};
@@ -8,12 +8,12 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-/// An answer.
+/// An HTTP response.
 pub type Response = http::Response<Body>;
 
-/// The body of an answer: whole, or made while it is sent.
+/// A response body, which is complete or streamed.
 pub enum Body {
-    /// All there is.
+    /// A complete body.
     Whole(Bytes),
     /// A stream: a watch, or a list that is large.
     Stream(Pin<Box<dyn HttpBody<Data = Bytes, Error = Infallible> + Send>>),
@@ -29,7 +29,7 @@ impl std::fmt::Debug for Body {
 }
 
 impl Body {
-    /// A body that is made while it is sent.
+    /// Returns a streamed body.
     pub fn stream(body: impl HttpBody<Data = Bytes, Error = Infallible> + Send + 'static) -> Self {
         Body::Stream(Box::pin(body))
     }
@@ -68,7 +68,7 @@ impl HttpBody for Body {
 /// Why a request fails.
 #[derive(Debug)]
 pub enum Failure {
-    /// What most failures are.
+    /// A `Status`, which most failures are.
     Status(Box<Status>),
     /// A text as Go's HTTP library sends it, for example `404 page not found`.
     Text(u16, String),
@@ -85,7 +85,7 @@ impl From<Status> for Failure {
 }
 
 impl Failure {
-    /// The code of the answer.
+    /// Returns the HTTP status code.
     pub fn code(&self) -> u16 {
         match self {
             Failure::Status(status) => status.code,
@@ -109,7 +109,7 @@ impl Failure {
         Status { details: Some(Default::default()), ..Status::new(405, "MethodNotAllowed", NO_SUCH_METHOD) }.into()
     }
 
-    /// The answer.
+    /// Converts the failure to a response.
     pub fn into_response(self) -> Response {
         match self {
             Failure::Status(status) => of_status(&status),
@@ -124,12 +124,12 @@ impl Failure {
     }
 }
 
-/// What is said where there are too many requests.
+/// The message of a request that flow control rejects.
 pub(crate) const BUSY: &str = "Too many requests, please try again later.\n";
 const NO_SUCH_RESOURCE: &str = "the server could not find the requested resource";
 const NO_SUCH_METHOD: &str = "the server does not allow this method on the requested resource";
 
-/// What a step of a request gives.
+/// The result of a step of a request.
 pub type Outcome<T> = Result<T, Failure>;
 
 /// JSON that is already written.
@@ -163,7 +163,7 @@ pub fn of_status(status: &Status) -> Response {
     with_retry(json_value(status.code, &status.to_value()), status)
 }
 
-/// The answer that holds a `Status`, with what that says about another try.
+/// Adds the `Retry-After` header of a `Status` to its response.
 pub(crate) fn with_retry(mut response: Response, status: &Status) -> Response {
     let seconds = status.details.as_ref().map_or(0, |d| d.retry_after_seconds);
     if seconds > 0 {
@@ -189,10 +189,10 @@ const MAX_WARNINGS: usize = 4096;
 const CUT_WARNING: usize = 256;
 
 impl Warnings {
-    /// Adds one, unless it is there or empty.
+    /// Adds a warning unless it is empty or a duplicate.
     pub fn add(&mut self, text: impl Into<String>) {
         let text = text.into();
-        // More than these cannot be told, as short as they may be.
+        // No more would fit in the headers, however short they are.
         if !text.is_empty() && self.0.len() < MAX_WARNINGS && !self.0.contains(&text) {
             self.0.push(text);
         }
@@ -203,11 +203,11 @@ impl Warnings {
         texts.into_iter().for_each(|text| self.add(text));
     }
 
-    /// Puts them into the answer's `Warning` headers, as much as upstream allows.
+    /// Writes the `Warning` headers, within upstream's size limits.
     pub fn write_to(&self, response: &mut Response) {
         let whole: usize = self.0.iter().map(|text| text.chars().count()).sum();
         let mut used = 0;
-        // Upstream drops what has control characters.
+        // Upstream drops warnings with control characters.
         for text in self.0.iter().filter(|text| !text.contains(char::is_control)) {
             let mut text = text.as_str();
             if whole > MAX_WARNINGS {
@@ -237,14 +237,14 @@ fn quoted(text: &str) -> String {
     out
 }
 
-/// Marks a response whose body is a large stream that nobody reads incrementally.
+/// Marks a response whose body is a large stream that clients do not read incrementally.
 #[derive(Clone, Copy)]
 pub(crate) struct Compressible;
 
-/// Marks an answer that is a stream of messages, and says how they follow each other.
+/// Marks a response that is a stream of messages, and specifies their framing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Messages {
-    /// Texts, each of which ends with a line feed.
+    /// Text messages, each ending with a line feed.
     Lines,
     /// Bytes, each with its length before it, in four bytes with the highest first.
     Counted,
@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn warnings_are_quoted_and_told_once() {
+    fn warnings_are_quoted_and_deduplicated() {
         let mut warnings = Warnings::default();
         warnings.add("unknown field \"a\"");
         warnings.add("unknown field \"a\"");

@@ -2,8 +2,7 @@
 
 use object::{Map, json};
 
-/// The members of these names, of the text of an object as this program writes it: without spaces, and sorted, so that
-/// nothing is read that comes after the last of them.
+/// Extracts the named fields from an object's stored JSON. The keys are sorted, so reading stops after the last one.
 pub(super) fn members(text: &[u8], wanted: &[&str]) -> Map {
     let last = wanted.iter().max().map_or(&b""[..], |name| name.as_bytes());
     let mut out = Vec::new();
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_wanted_is_read() {
+    fn only_the_requested_fields_are_read() {
         let text = br#"{"a":{"x":["}\"",{}]},"finalizers":["a\"b"],"generation":12,"n":null,"uid":"u"}"#;
         let found = members(text, &["uid", "finalizers", "generation", "absent"]);
         let expected = r#"{"finalizers":["a\"b"],"generation":12,"uid":"u"}"#;
@@ -131,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_give_nothing_and_end() {
+    fn malformed_text_terminates_without_a_result() {
         for text in [&b""[..], b"{}", b"{", b"{\"", b"{\"a", b"{\"a\":", b"{\"a\":{", b"[1]", b"5"] {
             assert!(members(text, &["a"]).is_empty());
         }

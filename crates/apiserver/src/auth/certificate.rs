@@ -1,4 +1,4 @@
-//! Whom a certificate names.
+//! The users of client certificates.
 
 use super::UserInfo;
 use ring::digest::{SHA256, digest};
@@ -7,7 +7,7 @@ use x509_parser::asn1_rs::Tag;
 use x509_parser::oid_registry::{OID_X509_COMMON_NAME, OID_X509_ORGANIZATION_NAME};
 use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate, X509Name};
 
-/// What a client's certificate says.
+/// The identity in a client certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certified {
     /// The user.
@@ -16,9 +16,8 @@ pub struct Certified {
     pub end: i64,
 }
 
-/// The user that a client's certificate, in DER form, names: the common name is the user, the organisations are the
-/// groups, and the certificate's fingerprint tells which of the user's credentials it was; a certificate without a
-/// common name is nobody. That it is good is for the TLS layer to have seen.
+/// Returns the user of a DER client certificate, which the TLS layer must have verified. The common name is the user,
+/// the organizations are the groups, and the fingerprint is the credential ID. Without a common name there is no user.
 pub fn user_of_certificate(der: &[u8]) -> Option<Certified> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let Subject { common_name, organizations } = Subject::of(certificate.subject())?;
@@ -30,7 +29,7 @@ pub fn user_of_certificate(der: &[u8]) -> Option<Certified> {
     Some(Certified { user, end: certificate.validity().not_after.timestamp() })
 }
 
-/// What tells a certificate from others of the same user.
+/// Returns the credential ID of a certificate.
 fn credential(der: &[u8]) -> String {
     let mut out = "X509SHA256=".to_owned();
     for byte in digest(&SHA256, der).as_ref() {
@@ -40,18 +39,19 @@ fn credential(der: &[u8]) -> String {
     out
 }
 
-/// Whom a subject names. What approves and signs requests has to read it as what authenticates does, or else somebody
-/// would become another one than was approved.
+/// The identity in a subject. Approvers and signers must parse it as authentication does, or a certificate could
+/// authenticate another user than the approved one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
-    /// The common name; of several the last one. Empty if there is none.
+    /// The last common name, or an empty string.
     pub common_name: String,
     /// The organisations, in order.
     pub organizations: Vec<String>,
 }
 
 impl Subject {
-    /// Reads a subject as Go does; nothing if any part of it cannot be read, for it might be one that counts elsewhere.
+    /// Parses a subject as Go does. Returns `None` if any part is unreadable, because another parser might use that
+    /// part.
     pub fn of(name: &X509Name<'_>) -> Option<Self> {
         let (mut common_name, mut organizations) = (String::new(), Vec::new());
         for attribute in name.iter_attributes() {
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_is_told_by_its_fingerprint() {
+    fn the_credential_id_is_the_fingerprint() {
         let expected = "X509SHA256=ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
         assert_eq!(credential(b"abc"), expected);
     }

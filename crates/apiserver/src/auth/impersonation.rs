@@ -1,4 +1,4 @@
-//! Acting as somebody else: the `Impersonate-…` headers.
+//! Impersonation with the `Impersonate-…` headers.
 
 use super::authorize::{Attributes, Authorizer, Decision};
 use super::{ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, UserInfo};
@@ -29,8 +29,8 @@ struct Impersonated {
     name: String,
 }
 
-/// The user that a request acts as: the one who sends it, unless its headers name another and the sender may be that
-/// one. `uri` is the request's target, for messages.
+/// Returns the effective user: the sender, or the user in the headers if the sender may impersonate them. `uri` is the
+/// request's target, for messages.
 pub async fn user(
     authorizer: &dyn Authorizer,
     sender: UserInfo,
@@ -54,7 +54,7 @@ fn text(value: &HeaderValue) -> Option<String> {
     Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
-/// What the headers ask for, in the order in which it is checked.
+/// Returns the identities in the headers, in the order in which they are authorized.
 fn requested_identities(headers: &HeaderMap) -> Vec<Impersonated> {
     let mut out = Vec::new();
     let identity = |kind, resource, name: String| Impersonated {
@@ -96,14 +96,14 @@ fn requested_identities(headers: &HeaderMap) -> Vec<Impersonated> {
     out
 }
 
-/// The namespace and name in a service account's user name.
+/// Returns the namespace and name in a ServiceAccount's user name.
 fn account(user: &str) -> Option<(&str, &str)> {
     let (namespace, name) = user.strip_prefix(SERVICE_ACCOUNT)?.split_once(':')?;
     let valid = object::names::dns1123_label(namespace).is_empty() && object::names::dns1123_subdomain(name).is_empty();
     valid.then_some((namespace, name))
 }
 
-/// Upstream answers with an internal error, as plain text.
+/// Returns upstream's plain-text internal error for impersonation without a user.
 fn without_user(identities: &[Impersonated], uri: &str) -> Failure {
     let shown: Vec<String> = identities
         .iter()
@@ -139,7 +139,7 @@ async fn allow(authorizer: &dyn Authorizer, sender: &UserInfo, identity: &Impers
     }
 }
 
-/// The user that the wishes make.
+/// Builds the user from the impersonated identities.
 fn become_user(identities: Vec<Impersonated>, groups_given: bool) -> UserInfo {
     let mut user = UserInfo::default();
     let mut extra: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn users_become_others_with_the_groups_that_go_with_them() {
+    fn impersonation_adds_the_implied_groups() {
         for (headers, name, groups) in [
             (vec![], "root", vec![]),
             (vec![("Impersonate-User", "a")], "a", vec![AUTHENTICATED]),
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn who_may_not_is_told_what() {
+    fn a_denial_names_the_missing_permission() {
         let headers = [("Impersonate-User", "a"), ("Impersonate-Extra-x%2fy", "v")];
         let Err(Failure::Status(status)) = act(&AlwaysDeny, &headers) else { panic!() };
         assert_eq!(

@@ -1,13 +1,12 @@
-//! Whether what a signer puts into the status of a request for a certificate is a chain of certificates in PEM form, with
-//! the words of upstream's check.
+//! Validates the PEM certificate chain in the status of a CertificateSigningRequest, with upstream's messages.
 
 use kinds::pem;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// What the block of a certificate is called.
+/// The PEM label of a certificate.
 const LABEL: &str = "CERTIFICATE";
 
-/// Checks that a text in PEM form has certificates and nothing else; no text at all is in order.
+/// Checks that PEM data contains only certificates. Empty data is valid.
 pub(crate) fn check_certificates(text: &[u8]) -> Result<(), String> {
     if text.is_empty() {
         return Ok(());

@@ -45,12 +45,12 @@ pub struct UserInfo {
     pub uid: String,
     /// The groups, `system:authenticated` included.
     pub groups: Vec<String>,
-    /// What else the authenticator knows, for example a credential's id.
+    /// Additional attributes from the authenticator, such as a credential ID.
     pub extra: BTreeMap<String, Vec<String>>,
 }
 
 impl UserInfo {
-    /// Somebody without credentials.
+    /// Returns the user of a request without credentials.
     pub fn anonymous() -> Self {
         UserInfo { name: ANONYMOUS.to_owned(), groups: vec![UNAUTHENTICATED.to_owned()], ..UserInfo::default() }
     }
@@ -100,12 +100,12 @@ pub struct Tokens {
 pub struct Found {
     /// The user.
     pub user: UserInfo,
-    /// The audiences, of those asked for, that the token is good for.
+    /// The requested audiences for which the token is valid.
     pub audiences: Vec<String>,
 }
 
 impl Tokens {
-    /// The user of a token, or why there is none. `audiences` are those that somebody asks about; none for the server's.
+    /// Returns the user of a token, or why it is invalid. Empty `audiences` mean the server's own.
     pub async fn authenticate(&self, token: &str, audiences: &[String]) -> Result<Found, String> {
         let wanted = if audiences.is_empty() { &self.audiences } else { audiences };
         if let Some(user) = self.fixed.find(token) {
@@ -125,7 +125,7 @@ impl Tokens {
             }
         }
         if let Some(oidc) = &self.oidc {
-            // Boxed: what talks to the issuer is large, and would be carried through every request.
+            // Boxed to keep the future of other requests small.
             match Box::pin(oidc.authenticate(token)).await {
                 Some(Ok(user)) => return Ok(Found { user, audiences: self.shared(wanted) }),
                 Some(Err(why)) => refusals.push(why),
@@ -135,13 +135,13 @@ impl Tokens {
         Err(object::field::aggregate(&refusals))
     }
 
-    /// The audiences, of those asked for, that are the server's own: tokens without audiences are good for these.
+    /// Returns the requested audiences that are the server's own. Tokens without audiences are valid for these.
     fn shared(&self, wanted: &[String]) -> Vec<String> {
         wanted.iter().filter(|a| self.audiences.contains(a)).cloned().collect()
     }
 }
 
-/// What upstream says of a token that nobody knows.
+/// Upstream's message for an unknown token.
 const INVALID: &str = "invalid bearer token";
 
 /// Finds the user behind a request.
@@ -149,15 +149,15 @@ const INVALID: &str = "invalid bearer token";
 pub struct Authenticator {
     /// The tokens that are accepted.
     pub tokens: Arc<Tokens>,
-    /// Whether requests without credentials are let in as `system:anonymous`.
+    /// Whether requests without credentials are accepted as `system:anonymous`.
     pub anonymous: bool,
 }
 
 impl Authenticator {
-    /// The user, or nothing when credentials are wrong (or missing, and anonymous requests are off).
+    /// Returns the user, or `None` if the credentials are invalid, or are missing while anonymous requests are
+    /// disabled.
     ///
-    /// `certified` is the user of the connection's certificate, if it has one that names a user. A certificate goes
-    /// before a token, as upstream's union does.
+    /// `certified` is the user of the connection's client certificate. As upstream, it takes precedence over a token.
     pub async fn authenticate(&self, certified: Option<&UserInfo>, headers: &http::HeaderMap) -> Option<UserInfo> {
         if let Some(user) = certified {
             return Some(user.clone());
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn tokens_name_users_and_wrong_ones_nobody() {
+    async fn only_valid_tokens_authenticate() {
         let tokens = StaticTokens::parse("secret,alice,u1,\"dev,ops\"\n", "tokens.csv").unwrap();
         let tokens = Tokens { fixed: tokens, ..Tokens::default() };
         let authenticator = Authenticator { tokens: Arc::new(tokens), anonymous: true };
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nobody_is_let_in_when_anonymous_requests_are_off() {
+    async fn credentials_are_required_without_anonymous_access() {
         assert_eq!(Authenticator::default().authenticate(None, &HeaderMap::new()).await, None);
     }
 }

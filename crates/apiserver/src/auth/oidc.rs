@@ -22,20 +22,20 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// For how many issuers of distributed claims the keys are cached.
 const MAX_ISSUERS: usize = 64;
 
-/// What tokens have to be, and how users are made of them.
+/// The requirements for tokens, and how their claims map to users.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OidcOptions {
-    /// Who the tokens are from: an https URL.
+    /// The issuer's HTTPS URL.
     pub issuer: String,
-    /// For whom they have to be.
+    /// The required audience.
     pub client_id: String,
     /// The claim that names the user; `sub` where it is empty.
     pub username_claim: String,
-    /// What goes before it: the issuer and `#` where it is empty and the claim is not `email`, nothing for `-`.
+    /// The prefix of user names. If it is empty and the claim is not `email`, it is the issuer and `#`. `-` means none.
     pub username_prefix: String,
-    /// The claim with the groups; none where it is empty.
+    /// The claim with the groups. Empty if there is none.
     pub groups_claim: String,
-    /// What goes before each.
+    /// The prefix of group names.
     pub groups_prefix: String,
     /// Claims that a token must have, with their values.
     pub required_claims: Vec<(String, String)>,
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn forged_and_foreign_tokens_are_refused() {
+    async fn forged_and_foreign_tokens_are_rejected() {
         let issuer = Issuer::new();
         let oidc = oidc(&issuer, OidcOptions::default()).await;
         let good = issuer.sign("ES256", &claims(""));

@@ -21,7 +21,7 @@ pub(crate) fn attributes<'a>(info: &'a RequestInfo, user: &'a UserInfo, verb: &'
     }
 }
 
-/// 403, as upstream words it.
+/// Returns upstream's 403 status.
 pub(crate) fn forbidden(attributes: &Attributes<'_>, reason: &str) -> Status {
     let why = authorize::denial(attributes, reason);
     let resource = Qualified { group: attributes.group, name: attributes.resource };

@@ -19,7 +19,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use store::Store;
 
-/// Who tokens of Secrets are from.
+/// The issuer of the legacy tokens in Secrets.
 const LEGACY_ISSUER: &str = "kubernetes/serviceaccount";
 /// How much clocks may differ, in seconds (upstream's).
 const LEEWAY: i64 = 60;
@@ -68,14 +68,14 @@ pub struct Bound {
     pub uid: String,
 }
 
-/// What a token says.
+/// The claims of a token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claims {
-    /// The namespace of the account.
+    /// The namespace of the ServiceAccount.
     pub namespace: String,
-    /// The account.
+    /// The ServiceAccount.
     pub account: Bound,
-    /// For whom the token is.
+    /// The audiences.
     pub audiences: Vec<String>,
     /// How long it is good, in seconds.
     pub seconds: i64,
@@ -151,7 +151,7 @@ impl ServiceAccounts {
         self.seal(&body)
     }
 
-    /// Signs the token of a Secret that holds the token of an account; it is good as long as both are there.
+    /// Signs the legacy token of a Secret. It is valid while the Secret and the ServiceAccount exist.
     pub fn sign_legacy(&self, namespace: &str, account: &Bound, secret: &str) -> Result<String, KeyError> {
         self.seal(&Value::Object(map! {
             "iss" => LEGACY_ISSUER,
@@ -168,9 +168,8 @@ impl ServiceAccounts {
         jose::encode(self.key.public.algorithm, &self.key.public.id, body, |message| self.key.sign(message))
     }
 
-    /// The user of a token and the audiences that it is for; nothing if the token is not of this issuer, an error if it
-    /// is and is not good (any more). `wanted` are the audiences that somebody asks about, `own` those of the server, for
-    /// which a token is that names none.
+    /// Returns the user and audiences of a token, an error if it is invalid, or `None` if it has another issuer.
+    /// `wanted` are the requested audiences. `own` are the server's, which apply to a token without any.
     pub async fn authenticate(
         &self,
         token: &str,
@@ -211,7 +210,7 @@ impl ServiceAccounts {
         Some(Ok(claims))
     }
 
-    /// Whether claims hold now: the time, the audience, and that all they are bound to is there.
+    /// Validates the lifetime and audience of claims, and that their bound objects exist.
     async fn validate_claims(&self, claims: &Value, wanted: &[String]) -> Result<(UserInfo, Vec<String>), String> {
         let own: Vec<&str> = match claims.get("aud") {
             Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect(),
@@ -248,7 +247,7 @@ impl ServiceAccounts {
             ("node", "nodes", "", "node"),
         ] {
             let Some(bound) = of(kind) else { continue };
-            // A pod's token says on which node the pod is; it does not end with that node.
+            // A pod's token names its node, but stays valid without it.
             if kind == "node" && of("pod").is_some() {
                 continue;
             }
@@ -285,7 +284,7 @@ impl ServiceAccounts {
         Ok((user, shared))
     }
 
-    /// Whether the token of a Secret holds: the Secret has it, and the account is there.
+    /// Validates a legacy token: the Secret must contain it, and the ServiceAccount must exist.
     async fn validate_legacy_claims(
         &self,
         claims: &Value,
@@ -327,7 +326,8 @@ impl ServiceAccounts {
         Ok((user, shared))
     }
 
-    /// The uid of an object that is there and has not been going away for longer than clocks may differ.
+    /// Returns the UID of an object, unless it is missing or has been terminating for longer than the clock skew
+    /// allowance.
     async fn find(&self, plural: &str, namespace: &str, name: &str) -> Option<String> {
         let place = if namespace.is_empty() { String::new() } else { format!("{namespace}/") };
         let entry = self.store.get(&format!("/registry/{plural}/{place}{name}"), None).await.ok()??;
@@ -363,7 +363,7 @@ impl ServiceAccounts {
     }
 }
 
-/// The audiences of a token that somebody asks about; an error if there are none.
+/// Returns the requested audiences that the token has, or an error if there are none.
 fn shared_audiences(own: &[&str], wanted: &[String]) -> Result<Vec<String>, String> {
     let shared: Vec<String> = own.iter().filter(|a| wanted.iter().any(|w| w == *a)).map(|a| (*a).to_owned()).collect();
     if shared.is_empty() {
@@ -446,7 +446,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn forged_tokens_are_refused() {
+    async fn forged_tokens_are_rejected() {
         let f = fixture().await;
         let token = f.accounts.sign(&claims()).unwrap();
         let parts: Vec<&str> = token.split('.').collect();
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn tokens_die_with_what_they_are_bound_to() {
+    async fn tokens_expire_with_their_bound_objects() {
         let f = fixture().await;
         let token = f.accounts.sign(&claims()).unwrap();
         put(&f.store, "pods/n/p", "u3").await;
@@ -530,7 +530,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn other_audiences_are_refused() {
+    async fn other_audiences_are_rejected() {
         let f = fixture().await;
         let token = f.accounts.sign(&claims()).unwrap();
         let why = "token audiences [\"a\" \"b\"] is invalid for the target audiences [\"x\"]";

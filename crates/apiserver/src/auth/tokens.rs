@@ -10,7 +10,7 @@ pub struct StaticTokens(ArcSwap<Users>);
 
 type Users = HashMap<[u8; 32], UserInfo>;
 
-/// What is wrong with a token file, and where.
+/// An error in a token file, with its location.
 #[derive(Debug, thiserror::Error)]
 #[error("{file}:{line}: {why}")]
 pub struct TokenFileError {
@@ -51,7 +51,7 @@ impl StaticTokens {
         Ok(StaticTokens(ArcSwap::from_pointee(users)))
     }
 
-    /// Takes the users of another file in place of these.
+    /// Replaces the tokens with those of another file.
     pub fn replace(&self, other: StaticTokens) {
         self.0.store(other.0.into_inner());
     }
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mistakes_are_told_with_file_and_line() {
+    fn errors_name_the_file_and_line() {
         for (text, error) in [
             ("a,b\n", "t:1: expected token,user,uid and optional groups, found 2 columns"),
             ("a,b,c\n,x,y", "t:2: the token is empty"),

@@ -6,7 +6,7 @@ use crate::rest::Request;
 use crate::rest::generic::create::{is_verdict_only, store_new};
 use crate::rest::generic::{decode, encode, write};
 
-/// Makes the object of the body.
+/// Creates the object in the body.
 pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Create)?;
     let mut object = decode::read_body(request, options.validation)?;

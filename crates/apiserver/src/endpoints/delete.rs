@@ -49,14 +49,14 @@ pub(crate) async fn delete(request: &mut Request<'_>) -> Outcome<Response> {
                 ..Details::default()
             };
             let mut status = Status { details: Some(details), ..Status::new(200, "", "") }.to_value();
-            // Upstream tells the code of failures only.
+            // Upstream reports a code only for failures.
             status.remove_at(&["code"]);
             Ok(encode::finish(request.form, 200, object::json::to_vec(&status)))
         }
     }
 }
 
-/// Deletes the objects of a collection, as far as they match; answers with them.
+/// Deletes the matching objects of a collection and returns them.
 pub(crate) async fn delete_collection(request: &mut Request<'_>) -> Outcome<Response> {
     let options = DeleteOptions::read(&request.parts.headers, &request.body, request.query)?;
     let list_options = ListOptions::read(request.query, false)?;
@@ -68,10 +68,10 @@ pub(crate) async fn delete_collection(request: &mut Request<'_>) -> Outcome<Resp
     list::respond_with(request, listed).await
 }
 
-/// Deletes objects, many side by side, so that they share commits; those that others deleted are passed over. After
-/// a failure no more are begun. Gives the first failure, and what admission warns of.
+/// Deletes objects concurrently, so that they share commits, and skips those that are already gone. No delete starts
+/// after a failure. Returns the first failure and the admission warnings.
 async fn remove_all(request: &Request<'_>, entries: &[Entry], options: &DeleteOptions) -> (Outcome<()>, Vec<String>) {
-    // Whom admission asks sees one object after the other, as on a real server.
+    // Admission sees one object at a time, as it does upstream.
     let asks = request.admission.concerns(&request.resource);
     let failed = AtomicBool::new(false);
     let keys: Vec<store::Key> = entries.iter().map(|entry| entry.key.clone()).collect();
@@ -83,7 +83,7 @@ async fn remove_all(request: &Request<'_>, entries: &[Entry], options: &DeleteOp
     });
     let mut deletes = pin!(stream::iter(deletes).buffered(if asks { 1 } else { DELETES }));
     let (mut outcome, mut warned) = (Ok(()), Vec::new());
-    // What is under way is finished even after a failure: a delete is more than its commit.
+    // Running deletes complete even after a failure, because their hooks follow the commit.
     while let Some((deleted, warnings)) = deletes.next().await {
         warned.extend(warnings);
         match deleted {

@@ -9,7 +9,7 @@ use crate::rest::generic::encode::{self, Versioned};
 use crate::rest::generic::read::read;
 use object::Status;
 
-/// Answers with the object that the path names.
+/// Returns the object that the path names.
 pub(crate) async fn get(request: &mut Request<'_>, _part: Part) -> Outcome<Response> {
     if request.query.flag("export") {
         return Err(Status::bad_request("the export parameter, deprecated since v1.14, is no longer supported").into());

@@ -26,7 +26,7 @@ pub(crate) struct ListResult {
     pub meta: ListMeta,
 }
 
-/// Answers with the objects of a collection.
+/// Returns the objects of a collection.
 pub(crate) async fn list(request: &mut Request<'_>) -> Outcome<Response> {
     let options = ListOptions::read(request.query, false)?;
     if request.form.shape == Shape::Metadata {
@@ -56,7 +56,7 @@ pub(crate) async fn collect(request: &Request<'_>, options: &ListOptions) -> Out
     if options.continues.is_empty() {
         let wanted = options.at()?;
         if wanted == At::Any {
-            // What is at hand is at hand as a whole.
+            // As from upstream's watch cache, a list at any version is not paginated.
             limit = 0;
         }
         newest = wanted == At::Latest;
@@ -76,7 +76,7 @@ pub(crate) async fn collect(request: &Request<'_>, options: &ListOptions) -> Out
 struct Start {
     at: Option<Revision>,
     after: Option<store::Key>,
-    /// Whether it has to have what other servers wrote last.
+    /// Whether the list must include the latest writes of other servers.
     newest: bool,
 }
 
@@ -107,9 +107,8 @@ async fn start(
     })
 }
 
-/// Reads until `limit` objects match (0: all). Gives them, the revision, and how many keys follow, if any do (with a
-/// selector, a lower bound).
-/// `continues` is the client's token.
+/// Reads until `limit` objects match (0: all). Returns them, the revision, and the number of remaining keys, if any.
+/// With a selector, that number is a lower bound. `continues` is the client's token.
 async fn pages(
     request: &Request<'_>,
     selection: &Selection,
@@ -126,7 +125,7 @@ async fn pages(
     };
     let Start { mut at, mut after, newest } = start;
     if newest {
-        // Waits until the replica has what other servers wrote.
+        // Waits until the replica has the writes of other servers.
         store.get(prefix, at).await.map_err(|e| read_failure(e, continues))?;
     }
     let page = store::ListOptions { after: after.clone(), limit, at };
@@ -145,7 +144,7 @@ async fn pages(
         let chunk = if limit == 0 || selection.is_all() { wanted } else { wanted.max(SCAN_CHUNK) };
         let chunk = store::ListOptions { after: after.clone(), limit: chunk, at };
         let mut page = store.replica().list(&range, &chunk).map_err(|e| read_failure(e, continues))?;
-        // Selectors look at what clients see.
+        // Selectors apply to the requested version.
         page.entries = request.registry.converted(&request.resource, page.entries).await?;
         let revision = page.revision;
         at = Some(revision);
@@ -198,7 +197,7 @@ async fn verified(
     Ok(found)
 }
 
-/// A failed read of a list; a page whose revision is gone can go on inconsistently.
+/// Translates a read error. A list whose revision was compacted gets a token to continue inconsistently.
 fn read_failure(error: ReadError, continues: &str) -> Failure {
     let (ReadError::Compacted { .. }, false) = (&error, continues.is_empty()) else {
         return registry::read_failure(error);

@@ -31,7 +31,7 @@ use http::request::Parts;
 use object::Status;
 use std::sync::Arc;
 
-/// Answers a request that names a resource. Gives the warnings too.
+/// Handles a resource request. Returns the response and its warnings.
 pub(crate) async fn handle(
     rest: &Rest,
     admission: &dyn Dispatcher,
@@ -86,12 +86,12 @@ pub(crate) async fn handle(
     (outcome, request.warnings)
 }
 
-/// The subresource that is asked for, if there is such a one.
+/// Returns the requested subresource if the resource has it, or else an empty string.
 fn known_subresource<'r>(request: &'r Request<'_>) -> &'r str {
     request.resource.subresource(&request.info.subresource).map_or("", |subresource| subresource.name.as_str())
 }
 
-/// A failure as an answer, in the encoding that the client asks for.
+/// Returns a failure as a response in the requested encoding.
 pub(crate) fn error_response(failure: Failure, parts: &Parts, query: &Query) -> Response {
     let Failure::Status(status) = failure else { return failure.into_response() };
     match negotiate(&parts.headers, query, Offer { custom: true, watch: false, protobuf: true }) {
@@ -119,7 +119,7 @@ fn find<'r>(rest: &'r Rest, catalogue: &Catalogue, info: &RequestInfo) -> Outcom
     let (named, hooks) = (info.names_object, rest.hooks(resource));
     if resource.is_custom() {
         let placed = !info.namespace.is_empty() || !resource.namespaced;
-        // Across namespaces there is only reading.
+        // Across namespaces, only lists and watches exist.
         let across = matches!(info.verb, Verb::List | Verb::Watch) && !named;
         if (resource.namespaced && !placed && !across) || (!resource.namespaced && !info.namespace.is_empty()) {
             return Err(Failure::page_not_found());
@@ -130,19 +130,19 @@ fn find<'r>(rest: &'r Rest, catalogue: &Catalogue, info: &RequestInfo) -> Outcom
     Ok((resource.clone(), hooks))
 }
 
-/// Built-in kinds have routes: a path that is none is 404, a method that a path does not take is 405.
+/// Checks the route of a built-in kind: 404 for an unknown path, and 405 for an unsupported method.
 fn check_builtin(resource: &Resource, hooks: &dyn Hooks, info: &RequestInfo, named: bool) -> Outcome<()> {
     let in_namespace = !info.namespace.is_empty() && !hooks.is_own_namespace();
     let across = resource.namespaced && !in_namespace;
     if !resource.namespaced && in_namespace || across && (!info.name.is_empty() && named) {
         return Err(Failure::no_such_resource());
     }
-    // What follows `proxy` is for who is behind it.
+    // The path after `proxy` belongs to the proxied server.
     if !info.rest.is_empty() && info.subresource != "proxy" {
         return Err(Failure::no_such_resource());
     }
     let verbs: &[&str] = match info.subresource.as_str() {
-        // What is only created has no objects that could be named.
+        // A create-only resource has no named objects.
         "" if resource.verbs == ["create"] && !info.name.is_empty() => return Err(Failure::no_such_resource()),
         "" => resource.verbs,
         name => match resource.subresource(name) {
@@ -167,8 +167,8 @@ fn check_builtin(resource: &Resource, hooks: &dyn Hooks, info: &RequestInfo, nam
     if allowed { Ok(()) } else { Err(Failure::no_such_method()) }
 }
 
-/// Has the request answered by what its path and verb ask for. The answers are boxed, each by itself: the largest would
-/// otherwise be carried, and copied, through all that goes on around every request.
+/// Runs the handler for the path and the verb. Each handler is boxed, because the future of every request would
+/// otherwise be as large as the largest one.
 async fn dispatch(request: &mut Request<'_>) -> Outcome<Response> {
     if let Some(handler) = request.hooks.handler(request) {
         return handler(request).await;
@@ -201,7 +201,7 @@ fn part(request: &Request<'_>) -> Outcome<Part> {
     if info.subresource.is_empty() {
         return Ok(Part::Main);
     }
-    // Upstream answers for the object when a custom resource has no such subresource.
+    // Upstream reports the object as not found when a custom resource has no such subresource.
     let Some(subresource) = resource.subresource(&info.subresource).filter(|_| info.rest.is_empty()) else {
         return Err(request.not_found());
     };

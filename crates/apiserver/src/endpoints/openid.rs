@@ -7,7 +7,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, header};
 use object::json;
 
-/// The answer, if the path is one of these pages.
+/// Returns the response if the path is one of these documents.
 pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let accounts = context.rest.tokens.accounts.as_ref()?;
     if parts.method != Method::GET {

@@ -23,7 +23,7 @@ pub(crate) enum Type {
     Apply,
 }
 
-/// The type of the patch that a request brings; 415 when the resource does not take it.
+/// Returns the patch type of a request, or 415 if the resource does not support it.
 pub(crate) fn patch_type(request: &Request<'_>, strategic: bool) -> Outcome<Type> {
     match body::media_type(&request.parts.headers).as_deref() {
         Some("application/json-patch+json") => Ok(Type::Json),
@@ -71,7 +71,7 @@ pub(crate) async fn patch(request: &mut Request<'_>, part: Part) -> Outcome<Resp
 /// The patched document, and how it is shown when it cannot be read.
 pub(crate) struct Patched {
     pub value: Value,
-    /// What errors quote: the document, or for a strategic patch the patch.
+    /// The text that errors quote, if it is the patch instead of the document.
     pub display: Option<String>,
     /// Repeated keys of the patch.
     pub issues: Vec<String>,
@@ -190,7 +190,7 @@ fn issues(ty: Type, text: &[u8]) -> Vec<String> {
     out
 }
 
-/// A patch that does not fit the object. Upstream tells no more than that.
+/// Returns the error for a patch that does not apply. Upstream gives no details.
 pub(crate) fn unfit() -> Failure {
     let why = "the server rejected our request due to an error in our request";
     Status { details: Some(Default::default()), ..Status::new(422, "Invalid", why) }.into()
@@ -213,7 +213,7 @@ fn decode(request: &mut Request<'_>, patched: Patched, ty: Type, validation: Fie
         return Err(invalid_patch(quoted(&value), &error));
     }
     if !custom && request.part_kind() == request.resource.kind {
-        // A strategic merge is made in the kind's own structure: what it says of the kind counts for nothing.
+        // A strategic merge works on the kind's own type, so a `kind` in the patch is ignored.
         if display.is_some() {
             value.set_at(&["kind"], request.resource.kind.as_str().into());
             value.set_at(&["apiVersion"], request.resource.api_version().into());

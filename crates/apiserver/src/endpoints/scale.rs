@@ -1,4 +1,4 @@
-//! The subresource `scale`: a small object of its own that shows and sets an object's replicas.
+//! The `scale` subresource, which reads and sets the replicas of an object.
 
 use super::patch::{self, Type};
 use crate::api::request::options::{self, WriteOptions};
@@ -17,10 +17,10 @@ use parking_lot::Mutex;
 
 const DEFINITION: &str = "io.k8s.api.autoscaling.v1.Scale";
 
-/// What stands for the replicas of a custom object that has none, until somebody says how many it is to have.
+/// The placeholder for the replicas of a custom resource that has none yet.
 const NO_REPLICAS: i64 = i32::MIN as i64;
 
-/// Answers a request for the scale of an object.
+/// Handles a request for the `scale` subresource.
 pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let Some(paths) = request.resource.strategy.scale() else { return Err(request.not_found()) };
     match request.info.verb {
@@ -83,7 +83,7 @@ fn scale(object: &Value, paths: &ScalePaths) -> Value {
     })
 }
 
-/// A scale as a table of one row.
+/// Returns a Scale as a table with one row.
 fn as_table(request: &Request<'_>, scale: Value) -> Outcome<Value> {
     let own = request.resource.strategy.columns();
     let described = |name: &str| own.iter().find(|column| column.name == name).map(|c| c.description.clone());
@@ -143,7 +143,7 @@ fn replicas(scale: &Value) -> i64 {
     scale.at(&["spec", "replicas"]).and_then(Value::as_int).unwrap_or(0)
 }
 
-/// Reads a scale; the error is Go's.
+/// Decodes a Scale. The error is Go's message.
 fn decode(value: Value) -> Result<Value, String> {
     let Some(definition) = kinds::definitions().get(DEFINITION) else { return Ok(value) };
     kinds::decode(definition, value).map(|d| d.object)
@@ -181,7 +181,7 @@ async fn patch(request: &mut Request<'_>, paths: ScalePaths) -> Outcome<Response
         let patched = patch::patched(request, ty, &text, live.clone(), options.validation)?;
         let mut value = patched.value;
         let display = patched.display.clone().unwrap_or_else(|| json::to_string(&value));
-        // A strategic patch is read by rules of its own.
+        // The result of a strategic merge patch is decoded by other rules.
         let conformed = match kinds::definitions().get(DEFINITION).filter(|_| patched.display.is_some()) {
             Some(definition) => kinds::conform(definition, &mut value).map(drop),
             None => Ok(()),
@@ -203,8 +203,8 @@ async fn apply(request: &mut Request<'_>, paths: ScalePaths) -> Outcome<Response
     .await
 }
 
-/// Sets the replicas of the object to those of the scale that `make` gives.
-/// Where `change` does not work out who owns what, the scale has it.
+/// Sets the object's replicas to those of the Scale that `make` returns. Unless `change` computes ownership, it is
+/// taken from the Scale.
 async fn set<F>(request: &mut Request<'_>, paths: ScalePaths, change: Change<'_>, mut make: F) -> Outcome<Response>
 where
     F: FnMut(&mut Request<'_>, &Value) -> Outcome<Value>,
@@ -216,7 +216,7 @@ where
     let (code, versioned) = write::change(request, change, |request, live| {
         let Some(live) = live else { return Err(request.not_found()) };
         let sent = write::external(request, live);
-        // A scale can be set where there is none to be read.
+        // The replicas can be set even if the object has none yet.
         let mut scale = scale(&sent, &paths);
         if request.resource.is_custom() && replicas_at(&sent, &paths).is_none() {
             scale.set_at(&["spec", "replicas"], Value::Int(NO_REPLICAS));
@@ -257,7 +257,7 @@ where
     respond_with(request, code, &versioned, &paths).await
 }
 
-/// 409 for a scale of another object than the one that is there.
+/// Returns 409 for a Scale whose UID differs from the stored object's.
 fn another_uid(request: &Request<'_>, uid: &str, live: &str) -> Status {
     let resource = format!("{}/scale", request.resource.plural);
     let why = format!("Precondition failed: UID in precondition: {uid}, UID in object meta: {live}");

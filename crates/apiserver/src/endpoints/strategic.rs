@@ -1,4 +1,4 @@
-//! What built-in types say about strategic merge patches, from their published definitions.
+//! The strategic merge patch metadata of built-in types, from their published schemas.
 
 use kinds::definitions::{self, Definition, Type};
 use patch::strategic::{Error, Member, Schema, Shape};

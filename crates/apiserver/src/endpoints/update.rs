@@ -7,7 +7,7 @@ use crate::rest::Request;
 use crate::rest::generic::write::{self, Change};
 use crate::rest::generic::{decode, encode};
 
-/// Puts the object of the body in the place of the one that the path names.
+/// Replaces the object that the path names with the one in the body.
 pub(crate) async fn update(request: &mut Request<'_>, part: Part) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Update)?;
     let mut object = decode::read_body(request, options.validation)?;

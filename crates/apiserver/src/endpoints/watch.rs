@@ -32,9 +32,9 @@ const LONGEST: u64 = 10 * 366 * 24 * 60 * 60;
 const SHORTEST: Duration = Duration::from_secs(1800);
 /// How often a watch that wants bookmarks gets one.
 const BOOKMARK: Duration = Duration::from_secs(60);
-/// How long before its end a watch gets its last bookmark.
+/// How long before its timeout a watch gets its last bookmark.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
-/// How long a watch goes on when its definition is another, or gone.
+/// How long a watch continues after its CRD has changed or was deleted.
 const LAST_EVENTS: Duration = Duration::from_millis(50);
 /// The size of the pieces in which the state at the start is sent, in bytes.
 const PIECE: usize = 64 * 1024;
@@ -57,7 +57,7 @@ impl Type {
     }
 }
 
-/// Answers with the changes of the collection that the path names.
+/// Streams the changes of the collection that the path names.
 pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
     let options = ListOptions::read(request.query, true)?;
     let resource = request.resource.clone();
@@ -144,11 +144,11 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
     Ok(response)
 }
 
-/// Ready when the resource's definition is another, or gone; never for a built-in kind.
+/// Returns a signal that fires when the resource's CRD changes or is deleted. It never fires for a built-in kind.
 fn outdated(registry: &Registry, resource: &Resource) -> Signal {
     let Some(definition) = &resource.definition else { return Box::pin(std::future::pending()) };
     let signal = registry.crd_changes.subscribe(&definition.name);
-    // One that ended before it was asked for.
+    // The CRD may have changed before the subscription.
     let catalogue = registry.catalogue();
     let now = catalogue.resource(&resource.group, &resource.version, &resource.plural);
     let now = now.and_then(|resource| resource.definition.as_ref());
@@ -181,7 +181,7 @@ struct Watching {
     form: Form,
     include: Include,
     selection: Selection,
-    /// The key that is watched, or what the watched keys begin with.
+    /// The watched key or key prefix.
     place: Key,
     /// The state at the start that is still to be sent, the last object first.
     initial: Vec<Entry>,
@@ -197,11 +197,11 @@ struct Watching {
     stop: Signal,
     outdated: Signal,
     columns_sent: bool,
-    /// What is sent before the end.
+    /// The final frame.
     last: Option<Bytes>,
 }
 
-/// What happened while a watch waited.
+/// The event that woke a watch.
 enum EventData {
     Deletion,
     Bookmark,
@@ -210,7 +210,7 @@ enum EventData {
 }
 
 impl Watching {
-    /// The next piece; nothing at the end.
+    /// Returns the next chunk, or `None` at the end.
     async fn next(&mut self) -> Option<Bytes> {
         while !self.initial.is_empty() {
             let piece = self.state_piece().await;
@@ -247,7 +247,7 @@ impl Watching {
                     return Some(self.bookmark_frame(revision));
                 }
                 EventData::Outdated => {
-                    // What happened before is told still.
+                    // Earlier events are still delivered.
                     self.outdated = Box::pin(std::future::pending());
                     self.end.as_mut().reset(Instant::now() + LAST_EVENTS);
                 }
@@ -316,7 +316,7 @@ impl Watching {
         };
         let old = match &event.previous {
             Some(value) if event.value.is_none() || !self.selection.is_all() => {
-                // The state before has another place among what was converted.
+                // The previous state has its own key in the conversion cache.
                 let place = format!("{}\0", event.key);
                 converted(&self.registry, &self.resource, &place, event.revision, value.clone())
                     .await
@@ -344,15 +344,15 @@ impl Watching {
         Some(self.registry.frames.get(key, || self.current_frame(ty, &versioned)))
     }
 
-    /// What names the frame of an event, and of one type where `ty` says which.
+    /// Returns the cache key of an event's frame, for the type `ty` if it is given.
     fn frame_key(&self, event: &Event, ty: u8) -> FrameKey {
         let form = ty | (self.form.shape as u8) << 2 | u8::from(self.form.version != "v1") << 5;
         let form = form | u8::from(self.form.encoding == Encoding::Protobuf) << 6;
         FrameKey { revision: event.revision, serial: self.resource.serial, form }
     }
 
-    /// Several events in one piece, made once for all watchers that get the same ones. Nothing where events are not
-    /// served as they are stored, or not to everybody.
+    /// Encodes several events as one chunk that all watchers of the same events share. Returns `None` if the events
+    /// need conversion or filtering.
     fn shared_batch(&self, batch: &Batch) -> Option<Bytes> {
         let [first, .., last] = &*batch.events else { return None };
         let converts = self.resource.definition.as_ref().is_some_and(|d| d.converts);
@@ -399,7 +399,7 @@ impl Watching {
         out.extend_from_slice(b"}\n");
     }
 
-    /// The frame of an object; nothing if it cannot be shown.
+    /// Returns the frame of an object, or `None` if it cannot be encoded.
     async fn frame(&mut self, ty: Type, versioned: &Versioned) -> Option<Vec<u8>> {
         if self.form.shape != Shape::Table && registry::is_current(&self.resource, &versioned.stored) {
             return Some(self.current_frame(ty, versioned));
@@ -440,7 +440,7 @@ impl Watching {
     }
 }
 
-/// A stored object in the resource's version; nothing if it cannot be converted.
+/// Returns a stored object in the resource's version, or `None` if the conversion fails.
 async fn converted(
     registry: &Registry,
     resource: &Arc<Resource>,
@@ -473,7 +473,7 @@ fn unencodable_frame() -> Vec<u8> {
     kinds::protobuf::write_event("ERROR", &status.to_value()).unwrap_or_default()
 }
 
-/// The event that ends a watch which cannot go on.
+/// Returns the error event that ends a watch.
 fn error_frame(encoding: Encoding, error: &WatchError, at: Revision) -> Bytes {
     let status = match error {
         WatchError::Compacted { requested, oldest } => {

@@ -1,9 +1,8 @@
-//! How many requests are handled at the same time, and who comes next when there are too many.
+//! Flow control: limits on concurrent requests, with fair queuing.
 //!
-//! Upstream's two limits hold: one for requests that only read, one for those that change something. A request that finds its
-//! side full waits for its turn. Waiting users take turns, whatever one of them sends, so that nobody starves another; that is
-//! API Priority and Fairness with one level and a queue a user. The objects of `flowcontrol.apiserver.k8s.io` are data that
-//! nothing follows.
+//! As upstream, read-only and mutating requests have separate limits. A request over the limit waits in its user's
+//! queue, and the queues are served in turn, so that no user starves another. This is API Priority and Fairness with
+//! one queue per user. The objects of `flowcontrol.apiserver.k8s.io` are stored but have no effect.
 
 use crate::api::metrics::{Histograms, NONE};
 use crate::api::request::{MUTATING, READING, RequestInfo, Verb};
@@ -37,14 +36,14 @@ impl Default for Limits {
     }
 }
 
-/// Who is let in.
+/// The two priority levels.
 pub(crate) struct FlowControl {
     reading: Option<Arc<PriorityLevel>>,
     mutating: Option<Arc<PriorityLevel>>,
     waits: Histograms,
 }
 
-/// What a side has come to.
+/// The counters of a priority level.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LevelStats {
     /// How many requests it handles at the same time.
@@ -53,11 +52,11 @@ pub(crate) struct LevelStats {
     pub executing: usize,
     /// How many wait.
     pub waiting: usize,
-    /// How many were let in so far.
+    /// The total number of dispatched requests.
     pub dispatched: u64,
-    /// How many were turned away because too many waited.
+    /// The number of requests rejected because a queue was full.
     pub queue_full: u64,
-    /// How many were turned away because they waited for too long.
+    /// The number of requests rejected because they waited too long.
     pub timed_out: u64,
 }
 
@@ -71,12 +70,12 @@ impl FlowControl {
             &["execute", "flow_schema", "priority_level"],
             &WAITS,
         );
-        // Those that ought to be the only ones are there from the start.
+        // Create the series of dispatched requests in advance.
         [READING, MUTATING].into_iter().for_each(|name| drop(waits.one(&["true", USERS, name])));
         FlowControl { reading: level(limits.reading), mutating: level(limits.mutating), waits }
     }
 
-    /// Lets a request in, perhaps after a while; it is in as long as what it gets lives. Nothing where there are too many.
+    /// Waits for a seat, which the request holds until it is dropped. Returns `None` if the server is overloaded.
     pub async fn enter(&self, info: &RequestInfo, user: &UserInfo) -> Option<Seat> {
         let (name, level) = if info.is_mutating() { (MUTATING, &self.mutating) } else { (READING, &self.reading) };
         let Some(level) = level.as_ref().filter(|_| !is_exempt(info, user)) else { return Some(Seat(None)) };
@@ -96,7 +95,7 @@ impl FlowControl {
         .await
     }
 
-    /// What each kind of request has come to.
+    /// Returns the counters of each priority level.
     pub fn stats(&self) -> [(&'static str, LevelStats); 2] {
         let of = |level: &Option<Arc<PriorityLevel>>| level.as_ref().map(|level| level.stats()).unwrap_or_default();
         [(READING, of(&self.reading)), (MUTATING, of(&self.mutating))]
@@ -108,7 +107,7 @@ impl FlowControl {
     }
 }
 
-/// The only flow schema: all users take turns.
+/// The only flow schema, which queues per user.
 pub(crate) const USERS: &str = "users";
 /// Upper bounds in seconds of waiting (upstream's).
 const WAITS: [f64; 13] = [0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0];
@@ -133,17 +132,17 @@ struct State {
     dispatched: u64,
     queue_full: u64,
     timed_out: u64,
-    /// Those who wait, by user, the longest first.
+    /// The waiting requests of each user, oldest first.
     queues: HashMap<String, VecDeque<oneshot::Sender<Seat>>>,
-    /// Who has requests that wait, in the order of turns.
+    /// The users with waiting requests, in the order in which they are served.
     rotation: VecDeque<String>,
 }
 
-/// What a request is told that wants to come in.
+/// The result of enqueuing a request.
 enum Enqueued {
     /// It is in.
     Dispatched(Seat),
-    /// It gets a seat when it is its turn.
+    /// The request is queued, and receives a seat later.
     Queued(oneshot::Receiver<Seat>),
     /// There are too many.
     Full,
@@ -167,7 +166,8 @@ impl PriorityLevel {
         waiter.map_or(Enqueued::Full, Enqueued::Queued)
     }
 
-    /// Waits for a turn. Who gives up drops the receiver; a seat that is on its way then goes to the next one.
+    /// Waits for a seat. A request that gives up drops the receiver, and a seat that was already sent passes to the
+    /// next one.
     async fn wait(&self, waiter: oneshot::Receiver<Seat>, patience: Duration) -> Option<Seat> {
         let seat = tokio::time::timeout(patience, waiter).await.ok().and_then(Result::ok);
         let mut state = self.state.lock();
@@ -197,7 +197,7 @@ impl PriorityLevel {
 }
 
 impl State {
-    /// Puts a request behind the others of its user; nothing where those are too many.
+    /// Appends a request to its user's queue. Returns `None` if that is full.
     fn wait(&mut self, user: &str) -> Option<oneshot::Receiver<Seat>> {
         let queue = self.queues.entry(user.to_owned()).or_default();
         // Those that gave up wait no more.
@@ -216,7 +216,7 @@ impl State {
         Some(receiver)
     }
 
-    /// The request whose turn it is.
+    /// Removes the next request to dispatch.
     fn next(&mut self) -> Option<oneshot::Sender<Seat>> {
         let user = self.rotation.pop_front()?;
         let queue = self.queues.get_mut(&user)?;
@@ -255,7 +255,7 @@ mod tests {
         }
     }
 
-    /// Comes in and says so.
+    /// Enqueues a request and reports when it is dispatched.
     fn come(
         turnstile: &Arc<PriorityLevel>,
         user: &'static str,
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn users_take_turns_whatever_one_of_them_sends() {
+    async fn users_are_queued_fairly() {
         let (turnstile, order) = (turnstile(1), Arc::default());
         let first = enter(&turnstile, "first", MAX_WAIT).await;
         let mut all = Vec::new();
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_gives_up_takes_no_place() {
+    async fn a_cancelled_request_holds_no_seat() {
         let turnstile = turnstile(1);
         let seat = enter(&turnstile, "a", MAX_WAIT).await;
         assert!(enter(&turnstile, "b", Duration::from_millis(1)).await.is_none());
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lasts_and_who_may_do_everything_is_exempt() {
+    fn long_running_requests_and_masters_are_exempt() {
         let info = |method: &str, path: &str, query: &str| {
             let method = http::Method::from_bytes(method.as_bytes()).unwrap();
             RequestInfo::new(&method, path, &crate::api::request::Query::parse(Some(query)))

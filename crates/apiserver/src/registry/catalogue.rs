@@ -1,7 +1,7 @@
-//! The resources that are served: built-in kinds and those of CustomResourceDefinitions.
+//! The served resources: built-in kinds and those of CustomResourceDefinitions.
 //!
-//! A [`Catalogue`] never changes; the server holds the present one and puts another in its place when definitions
-//! change. A request keeps the one it started with.
+//! A [`Catalogue`] is immutable. The registry replaces it when a CRD changes, and a request keeps the one that it
+//! started with.
 
 pub use crate::registry::definition::Definition;
 
@@ -28,7 +28,7 @@ pub struct Catalogue {
 pub struct Group {
     /// The name; empty for the core group.
     pub name: String,
-    /// Whether definitions make it, not the program.
+    /// Whether the group comes from CRDs.
     pub custom: bool,
     /// The versions; the preferred one first.
     pub versions: Vec<Version>,
@@ -39,7 +39,7 @@ pub struct Group {
 pub struct Version {
     /// The name.
     pub name: String,
-    /// The resources in the order in which discovery tells them.
+    /// The resources, in discovery order.
     pub resources: Vec<Arc<Resource>>,
     /// The places of the resources in the order of their plurals.
     by_plural: Vec<u32>,
@@ -47,7 +47,7 @@ pub struct Version {
 
 /// A resource in one version.
 pub struct Resource {
-    /// A number of its own; a changed definition makes resources with new ones.
+    /// A unique number. The resources of a changed CRD get new ones.
     pub serial: u64,
     /// The group; empty for the core group.
     pub group: String,
@@ -55,7 +55,7 @@ pub struct Resource {
     pub version: String,
     /// The name in paths.
     pub plural: String,
-    /// The name of one.
+    /// The singular name.
     pub singular: String,
     /// The kind of its objects.
     pub kind: String,
@@ -67,24 +67,24 @@ pub struct Resource {
     pub short_names: Vec<String>,
     /// Categories for the command line.
     pub categories: Vec<String>,
-    /// What can be done with it, in the order in which discovery tells it.
+    /// The supported verbs, in discovery order.
     pub verbs: &'static [&'static str],
-    /// Its subresources, in the order in which discovery tells them.
+    /// The subresources, in discovery order.
     pub subresources: Vec<Subresource>,
-    /// What a client of this version is warned of; empty when there is nothing.
+    /// The deprecation warning for this version, or an empty string.
     pub deprecation: String,
     /// Where and in which version objects are stored.
     pub storage: Arc<Storage>,
-    /// What is particular to the kind.
+    /// The rules of the kind.
     pub strategy: Arc<dyn Strategy>,
-    /// The definition that makes it; none for a built-in kind.
+    /// The CRD. `None` for a built-in kind.
     pub definition: Option<Arc<Definition>>,
 }
 
-/// What is stored how.
+/// The storage location and version of a resource.
 #[derive(Debug)]
 pub struct Storage {
-    /// What all keys of the resource start with: `/registry/GROUP/PLURAL/`.
+    /// The key prefix, such as `/registry/GROUP/PLURAL/`.
     pub prefix: String,
     /// The version that is written.
     pub version: String,
@@ -97,13 +97,13 @@ pub struct Storage {
 pub struct Subresource {
     /// The name, for example `status`.
     pub name: String,
-    /// The group of the kind that goes in and out.
+    /// The group of the request and response bodies.
     pub group: String,
     /// Its version.
     pub version: String,
-    /// The kind that goes in and out.
+    /// The kind of the request and response bodies.
     pub kind: String,
-    /// What can be done with it.
+    /// The supported verbs.
     pub verbs: &'static [&'static str],
 }
 
@@ -129,7 +129,7 @@ impl Resource {
         object::status::Qualified { group: &self.storage.group, name: &self.kind }
     }
 
-    /// Whether definitions make it, not the program.
+    /// Returns whether the resource comes from a CRD.
     pub fn is_custom(&self) -> bool {
         self.definition.is_some()
     }
@@ -181,7 +181,7 @@ impl Catalogue {
         self.generation
     }
 
-    /// The documents made of this catalogue.
+    /// Returns the cached discovery documents of this catalogue.
     pub(crate) fn pages(&self) -> &Pages {
         &self.pages
     }
@@ -217,7 +217,7 @@ impl Catalogue {
         self.groups.get(group)?.version(version)?.resources.iter().find(|r| r.kind == kind)
     }
 
-    /// The next catalogue: with `group` in the place of the one of its name, or without it when it has no versions.
+    /// Returns a copy with `group` replaced, or removed if it has no versions.
     pub fn with_group(&self, group: Group) -> Self {
         let mut groups = self.groups.clone();
         if group.versions.is_empty() {
@@ -229,8 +229,7 @@ impl Catalogue {
     }
 }
 
-/// Orders versions as clients prefer them: `v2` before `v1` before `v1beta1` before `v1alpha1`, before all others by
-/// name. Gives a key to sort by.
+/// Returns a sort key in the order that clients prefer: `v2`, `v1`, `v1beta1`, `v1alpha1`, then all others by name.
 pub fn version_order(version: &str) -> impl Ord + use<> {
     let stable = parse_version(version);
     match stable {

@@ -1,15 +1,15 @@
-//! The token that a page of a list gives for the next one.
+//! The continue token of a paginated list.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use object::{Value, json, map};
 
-/// Where a list goes on.
+/// The position at which a list continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Continuation {
-    /// The revision of the first page; none goes on with the latest (an inconsistent list).
+    /// The revision of the first page. `None` continues at the latest one, which makes the list inconsistent.
     pub revision: Option<u64>,
-    /// The last key of the page before, without the prefix of the collection.
+    /// The last key of the previous page, without the collection's prefix.
     pub after: String,
 }
 
@@ -46,7 +46,7 @@ impl Continuation {
     }
 }
 
-/// Base64; the error is the first byte that is wrong, as Go counts.
+/// Decodes base64. The error is the offset of the first invalid byte, as Go counts it.
 fn decode(token: &str) -> Result<Vec<u8>, usize> {
     URL_SAFE_NO_PAD.decode(token).map_err(|e| match e {
         base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_tokens_are_told() {
+    fn invalid_tokens_are_reported() {
         let encode = |text: &str| URL_SAFE_NO_PAD.encode(text);
         for (token, text) in [
             ("!".to_owned(), "continue key is not valid: illegal base64 data at input byte 0"),

@@ -4,9 +4,9 @@ use object::Value;
 use std::future::Future;
 use std::pin::Pin;
 
-/// Converts objects between the versions of a definition.
+/// Converts objects between the versions of a CRD.
 pub trait Converter: Send + Sync + 'static {
-    /// Gives the object in the version `wanted` (`GROUP/VERSION`). The error is the text that the client is told.
+    /// Converts the object to the version `wanted` (`GROUP/VERSION`). The error is the message for the client.
     fn convert<'a>(
         &'a self,
         definition: &'a Value,
@@ -15,7 +15,7 @@ pub trait Converter: Send + Sync + 'static {
     ) -> Pin<Box<dyn Future<Output = Result<Value, String>> + Send + 'a>>;
 }
 
-/// Converts nothing.
+/// Fails every conversion.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoConverter;
 

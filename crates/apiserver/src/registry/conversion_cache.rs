@@ -1,16 +1,16 @@
-//! What conversion webhooks made of stored objects, for lists and watches: an object of a revision is converted once
-//! for each version, as in upstream's watch cache.
+//! A cache of webhook conversions for lists and watches. As in upstream's watch cache, each revision of an object is
+//! converted once per version.
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use store::Revision;
 
-/// How much is kept, in bytes.
+/// The size limit in bytes.
 const MAX: usize = 64 << 20;
 
-/// What the conversion depends on ([`crate::registry::catalogue::Definition::conversion`]), the revision, and the version with
-/// the key.
+/// The hash of the conversion's inputs ([`super::catalogue::Definition::conversion`]), the revision, and the version
+/// with the key.
 type Place = (u64, Revision, String);
 
 /// Converted objects in their stored form.
@@ -25,13 +25,13 @@ struct Held {
 }
 
 impl Conversions {
-    /// A conversion that was made before.
+    /// Returns a cached conversion.
     pub fn get(&self, place: &Place) -> Option<Bytes> {
         let held = self.0.lock();
         held.new.get(place).or_else(|| held.old.get(place)).cloned()
     }
 
-    /// Keeps a conversion. The older half goes when there are too many.
+    /// Caches a conversion. The older half is evicted when the cache is full.
     pub fn keep(&self, place: Place, value: Bytes) {
         let mut held = self.0.lock();
         held.size += value.len() + place.2.len();
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_older_half_goes_when_there_is_too_much() {
+    fn the_older_half_is_evicted_when_full() {
         let conversions = Conversions::default();
         let value = Bytes::from(vec![0; MAX / 4]);
         let place = |i: u64| (1, i, "k".to_owned());

@@ -1,7 +1,7 @@
-//! Conversion webhooks: objects of definitions whose `spec.conversion.strategy` is `Webhook` in another version.
+//! Conversion webhooks, for CRDs whose `spec.conversion.strategy` is `Webhook`.
 //!
-//! Each object is sent by itself, as upstream does: one that cannot be converted fails no other. What comes back may
-//! differ in everything but its identity; of its metadata only labels and annotations count.
+//! As upstream, each object is sent separately, so that one failure affects no other. The result must keep the object's
+//! identity, and only its labels and annotations may change in the metadata.
 
 use super::conversion::Converter;
 use crate::api::generated::uid;
@@ -17,7 +17,7 @@ use std::time::Duration;
 /// How long a conversion may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Converts by calling the webhooks that definitions name.
+/// Converts objects by calling the webhooks of their CRDs.
 pub struct WebhookConverter {
     client: Arc<WebhookClient>,
 }
@@ -67,7 +67,7 @@ impl Converter for WebhookConverter {
     }
 }
 
-/// The first version of reviews that both sides know.
+/// Returns the first ConversionReview version that both sides support.
 fn review_version(webhook: &Value) -> Result<&'static Review, String> {
     let versions = webhook.get("conversionReviewVersions").and_then(Value::as_array).unwrap_or_default();
     let known = versions.iter().find_map(|v| match v.as_str() {
@@ -97,7 +97,7 @@ fn request(review: &Review, uid: &str, object: &Value, wanted: &str) -> Value {
     })
 }
 
-/// The objects of an answer.
+/// Returns the converted objects of a response.
 fn objects<'a>(review: &Review, answer: &'a Value, uid: &str) -> Result<&'a [Value], String> {
     // Webhooks of the older version never had to care for kind and uid.
     let strict = review.version == "v1";
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn metadata_is_kept_but_for_labels_and_annotations() {
+    fn only_labels_and_annotations_may_change() {
         let object = value(r#"{"metadata":{"name":"a","labels":{"l":"1"},"annotations":{"x":"y"},"generation":2}}"#);
         let converted = value(r#"{"metadata":{"name":"a","annotations":{"b":"c"},"generation":9},"spec":1}"#);
         let restored = restore_metadata(object, converted).unwrap();
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_metadata_is_told() {
+    fn invalid_metadata_is_reported() {
         for (converted, expected) in [
             (r#"{}"#, "missing metadata in converted object"),
             (r#"{"metadata":5}"#, "invalid metadata of type int64 in converted object"),

@@ -1,29 +1,29 @@
-//! How long a definition serves as it is: watches of its objects end when it changes or goes, as upstream, whose clients then
-//! begin anew under what is served now.
+//! Signals for changes to CRDs. As upstream, watches of custom resources end when their CRD changes or is deleted, so
+//! that clients relist with the new schema.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use tokio::sync::watch;
 
-/// The definitions whose objects are watched.
+/// The signals of the CRDs whose resources are watched.
 #[derive(Debug, Default)]
 pub(crate) struct CrdChanges(Mutex<HashMap<String, watch::Sender<()>>>);
 
 impl CrdChanges {
-    /// Gives what ends with the definition as it is now.
+    /// Returns a signal that fires when the CRD changes or is deleted.
     pub fn subscribe(&self, definition: &str) -> CrdChanged {
         let mut signals = self.0.lock();
         let signal = signals.entry(definition.to_owned()).or_insert_with(|| watch::channel(()).0);
         CrdChanged(signal.subscribe())
     }
 
-    /// The definition is another now, or gone.
+    /// Fires the signals of a CRD that has changed or was deleted.
     pub fn notify(&self, definition: &str) {
         self.0.lock().remove(definition);
     }
 }
 
-/// The time in which a definition stays as it is.
+/// A signal that fires when a CRD changes or is deleted.
 #[derive(Debug)]
 pub(crate) struct CrdChanged(watch::Receiver<()>);
 
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_life_ends_for_all_who_asked_before() {
+    async fn a_change_notifies_all_earlier_subscribers() {
         let signals = CrdChanges::default();
         let (first, second) = (signals.subscribe("a"), signals.subscribe("a"));
         let mut other = tokio::spawn(signals.subscribe("b").fired());

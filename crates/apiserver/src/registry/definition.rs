@@ -1,27 +1,27 @@
-//! A definition as its resources know it. A server may have thousands of definitions of which few are in use: one is
-//! kept as the text that the store holds anyway, and read, or compiled, when somebody needs it.
+//! A CRD as its resources refer to it. A server may have thousands of CRDs and use few, so each is held as the store's
+//! own bytes, and is decoded or compiled on demand.
 
 use super::Stored;
 use object::{Map, Value, json};
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock, Weak};
 
-/// What a definition says that is not of one version only.
+/// The parts of a CRD that all of its versions share.
 #[derive(Debug)]
 pub struct Definition {
-    /// The definition's name: `PLURAL.GROUP`.
+    /// The CRD's name: `PLURAL.GROUP`.
     pub name: String,
-    /// The definition's uid.
+    /// The CRD's UID.
     pub uid: String,
     /// The generation: it grows with each change of the spec.
     pub generation: i64,
-    /// Whether the definition is going away, so that nothing may be created any more.
+    /// Whether the CRD is terminating, so that no custom resource may be created.
     pub terminating: bool,
     /// Whether a webhook converts between its versions.
     pub converts: bool,
     /// Names all that the outcome of a conversion depends on, the object apart; 0 where no webhook converts.
     pub conversion: u64,
-    /// The definition without its versions and managed fields.
+    /// The CRD without its versions and `managedFields`.
     pub about: Arc<Value>,
     stored: Stored,
     read: Mutex<Weak<Value>>,
@@ -29,7 +29,7 @@ pub struct Definition {
 }
 
 impl Definition {
-    /// A definition that was read from its stored form.
+    /// Builds the summary of a stored CRD.
     pub(crate) fn new(definition: &Value, about: Arc<Value>, stored: Stored) -> Self {
         let converts = definition.str_at(&["spec", "conversion", "strategy"]) == Some("Webhook");
         Definition {
@@ -46,7 +46,7 @@ impl Definition {
         }
     }
 
-    /// The whole definition. Those who ask at the same time share it; it is not kept.
+    /// Decodes the whole CRD. Concurrent callers share the result, which is not retained.
     pub fn object(&self) -> Arc<Value> {
         let mut read = self.read.lock();
         if let Some(object) = read.upgrade() {
@@ -63,18 +63,18 @@ impl Definition {
             let object = self.object();
             let versions = object.at(&["spec", "versions"]).and_then(Value::as_array).unwrap_or_default();
             let names = versions.iter().filter_map(|v| v.str_at(&["name"]));
-            // A stored definition was checked: nothing is left out.
+            // A stored CRD was validated, so every version compiles.
             names.filter_map(|name| schema::Version::new(&object, name).ok().flatten()).map(Arc::new).collect()
         })
     }
 }
 
-/// The generation of a definition.
+/// Returns the generation of a CRD.
 pub(crate) fn generation(definition: &Value) -> i64 {
     definition.at(&["metadata", "generation"]).and_then(Value::as_int).unwrap_or(0)
 }
 
-/// A definition without what makes it large: its versions and managed fields.
+/// Returns a CRD without its large parts: the versions and `managedFields`.
 pub(crate) fn about(definition: &Value) -> Value {
     let members = |value: Option<&Value>, without: &str| -> Map {
         let members = value.and_then(Value::as_object).into_iter().flat_map(Map::iter);
@@ -87,7 +87,7 @@ pub(crate) fn about(definition: &Value) -> Value {
     Value::Object(out)
 }
 
-/// A number for a definition's webhook and the schemas of its versions.
+/// Hashes a CRD's conversion webhook and the schemas of its versions.
 fn conversion(definition: &Value) -> u64 {
     let mut text = definition.meta_str("uid").to_owned();
     let versions = definition.at(&["spec", "versions"]).and_then(Value::as_array).unwrap_or_default();
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_definition_is_read_again_only_when_nobody_has_it() {
+    fn a_crd_is_decoded_again_only_after_its_last_use() {
         let value = json::parse(
             br#"{"metadata":{"name":"as.x.io","managedFields":[1]},"spec":{"group":"x.io","versions":[{"name":"v1"}]}}"#,
         )

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use std::sync::OnceLock;
 
-/// The aggregated documents of one catalogue, made when first asked for.
+/// The aggregated discovery documents of one catalogue, built on first use.
 #[derive(Clone, Debug, Default)]
 pub struct Pages {
     pub(crate) core: OnceLock<Page>,

@@ -1,38 +1,38 @@
-//! Watch events as they go over the wire, shared by the watchers that get the same one.
+//! Encoded watch events, shared by the watchers that receive them.
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::hash::{BuildHasher, Hash, RandomState};
 use store::Key;
 
-/// The largest that is kept, in bytes: together with the number of slots it bounds the memory.
+/// The maximum size of a cached frame in bytes. With the number of slots, it bounds the memory.
 const LARGEST: usize = 64 * 1024;
 
-/// What tells one frame from another.
+/// The identity of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FrameKey {
     /// The event's revision.
     pub revision: u64,
     /// Names the resource in its version; see [`crate::registry::catalogue::Resource::serial`].
     pub serial: u64,
-    /// What the frame shows of the object, and the type of the event.
+    /// The representation of the object, and the type of the event.
     pub form: u8,
 }
 
-/// What tells the events that a watcher gets at once from others: watchers that were woken together get the same.
+/// The identity of a batch of events. Watchers that wake together get the same batch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BatchKey {
-    /// The first event's key, of which `form` may say more.
+    /// The key of the first event, whose `form` may include more flags.
     pub first: FrameKey,
     /// The last event's revision.
     pub last: u64,
-    /// What the watched keys begin with.
+    /// The watched key prefix.
     pub prefix: Key,
 }
 
 type Slot<K> = Mutex<Option<(K, Bytes)>>;
 
-/// What was last sent, by what tells it from others.
+/// A cache of recently sent frames.
 #[derive(Debug)]
 pub struct Frames<K> {
     slots: Box<[Slot<K>]>,
@@ -40,12 +40,13 @@ pub struct Frames<K> {
 }
 
 impl<K: Hash + Eq> Frames<K> {
-    /// Keeps `slots` frames at the most. Watchers of one kind get an event at nearly the same time, so few will do.
+    /// Returns a cache of `slots` frames. Few suffice, because the watchers of a kind receive an event at nearly the
+    /// same time.
     pub fn new(slots: usize) -> Self {
         Frames { slots: (0..slots.max(1)).map(|_| Mutex::new(None)).collect(), hasher: RandomState::new() }
     }
 
-    /// The frame of a key, made by `make` if nobody did before.
+    /// Returns the cached frame of a key, or builds it with `make`.
     pub fn get(&self, key: K, make: impl FnOnce() -> Vec<u8>) -> Bytes {
         let mixed = self.hasher.hash_one(&key);
         let Some(slot) = self.slots.get(mixed as usize % self.slots.len()) else { return make().into() };
@@ -55,7 +56,7 @@ impl<K: Hash + Eq> Frames<K> {
         {
             return frame.clone();
         }
-        // Made under the lock, so that others wait for it rather than make it again.
+        // Built under the lock, so that other watchers wait instead of building it again.
         let frame = Bytes::from(make());
         if frame.len() <= LARGEST {
             *slot = Some((key, frame.clone()));
@@ -69,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_frame_is_made_once() {
+    fn a_frame_is_encoded_once() {
         let frames = Frames::new(256);
         let key = FrameKey { revision: 5, serial: 1, form: 0 };
         assert_eq!(frames.get(key, || b"a".to_vec()), "a");

@@ -54,7 +54,7 @@ pub fn key(resource: &Resource, namespace: &str, name: &str) -> String {
     if resource.namespaced { format!("{prefix}{namespace}/{name}") } else { format!("{prefix}{name}") }
 }
 
-/// What all keys of a collection start with; without a namespace that is all namespaces.
+/// Returns the key prefix of a collection. An empty namespace means all namespaces.
 pub fn prefix(resource: &Resource, namespace: &str) -> String {
     let prefix = &resource.storage.prefix;
     if resource.namespaced && !namespace.is_empty() { format!("{prefix}{namespace}/") } else { prefix.clone() }
@@ -65,7 +65,7 @@ pub fn stored(entry: &Entry) -> Outcome<Stored> {
     Stored::read(entry.value.clone()).ok_or_else(|| unreadable(&entry.key))
 }
 
-/// What is told where a stored object cannot be read.
+/// Returns the error for a stored object that cannot be decoded.
 pub fn unreadable(key: &str) -> Failure {
     Status::internal(format!("failed to decode the stored object {key}")).into()
 }
@@ -75,7 +75,7 @@ pub fn is_current(resource: &Resource, stored: &Stored) -> bool {
     stored.fingerprint() == resource.strategy.fingerprint() && !needs_converter(resource, stored)
 }
 
-/// Whether the definition's webhook has to convert the object.
+/// Returns whether the object needs the CRD's conversion webhook.
 fn needs_converter(resource: &Resource, stored: &Stored) -> bool {
     let webhook = resource.definition.as_ref().is_some_and(|d| d.converts);
     webhook && stored.api_version() != resource.api_version()
@@ -106,8 +106,8 @@ impl Registry {
         });
     }
 
-    /// The entry of a key, for a decision that need not see the newest write of another server: the store itself is
-    /// asked only for what is not known here. (Upstream's informers, and what it does where they know nothing.)
+    /// Returns the entry of a key from the local replica, which may lack the latest write of another server. Only a
+    /// miss reads the store, like upstream's informers with their live lookups.
     pub(crate) async fn get_cached(&self, key: &str) -> Outcome<Option<Entry>> {
         if let Ok(Some(entry)) = self.store.replica().get(key, None) {
             return Ok(Some(entry));
@@ -127,7 +127,7 @@ impl Registry {
         Ok(decode(resource, stored, version))
     }
 
-    /// A stored object of another version, by way of the definition's webhook.
+    /// Converts a stored object of another version with the CRD's webhook.
     async fn convert_stored(&self, resource: &Resource, stored: &Stored) -> Outcome<Value> {
         let mut object = stored.value(0);
         resource.strategy.restore(&mut object);
@@ -136,8 +136,8 @@ impl Registry {
         Ok(object)
     }
 
-    /// Entries of a collection as clients of the resource's version see them: what a webhook has to convert is
-    /// converted, everything else is left alone.
+    /// Converts the entries that need the conversion webhook to the resource's version, and leaves the others
+    /// unchanged.
     pub(crate) async fn converted(&self, resource: &Arc<Resource>, entries: Vec<Entry>) -> Outcome<Vec<Entry>> {
         if !resource.definition.as_ref().is_some_and(|d| d.converts) {
             return Ok(entries);
@@ -149,7 +149,7 @@ impl Registry {
         stream::iter(converted).buffered(CONVERSIONS).try_collect().await
     }
 
-    /// The stored form that an object of a revision has in the resource's version. A webhook is asked once for it.
+    /// Returns the stored form of an object in the resource's version. The webhook's result is cached per revision.
     pub(crate) async fn converted_value(
         &self,
         resource: &Arc<Resource>,
@@ -171,7 +171,7 @@ impl Registry {
         Ok(converted)
     }
 
-    /// Has the definition's webhook convert what field ownership missed; false if it missed nothing.
+    /// Calls the conversion webhook for the objects that field ownership lacked. Returns false if it lacked none.
     pub(crate) async fn convert_missing(&self, resource: &Resource, conversions: Option<&Ownerships>) -> bool {
         let (Some(conversions), Some(definition)) = (conversions, &resource.definition) else { return false };
         let missing = conversions.missing();
@@ -192,13 +192,13 @@ impl Registry {
         tokio::spawn(async move {
             let Ok(Some(entry)) = registry.store.get(&key, None).await else { return };
             for resource in resources {
-                // What fails here fails again for whoever asks, who is then told.
+                // A failure is reported when a client reads the object and the conversion is repeated.
                 let _ = registry.converted_value(&resource, &key, entry.mod_revision, entry.value.clone()).await;
             }
         });
     }
 
-    /// An object that was worked on, in its stored form.
+    /// Converts an object from the working form to the stored form.
     pub(crate) async fn save(&self, resource: &Resource, mut object: Value) -> Outcome<Stored> {
         let definition = resource.definition.as_ref();
         if definition.is_some_and(|d| d.converts) && resource.storage.version != resource.version {
@@ -218,7 +218,7 @@ impl Registry {
         Ok(Stored::new(&object, fingerprint))
     }
 
-    /// An object of a custom resource in another version, with nothing taken away.
+    /// Converts a custom resource to another version without pruning it.
     pub(crate) async fn convert_external(&self, from: &Resource, mut object: Value, wanted: &str) -> Outcome<Value> {
         if from.definition.as_ref().is_some_and(|d| d.converts) {
             return self.convert(from, object, wanted).await.map_err(|failure| match failure {
@@ -230,7 +230,7 @@ impl Registry {
         Ok(object)
     }
 
-    /// Asks the definition's webhook to convert an object.
+    /// Calls the CRD's conversion webhook.
     pub(crate) async fn convert(&self, resource: &Resource, object: Value, wanted: &str) -> Outcome<Value> {
         let Some(definition) = &resource.definition else { return Ok(object) };
         let converted = self.converter.convert(&definition.about, object, wanted).await;
@@ -271,7 +271,7 @@ pub fn write_failure(error: &WriteError) -> Failure {
         }
         WriteError::NoSpace { .. } => Status::internal(error).into(),
         WriteError::Overtaken => Status::internal(error).into(),
-        // Nobody should do by themselves again what may have been done.
+        // No `Retry-After`: the write may have been committed, so clients must not repeat it automatically.
         WriteError::Uncertain(why) => Status::unknown(why.clone()).into(),
         WriteError::Unavailable(why) => unavailable(why),
         error => unavailable(error),

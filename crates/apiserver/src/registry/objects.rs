@@ -9,7 +9,7 @@ use object::{Map, Value};
 use store::{Expect, Write, WriteError};
 
 impl Registry {
-    /// A new object of the server's own, with what every object has; its fields are `manager`'s.
+    /// Sets the UID and the creation time of an object that the server creates, and assigns its fields to `manager`.
     pub(crate) fn new_object(&self, resource: &Resource, mut object: Value, manager: &str) -> Outcome<Value> {
         let now = (self.clock)();
         let meta = object.metadata_mut();
@@ -18,7 +18,7 @@ impl Registry {
         Ok(resource.strategy.ownership().created(object, manager, now.as_second()))
     }
 
-    /// Writes what every cluster has, in one trip. Where another server over the same store was faster, what it wrote stays.
+    /// Writes bootstrap objects in one round trip. An object that another server wrote first is left unchanged.
     pub(crate) async fn write_bootstrap(&self, writes: Vec<Write>) -> Outcome<()> {
         for result in self.store.write_all(writes).await {
             match result {
@@ -33,8 +33,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Changes a stored object, as often as it takes; `change` gives nothing to leave it as it is. Gives the object as
-    /// it is then, with its version, or nothing if it is not there.
+    /// Updates a stored object and retries on conflicts. `change` returns `None` to leave it unchanged. Returns the
+    /// resulting object and its revision, or `None` if it does not exist.
     pub(crate) async fn rewrite<F>(&self, key: &str, mut change: F) -> Outcome<Option<(Value, u64)>>
     where
         F: FnMut(&Value) -> Option<Value>,
@@ -55,7 +55,7 @@ impl Registry {
         }
     }
 
-    /// Deletes an object that has no finalizers, or marks it as going away. Tells whether it is gone.
+    /// Deletes an object, or marks it for deletion if it has finalizers. Returns whether it is gone.
     pub(crate) async fn delete_or_mark(&self, key: &str) -> Outcome<bool> {
         loop {
             let entry = self.store.get(key, None).await.map_err(registry::read_failure)?;

@@ -5,9 +5,9 @@ use crate::api::table::{Include, partial};
 use jiff::Timestamp;
 use object::{Map, Value, map};
 
-/// A row: the cells of an object, and what is included of it.
+/// Returns the table row of an object, with the part of it that `include` selects.
 ///
-/// `worked` is the object as its strategy works on it, `sent` as clients see it.
+/// `worked` is the object in the working form, and `sent` in the external form.
 pub fn row(
     strategy: &dyn Strategy,
     worked: &Value,

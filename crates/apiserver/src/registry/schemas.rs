@@ -35,8 +35,8 @@ pub(crate) fn schema_name(resource: &Resource) -> String {
     built_in.map(|(_, version)| version.definition.to_owned()).unwrap_or_default()
 }
 
-/// The published schema of a resource's objects, and those that a definition brings along, by name. They refer to others
-/// by `#/components/schemas/NAME`; those of the built-in types are in [`kinds::definitions()`].
+/// Returns the schema name of a resource's objects, and the schemas of its CRD by name. References have the form
+/// `#/components/schemas/NAME`. The built-in types are in [`kinds::definitions()`].
 pub(crate) fn published(resource: &Resource) -> (String, Map) {
     let own = resource.definition.iter();
     let own = own.flat_map(|definition| schemas(definition, resource, Dialect::V3));

@@ -1,6 +1,5 @@
-//! Objects that programs find in every cluster, beside namespaces, roles and the service `kubernetes`: priority levels and
-//! flow schemas, the classes of system pods, the APIServices of what the server serves, and the ConfigMap that says by
-//! which authority clients are known.
+//! The remaining bootstrap objects: priority levels, flow schemas, system PriorityClasses, local APIServices, and the
+//! ConfigMap that publishes the client CA.
 
 use super::config::FrontProxy;
 use crate::api::generated::time;
@@ -11,7 +10,7 @@ use object::{Map, Value, map};
 use store::{Expect, Write};
 
 const FLOW: &str = "flowcontrol.apiserver.k8s.io";
-/// Says whether the server may bring a specification back to what it was.
+/// The annotation that allows the server to restore the default spec.
 const AUTOUPDATE: [&str; 3] = ["metadata", "annotations", "apf.kubernetes.io/autoupdate-spec"];
 
 /// How the specifications of local APIServices order groups and versions: group, version, the two numbers.
@@ -53,15 +52,15 @@ pub(crate) fn priorities(group: &str, version: &str) -> (i64, i64) {
 struct BootstrapObject {
     group: &'static str,
     plural: &'static str,
-    /// With name, and namespace where there is one.
+    /// The object with its name and namespace.
     object: Value,
-    /// What the server says of it; null where there is nothing to say.
+    /// The initial status, or null.
     status: Value,
-    /// Who owns its fields.
+    /// The field manager.
     manager: &'static str,
 }
 
-/// Makes what is missing and brings back what must be as it was, in one trip.
+/// Creates the missing objects and restores the changed ones, in one round trip.
 pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontProxy) -> Result<(), Failure> {
     let catalogue = registry.catalogue();
     let mut writes = Vec::new();
@@ -70,7 +69,7 @@ pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontPr
     {
         let Some(resource) = catalogue.resource(group, "v1", plural) else { continue };
         let key = registry::key(resource, object.namespace(), object.name());
-        // What the replica does not know yet only lets a write fail that another server was faster with.
+        // A stale replica only causes a conflict with the server that wrote first.
         let there = registry.store.replica().get(&key, None).map_err(registry::read_failure)?;
         let expect = match there {
             None => {
@@ -96,7 +95,7 @@ pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontPr
     registry.write_bootstrap(writes).await
 }
 
-/// What is there as it has to be; nothing when it is so, or somebody else's.
+/// Returns the corrected object, or `None` if it is correct or managed by a user.
 fn reconciled(group: &str, live: Value, wanted: &Value) -> Option<Value> {
     let mut live = live;
     match group {
@@ -104,7 +103,7 @@ fn reconciled(group: &str, live: Value, wanted: &Value) -> Option<Value> {
             let mandatory = matches!(live.name(), "exempt" | "catch-all");
             let kept = mandatory || live.str_at(&AUTOUPDATE) == Some("true");
             let mut spec = wanted.get("spec").cloned().unwrap_or_default();
-            // How much is lent is for administrators to say.
+            // Administrators decide how many seats are lent.
             if let Some(exempt) = live.at(&["spec", "exempt"]) {
                 spec.set_at(&["exempt"], exempt.clone());
             }

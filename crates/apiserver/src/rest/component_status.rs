@@ -1,11 +1,11 @@
-//! The statuses of the control plane's components, which are made when they are asked for and kept nowhere.
+//! ComponentStatuses, which are computed on request and never stored.
 
 use super::hooks::Hooks;
 use crate::registry::Stored;
 use crate::registry::catalogue::Resource;
 use object::{Value, map};
 
-/// There is one component beside the server that answers: its store, under upstream's name.
+/// Returns the status of the only component: the store, under upstream's name.
 fn statuses(resource: &Resource) -> Vec<(&'static str, Stored)> {
     let healthy = map! { "type" => "Healthy", "status" => "True", "message" => "ok" };
     let status = map! {

@@ -7,7 +7,7 @@ use crate::api::response::Outcome;
 use crate::registry::catalogue::Subresource;
 use object::{Map, Value, map};
 
-/// What webhooks and policies say of handing the request on.
+/// Runs the admission chain on a CONNECT request.
 pub(crate) async fn admit(request: &mut Request<'_>) -> Outcome<()> {
     let admission = request.admission;
     let resource = request.resource.clone();
@@ -37,7 +37,7 @@ pub(crate) async fn admit(request: &mut Request<'_>) -> Outcome<()> {
     outcome
 }
 
-/// The parameters as the object that upstream makes of them.
+/// Returns the query parameters as upstream's options object.
 fn parameters(request: &Request<'_>, subresource: &Subresource) -> Value {
     let mut options = map! {
         "kind" => subresource.kind.as_str(),

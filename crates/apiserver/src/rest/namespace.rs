@@ -1,4 +1,4 @@
-//! Namespaces: the ones that every cluster has, and what deleting one does to it at once.
+//! Namespaces: the initial ones, and the immediate effect of a delete.
 
 use super::Request;
 use super::generic::delete::{self, Deletion};
@@ -16,10 +16,10 @@ use store::{Expect, Write};
 
 /// The namespaces that every cluster has.
 const INITIAL: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
-/// The finalizer in a namespace's spec: its content goes first.
+/// The finalizer in the spec, which holds a Namespace until its content is deleted.
 const FINALIZER: &str = "kubernetes";
 
-/// Makes the namespaces that every cluster has.
+/// Creates the initial Namespaces.
 pub(super) async fn bootstrap(registry: &Registry) -> Result<(), Failure> {
     let catalogue = registry.catalogue();
     let fingerprint = catalogue.resource("", "v1", "namespaces").map_or(1, |r| r.strategy.fingerprint());
@@ -41,7 +41,7 @@ pub(super) async fn bootstrap(registry: &Registry) -> Result<(), Failure> {
     registry.write_bootstrap(writes).await
 }
 
-/// A namespace marked for deletion; nothing when it can go at once.
+/// Returns the Namespace marked for deletion, or `None` if it can be removed immediately.
 fn terminating(namespace: &Value, now: Timestamp) -> Option<Value> {
     let is_terminating = !namespace.meta_str("deletionTimestamp").is_empty();
     if !is_terminating {

@@ -1,5 +1,5 @@
-//! The subresource `proxy` of pods, services and nodes, as far as it can be answered without reaching them: who is
-//! meant is looked up, and then said to be out of reach. This server connects to nobody on a client's behalf.
+//! The `proxy` subresource of pods, Services and nodes. The target is resolved and then reported as unreachable,
+//! because this server opens no connection on a client's behalf.
 
 use super::hooks::Handler;
 use super::pod::node_address;
@@ -10,7 +10,7 @@ use object::status::Qualified;
 use object::{Status, Value, go};
 use std::net::IpAddr;
 
-/// Answers for what the path names.
+/// Resolves the target of a proxy request.
 async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     connect::admit(request).await?;
     let target = match request.resource.plural.as_str() {
@@ -22,7 +22,7 @@ async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     Err(Status::new(503, "ServiceUnavailable", why).into())
 }
 
-/// An object of the core group in the request's namespace; 404 if it is not there.
+/// Reads a core object in the request's namespace, or returns 404.
 async fn find(request: &Request<'_>, plural: &str, name: &str) -> Outcome<Value> {
     let resource = request.catalogue.resource("", "v1", plural);
     let found = match resource {

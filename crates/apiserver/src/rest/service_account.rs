@@ -1,4 +1,4 @@
-//! Tokens of service accounts, made on request.
+//! The `token` subresource of ServiceAccounts.
 
 use super::Request;
 use super::generic::encode;
@@ -15,7 +15,7 @@ use object::field::{FieldError, Path};
 use object::status::Qualified;
 use object::{Status, Value, go, json, map};
 
-/// How long a token is good when nobody says, in seconds.
+/// The default lifetime of a token in seconds.
 const SECONDS: i64 = 3600;
 /// The shortest life of a token, in seconds.
 const LEAST: i64 = 600;
@@ -24,7 +24,7 @@ const MOST: i64 = 1 << 32;
 const KIND: SubresourceKind =
     SubresourceKind { group: "authentication.k8s.io", name: "TokenRequest", versions: &["v1"] };
 
-/// Makes a token.
+/// Issues a token.
 pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Create)?;
     let mut object = read(request, options.validation)?;
@@ -78,7 +78,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
         &["status"],
         Value::Object(map! { "expirationTimestamp" => crate::api::generated::time(end), "token" => token }),
     );
-    // Not of the resource's version: the answer says what it is itself.
+    // The response has its own kind and version, not the resource's.
     Ok(encode::finish(request.form, 201, json::to_vec(&object)))
 }
 
@@ -87,7 +87,7 @@ fn strings(list: Option<&Value>) -> Vec<String> {
     items.iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// 422 for a request that names another account than the path.
+/// Returns 422 if the body names another ServiceAccount than the path.
 fn match_name(object: &Value, name: &str) -> Outcome<()> {
     let given = object.name();
     if given.is_empty() || given == name {
@@ -154,7 +154,7 @@ async fn bind(request: &Request<'_>, object: &Value, account: &str, claims: &mut
         }
         let node = found.str_at(&["spec", "nodeName"]).unwrap_or_default();
         if !node.is_empty() {
-            // The node may be gone; the token names it nevertheless.
+            // The token names the node even if that was deleted.
             let uid = match find(request, "nodes", node).await {
                 Ok(node) => node.meta_str("uid").to_owned(),
                 Err(_) => String::new(),
@@ -176,7 +176,7 @@ async fn bind(request: &Request<'_>, object: &Value, account: &str, claims: &mut
     Ok(())
 }
 
-/// An object in the request's namespace (nodes are in none); 404 if it is not there.
+/// Reads a node, or an object in the request's namespace. Returns 404 if it is missing.
 async fn find(request: &Request<'_>, plural: &str, name: &str) -> Outcome<Value> {
     let resource = request.catalogue.resource("", "v1", plural);
     let resource =

@@ -5,10 +5,9 @@ use crate::admission::{Attributes, Dispatcher, Phase, Rounds, Step};
 use crate::registry::catalogue::Resource;
 use object::Value;
 
-/// Webhooks and policies. Objects are as clients of the request's version see them. Each step gives warnings for the
-/// client.
+/// An admission step, such as webhooks or policies. Objects are in the request's version. A step may add warnings.
 pub trait Admission: Send + Sync + 'static {
-    /// May change the object that is to be written (none for a delete); tells whether it did.
+    /// Mutates the object and returns whether it changed. A delete has no object.
     fn mutate<'a>(
         &'a self,
         server: &'a Server,
@@ -20,8 +19,8 @@ pub trait Admission: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(false)))
     }
 
-    /// What [`Admission::mutate`] does, as a step of a [`Chain`](super::chain::Chain): that one lets its steps change an object in two rounds
-    /// if anything changed, and of most steps there is nothing to do in the second.
+    /// Runs [`Admission::mutate`] as a step of a [`Chain`](super::chain::Chain). A chain runs a second round if the
+    /// object changed in the first, and by default a step skips that round.
     fn mutate_in<'a>(
         &'a self,
         server: &'a Server,
@@ -36,7 +35,7 @@ pub trait Admission: Send + Sync + 'static {
         self.mutate(server, attributes, object, warnings)
     }
 
-    /// May refuse what is about to be written; `object` is none for a delete.
+    /// Validates a write. A delete has no object.
     fn validate<'a>(
         &'a self,
         server: &'a Server,
@@ -48,14 +47,13 @@ pub trait Admission: Send + Sync + 'static {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Reads what is configured. Called when the server starts and whenever an object of the group
-    /// `admissionregistration.k8s.io` was written.
+    /// Reloads the configuration. Called at start-up and after every write in the group `admissionregistration.k8s.io`.
     fn configure<'a>(&'a self, server: &'a Server) -> Step<'a, ()> {
         let _ = server;
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Whether anything at all might happen to a resource; where nothing does, objects are not prepared for admission.
+    /// Returns whether the step may act on a resource. If no step does, objects are not prepared for admission.
     fn concerns(&self, resource: &Resource) -> bool {
         let _ = resource;
         false

@@ -7,17 +7,17 @@ use crate::admission::{Attributes, Rounds, Step};
 use crate::registry::catalogue::Resource;
 use object::Value;
 
-/// Several steps of admission, each of which sees what the one before made. The first that refuses a request ends it.
+/// A sequence of admission steps. Each sees the result of the previous one, and the first rejection ends the request.
 #[derive(Default)]
 pub struct Chain(Vec<Box<dyn Admission>>);
 
 impl Chain {
-    /// A chain without steps, which lets everything pass.
+    /// Returns an empty chain, which admits everything.
     pub fn new() -> Self {
         Chain::default()
     }
 
-    /// With a further step at the end.
+    /// Appends a step.
     pub fn with(mut self, step: impl Admission) -> Self {
         self.0.push(Box::new(step));
         self

@@ -6,10 +6,10 @@ use bytes::Bytes;
 use http::Method;
 use std::sync::Arc;
 
-/// Sets how much is logged; the error says why it does not.
+/// Sets the log level, or returns why it cannot.
 pub type Verbosity = Arc<dyn Fn(&str) -> Result<(), String> + Send + Sync>;
 
-/// The answer, if the path is this page; with upstream's texts.
+/// Returns the response if the path is `/debug/flags/v`. The messages are upstream's.
 pub(crate) fn respond(verbosity: Option<&Verbosity>, info: &RequestInfo, body: &Bytes) -> Option<Response> {
     let set = verbosity.filter(|_| info.path == "/debug/flags/v")?;
     let text = String::from_utf8_lossy(body);

@@ -1,6 +1,6 @@
-//! What other servers write to the same store, and this one has to know to answer requests: definitions, webhooks and
-//! policies. (Roles are followed by whoever authorises.) A server knows its own writes when it answers them, and others'
-//! a moment later.
+//! Follows the CRDs, APIServices, webhook configurations and policies that other servers write to the same store. A
+//! server's own writes take effect before it responds, and those of others shortly afterwards. The RBAC authorizer
+//! follows roles itself.
 
 use super::Server;
 use crate::admission;
@@ -13,16 +13,16 @@ use store::{Event, ListOptions, Range, ReadError, Revision, Watch, WatchError};
 /// How long to wait when the store cannot be followed.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// What is followed.
+/// A collection to follow.
 #[derive(Clone, Copy)]
 enum Topic {
     Definitions,
     ApiServices,
-    /// What admission is configured by, of these keys.
+    /// The admission configuration under a key prefix.
     Admission(&'static str),
 }
 
-/// Follows what comes after a revision, for as long as the server is there. Must be called inside a runtime.
+/// Follows the writes after a revision until the server is dropped. Must be called inside a runtime.
 pub(crate) fn follow(server: &Arc<Server>, after: Revision) {
     let admission = admission::CONFIGURATION.map(Topic::Admission);
     for topic in admission.into_iter().chain([Topic::Definitions]) {
@@ -59,7 +59,7 @@ impl Topic {
                 return;
             }
             tracing::warn!(%error, "reloading CRDs or webhook configurations");
-            // What is read now is at least as new as this.
+            // The reload below is at least as new as this revision.
             after = server.store().revision();
             while !self.reload(&server).await {
                 tokio::time::sleep(PAUSE).await;
@@ -67,7 +67,7 @@ impl Topic {
         }
     }
 
-    /// Takes over what a watch tells, until it ends.
+    /// Applies the events of a watch until it ends.
     async fn read(self, server: &Weak<Server>, mut watch: Watch) -> WatchError {
         loop {
             let batch = match watch.next().await {
@@ -109,7 +109,7 @@ impl Topic {
     }
 }
 
-/// A definition was written; perhaps here, and then it is known.
+/// Reconciles a CRD after a write, unless this server has done so already.
 async fn definition(server: &Arc<Server>, event: &Event) {
     let written = event.value.as_ref().map(|_| event.revision);
     if !controller::is_current(&server.rest.crds, &event.key, written).await {

@@ -1,4 +1,4 @@
-//! Health and version: what probes and clients ask before anything else.
+//! The health and version endpoints.
 
 use super::Server;
 use crate::api::request::{Query, RequestInfo};
@@ -9,7 +9,7 @@ use object::{Value, map};
 /// The Kubernetes release whose behaviour the server has.
 const RELEASE: &str = "v1.33.13";
 
-/// The answer, if the path is one of these pages.
+/// Returns the response if the path is one of these endpoints.
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/');
     if path == "/version" {
@@ -39,7 +39,7 @@ pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Res
     }
 }
 
-/// Something that has to be well.
+/// A health check.
 pub(crate) struct Check {
     /// Its name.
     pub name: &'static str,
@@ -47,7 +47,7 @@ pub(crate) struct Check {
     pub failure: Option<&'static str>,
 }
 
-/// The checks of a page. Being ready ends with the order to stop, being alive does not.
+/// Returns the checks of an endpoint. A shutdown fails readiness, but not liveness.
 pub(crate) fn checks(server: &Server, page: &str) -> Vec<Check> {
     let mut out = vec![
         Check { name: "ping", failure: None },
@@ -67,7 +67,7 @@ pub(crate) fn checks(server: &Server, page: &str) -> Vec<Check> {
     out
 }
 
-/// The page, as upstream words it: `ok`, or a line a check where that is asked for or something is not well.
+/// Returns upstream's report: `ok`, or one line per check if it is verbose or a check fails.
 fn report(page: &str, checks: &[Check], mut excluded: Vec<&str>, verbose: bool) -> Response {
     let (mut text, mut healthy) = (String::new(), true);
     let given = excluded.clone();
@@ -100,7 +100,7 @@ pub(crate) fn git_version() -> String {
     format!("{RELEASE}+stanchion-{}", env!("CARGO_PKG_VERSION"))
 }
 
-/// System and processor, as Go names them.
+/// Returns the operating system and architecture under Go's names.
 pub(crate) fn platform() -> String {
     format!("{}/{}", std::env::consts::OS, architecture())
 }
@@ -124,7 +124,7 @@ fn version() -> Value {
     })
 }
 
-/// The processor in Go's words.
+/// Returns the architecture under Go's name.
 fn architecture() -> &'static str {
     match std::env::consts::ARCH {
         "x86_64" => "amd64",

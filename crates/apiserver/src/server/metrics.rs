@@ -1,4 +1,4 @@
-//! The page itself: what is counted, and what is asked of others when somebody looks.
+//! The `/metrics` endpoint: the recorded metrics, and those that are collected on each scrape.
 
 use super::{Server, health, process};
 use crate::api::request::RequestInfo;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 use store::{Histogram, Range};
 
-/// The answer, if the path is this page.
+/// Returns the response if the path is `/metrics`.
 pub(crate) fn respond(server: &Server, info: &RequestInfo) -> Option<Response> {
     if info.path.trim_end_matches('/') != "/metrics" {
         return None;
@@ -37,14 +37,14 @@ pub(crate) fn respond(server: &Server, info: &RequestInfo) -> Option<Response> {
     Some(bytes_of_type(200, "text/plain; version=0.0.4; charset=utf-8", page.0))
 }
 
-/// Adds what the system tells of the process (Linux only) to a text in the Prometheus form.
+/// Appends the process metrics in the Prometheus text format. Linux only.
 pub fn of_process(text: &mut String) {
     let mut page = Page(std::mem::take(text));
     process::write(&mut page);
     *text = page.0;
 }
 
-/// A page in the text form.
+/// Metrics in the Prometheus text format.
 pub(super) struct Page(String);
 
 impl Page {
@@ -85,7 +85,7 @@ impl Page {
     }
 }
 
-/// Requests that wait for their turn, and that were turned away.
+/// Writes the metrics of queued and rejected requests.
 fn limits(page: &mut Page, server: &Server) {
     let figures = server.filters.flow_control.stats();
     let mut by_kind = |name: &str, kind: &str, help: &str, value: fn(&LevelStats) -> u64| {
@@ -144,10 +144,10 @@ fn objects(page: &mut Page, server: &Server) {
     page.series("apiserver_storage_objects", "gauge", "Stored objects, by resource.", counts);
 }
 
-/// What the store tells of itself.
+/// Writes the storage metrics.
 fn store(page: &mut Page, server: &Server) {
     let stats = server.store().stats();
-    // The label that upstream gives to the only storage that there is.
+    // Upstream's label for its only storage cluster.
     let size = [("storage_cluster_id=\"etcd-0\"".to_owned(), stats.disk_bytes)];
     page.series("apiserver_storage_size_bytes", "gauge", "Size of the storage files in bytes.", size);
     let mut gauge = |name: &str, help: &str, value: u64| page.sample(name, "gauge", help, value);

@@ -11,50 +11,50 @@ use crate::filters::flow_control::Limits;
 use crate::registry::conversion::{Converter, NoConverter};
 use std::sync::Arc;
 
-/// How a server is to behave.
+/// The options of a [`Server`](super::Server).
 #[derive(Clone)]
 pub struct Options {
-    /// Who may do what.
+    /// The authorizer of every request.
     pub authorizer: Arc<dyn Authorizer>,
-    /// The tokens that reviews know, and what signs those of service accounts.
+    /// The tokens that TokenReviews accept, and the signer of ServiceAccount tokens.
     pub tokens: Arc<Tokens>,
-    /// The time.
+    /// The source of the current time.
     pub clock: Clock,
-    /// Webhooks and policies.
+    /// The admission chain, such as webhooks and policies.
     pub admission: Arc<dyn Admission>,
-    /// The built-in admission plugins that are on.
+    /// The enabled built-in admission plugins.
     pub plugins: Plugins,
-    /// Where requests are written down.
+    /// The audit log.
     pub audit: Option<Arc<audit::Log>>,
-    /// What converts custom resources whose definitions ask for a webhook.
+    /// Converts custom resources whose CRD specifies a conversion webhook.
     pub converter: Arc<dyn Converter>,
-    /// Whether cluster roles are made of those that their `aggregationRule` selects. (Upstream another program does that.)
+    /// Whether to aggregate ClusterRoles by their `aggregationRule`, which kube-controller-manager does upstream.
     pub role_aggregation: bool,
-    /// The plurals of built-in resources that are served though they are not by default ([`kinds::optional`]).
+    /// The plural names of the [optional resources](kinds::optional) to serve.
     pub optional: Vec<&'static str>,
-    /// What changes how much is logged.
+    /// Changes the log level.
     pub verbosity: Option<Verbosity>,
-    /// How many requests are handled at the same time.
+    /// The limits on concurrent requests.
     pub limits: Limits,
-    /// Adds to `/metrics` what others measure in this process.
+    /// Appends the metrics of other components in this process to `/metrics`.
     pub more_metrics: MoreMetrics,
-    /// The address and port by which clients reach the server, for those that ask `/api` for it.
+    /// The address and port at which clients reach the server, as published in `/api`.
     pub advertised: String,
     /// Whether other servers write to the same store.
     pub shared: bool,
-    /// The authorities whose certificates name users, in PEM form; empty where nobody comes with a certificate.
+    /// The PEM bundle of the CAs for client certificates. Empty if client certificates are not accepted.
     pub client_ca: String,
 }
 
 impl Default for Options {
-    /// Everybody may do everything; the time is the system's.
+    /// Allows every request and uses the system clock.
     fn default() -> Self {
         Options {
             authorizer: Arc::new(AlwaysAllow),
             tokens: Arc::default(),
             clock: Arc::new(jiff::Timestamp::now),
             admission: Arc::new(AdmitAll),
-            // Nobody makes the accounts that pods would need.
+            // No controller creates the ServiceAccounts that pods would need.
             plugins: Plugins::default().switched(Plugin::ServiceAccount, false),
             audit: None,
             converter: Arc::new(NoConverter),
@@ -70,5 +70,5 @@ impl Default for Options {
     }
 }
 
-/// Writes measurements in the Prometheus text form to the end of a text.
+/// Appends metrics in the Prometheus text format to a string.
 pub type MoreMetrics = Arc<dyn Fn(&mut String) + Send + Sync>;

@@ -1,12 +1,12 @@
-//! What the system tells of the process (Linux only), under the names that all Prometheus clients use.
+//! Process metrics under the standard Prometheus names. Linux only.
 
 use super::metrics::Page;
 use std::fs;
 
-/// How many parts of a second processor time is told in; to programs it is this on every Linux.
+/// Clock ticks per second, which Linux fixes for user space.
 const TICKS: f64 = 100.0;
 
-/// Writes what there is.
+/// Writes the available metrics.
 pub(super) fn write(page: &mut Page) {
     if let Ok(status) = fs::read_to_string("/proc/self/status") {
         let field = |name: &str| -> Option<f64> {

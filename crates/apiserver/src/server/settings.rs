@@ -4,7 +4,7 @@ use crate::admission::plugins;
 use crate::rest::config::{FrontProxy, PortRange, RuntimeConfig, ServiceCidrs};
 use std::time::Duration;
 
-/// Settings for [`Server::with_settings`](crate::server::Server::with_settings). Start from the default and assign fields.
+/// Settings for [`Server::with_settings`](super::Server::with_settings). Start from the default and assign fields.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Settings {

@@ -5,14 +5,14 @@ use super::expression::Expression;
 use super::run::{OUT_OF_BUDGET, Run};
 use cel::value::Value as Cel;
 
-/// What came of conditions.
+/// The result of match conditions.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ConditionsResult {
     /// All are true.
     Match,
     /// One is false.
     Other,
-    /// None is false, and these could not be told.
+    /// No condition is false, but these failed to evaluate.
     Errors(Vec<String>),
 }
 
@@ -45,7 +45,7 @@ mod tests {
     use object::{Value, json};
     use std::sync::Arc;
 
-    fn judged(expressions: &[&str]) -> ConditionsResult {
+    fn result_of(expressions: &[&str]) -> ConditionsResult {
         let value = |text: &str| json::parse(text.as_bytes()).unwrap();
         let conditions: Vec<Expression> = expressions.iter().map(|e| Expression::condition(e)).collect();
         let requester = Requester::new(Arc::new(AlwaysAllow), Arc::new(UserInfo::default()));
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_are_judged_together() {
+    fn conditions_are_evaluated_together() {
         let errors = |texts: &[&str]| ConditionsResult::Errors(texts.iter().map(|t| (*t).to_owned()).collect());
         for (expressions, expected) in [
             (&["object.spec.n == 1", "oldObject == null", "object.spec.l.all(x, x > 0)"][..], ConditionsResult::Match),
@@ -76,7 +76,7 @@ mod tests {
             (&["authorizer.group('').resource('pods').check('get').allowed()"], ConditionsResult::Match),
             (&["authorizer.requestResource.check('get').allowed()"], ConditionsResult::Match),
         ] {
-            assert_eq!(judged(expressions), expected, "{expressions:?}");
+            assert_eq!(result_of(expressions), expected, "{expressions:?}");
         }
     }
 }

@@ -13,7 +13,7 @@ use cel::types::Type;
 use std::fmt;
 use std::sync::{Arc, LazyLock};
 
-/// What an expression may name beside `object`, `oldObject`, `namespaceObject` and `request`.
+/// The variables that an expression may use besides `object`, `oldObject`, `namespaceObject` and `request`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Names {
     /// `authorizer`.
@@ -27,7 +27,7 @@ pub(crate) struct Names {
 }
 
 impl Names {
-    /// What match conditions of webhooks may name.
+    /// The variables of a webhook's match conditions.
     pub const CONDITION: Names = Names { authorizer: true, params: false, variables: false, patches: false };
 
     fn declarations(self) -> Vec<VariableDecl> {
@@ -52,8 +52,7 @@ impl Names {
     }
 }
 
-/// The environment of expressions that may use a set of the language and name what `names` says; `types` are the types of
-/// `variables`.
+/// Returns the environment for an expression set and the variables in `names`. `types` are the types of `variables`.
 pub(crate) fn environment(set: ExpressionSet, names: Names, types: &Arc<VariableTypes>) -> Env {
     let env = if names.patches { patches::library(set) } else { Env::kubernetes(set) };
     let known: Arc<dyn TypeProvider> = if names.variables { types.clone() } else { Arc::new(Types) };
@@ -88,13 +87,13 @@ impl fmt::Display for Failed {
 /// A compiled expression.
 #[derive(Debug)]
 pub(crate) struct Compiled {
-    /// What runs.
+    /// The compiled program.
     pub program: Program,
     /// The type of its result.
     pub ty: Type,
 }
 
-/// Compiles an expression that gives one of `types`, or anything where there are none.
+/// Compiles an expression whose result has one of `types`, or any type if that is empty.
 pub(crate) fn compile(env: &Env, expression: &str, types: &[Type]) -> Result<Compiled, Failed> {
     let failed = |why: String| Failed::Invalid(format!("compilation failed: {why}"));
     let parsed = parse(expression, &ParserOptions::default()).map_err(|e| failed(e.to_string()))?;
@@ -116,7 +115,7 @@ pub(crate) fn compile(env: &Env, expression: &str, types: &[Type]) -> Result<Com
     Ok(Compiled { program, ty })
 }
 
-/// Compiles a match condition of a webhook. `set` is what it may use.
+/// Compiles a match condition of a webhook.
 pub(crate) fn condition(expression: &str, set: ExpressionSet) -> Result<Compiled, Failed> {
     let env: &Env = match set {
         ExpressionSet::New => &NEW,
@@ -130,12 +129,12 @@ pub(crate) fn condition(expression: &str, set: ExpressionSet) -> Result<Compiled
 pub(crate) struct Expression {
     /// Its text.
     pub text: Box<str>,
-    /// What runs, or why nothing does.
+    /// The compiled program, or the compilation error.
     pub program: Result<Program, Failed>,
 }
 
 impl Expression {
-    /// Keeps what came of compiling an expression.
+    /// Wraps the result of compiling an expression.
     pub fn new(text: &str, compiled: Result<Compiled, Failed>) -> Self {
         Expression { text: text.into(), program: compiled.map(|c| c.program) }
     }
@@ -145,7 +144,7 @@ impl Expression {
         Expression::new(text, condition(text, ExpressionSet::Stored))
     }
 
-    /// Whether it may ask for a variable.
+    /// Returns whether the expression may use a variable.
     pub fn mentions(&self, variable: &str) -> bool {
         self.program.as_ref().is_ok_and(|program| program.variables().any(|name| name == variable))
     }
@@ -163,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_run_is_told_apart_from_what_is_wrong() {
+    fn internal_errors_differ_from_invalid_expressions() {
         let failed = condition("'a'.find('(') == ''", ExpressionSet::New).unwrap_err();
         assert!(
             matches!(failed, Failed::Internal(ref why) if why.starts_with("program instantiation failed: ")),

@@ -1,9 +1,8 @@
-//! CEL on admission requests: the variables `object`, `oldObject`, `request`, `authorizer` and what they are made of.
-//! Objects have no schema here, so that mistakes show when an expression runs.
+//! CEL for admission requests, with the variables `object`, `oldObject`, `request` and `authorizer`. Objects have no
+//! schema here, so type errors appear at run time.
 //!
-//! An [`Expression`] is compiled once. A [`Scope`] holds what its variables stand for in a request; a [`Run`] evaluates
-//! expressions over it, each within what one may cost and all within a budget, and evaluates the `variables` of policies
-//! when they are first asked for.
+//! An [`Expression`] is compiled once. A [`Scope`] holds the values of the variables for a request. A [`Run`] evaluates
+//! expressions within a cost limit for each and a budget for all, and evaluates a policy's `variables` on first use.
 
 mod conditions;
 mod expression;
@@ -22,8 +21,8 @@ pub(crate) use schemas::{SchemaTypes, typed_environment};
 pub(crate) use variables::{VariableTypes, Variables};
 pub use written::WrittenExpressions;
 
-/// What the conditions of one webhook or policy may cost together.
+/// The cost budget of all conditions of one webhook or policy.
 pub(crate) const CONDITIONS_BUDGET: u64 = 2_500_000;
 
-/// What the expressions of one policy may cost together for one request and parameter.
+/// The cost budget of one policy's expressions for one request and parameter.
 pub(crate) const POLICY_BUDGET: u64 = 10_000_000;

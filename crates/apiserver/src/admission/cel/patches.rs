@@ -1,5 +1,4 @@
-//! The types of which the expressions of mutating policies make patches: `Object` and everything below it, of which
-//! nothing but the names is known, and `JSONPatch`.
+//! The types from which mutating policies build patches: `JSONPatch`, and `Object` with its untyped fields.
 
 use cel::env::{Env, TypeProvider};
 use cel::interpret::ObjectTypes;
@@ -16,7 +15,7 @@ pub(crate) const JSON_PATCH: &str = "JSONPatch";
 const OPERATION: [(&str, Type); 4] =
     [("from", Type::String), ("op", Type::String), ("path", Type::String), ("value", Type::Dyn)];
 
-/// What expressions that make patches may use.
+/// Returns the library of expressions that build patches.
 pub(super) fn library(set: ExpressionSet) -> &'static Env {
     fn env(set: ExpressionSet) -> Env {
         Registry::kubernetes().with(json_patch()).env(Version::COMPATIBILITY, set)
@@ -58,7 +57,7 @@ impl TypeProvider for PatchTypes {
     }
 }
 
-/// Makes objects of these types.
+/// Constructs objects of these types.
 pub(super) struct PatchObjects;
 
 impl ObjectTypes for PatchObjects {
@@ -67,7 +66,7 @@ impl ObjectTypes for PatchObjects {
     }
 
     fn check_field(&self, name: &str, field: &str, value: &Value<'_>) -> Result<()> {
-        // What is declared as dyn fits a string until it is there.
+        // A `dyn` value passes the type check for a string, so it is checked at run time.
         if name != JSON_PATCH || field == "value" || value.as_str().is_some() {
             return Ok(());
         }

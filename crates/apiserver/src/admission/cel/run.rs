@@ -10,13 +10,14 @@ use object::{Value, go};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-/// What one evaluation may cost.
+/// The cost limit of one evaluation.
 const PER_CALL: u64 = 1_000_000;
 
-/// How deep variables may refer to each other, counted in what their texts could nest: it bounds the stack.
+/// Bounds the stack: the maximum depth of references between variables, weighted by how deeply their expressions could
+/// nest.
 const MAX_DEPTH: usize = 8 * 1024;
 
-/// What upstream says when a budget is spent.
+/// Upstream's message for an exhausted budget.
 pub(crate) const OUT_OF_BUDGET: &str =
     "validation failed due to running out of cost budget, no further validation rules will be run";
 
@@ -24,7 +25,7 @@ pub(crate) const OUT_OF_BUDGET: &str =
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct OutOfBudget;
 
-/// What the variables of expressions stand for.
+/// The values of the variables.
 #[derive(Clone, Copy)]
 pub(crate) struct Scope<'o> {
     /// `object`; null for a delete.
@@ -37,16 +38,16 @@ pub(crate) struct Scope<'o> {
     pub namespace: &'o Value,
     /// `params`; null where there are none.
     pub params: &'o Value,
-    /// `authorizer` and `authorizer.requestResource`, for those that may ask.
+    /// `authorizer` and `authorizer.requestResource`, if the expressions may use them.
     pub authorizer: Option<(&'o Requester, &'o Check)>,
 }
 
-/// Evaluates expressions over a scope. What a variable is, is worked out once in a run, when it is first asked for.
+/// Evaluates expressions in a scope. Each variable is evaluated once, on first use.
 pub(crate) struct Run<'o> {
     scope: Scope<'o>,
     variables: &'o Variables,
     values: Box<[OnceLock<CelResult<Cel<'o>>>]>,
-    /// What variables cost that was not counted yet.
+    /// The cost of variables that has not been charged yet.
     cost: AtomicU64,
     /// How deep the present evaluation is in variables.
     depth: AtomicUsize,
@@ -167,7 +168,7 @@ mod tests {
     use object::json;
     use std::sync::Arc;
 
-    /// Evaluates expressions one after the other with variables; gives texts and what is left of the budget.
+    /// Evaluates expressions in order. Returns their results as text, and the remaining budget.
     fn run(variables: &[(&str, &str)], expressions: &[&str], mut budget: u64) -> (Vec<String>, u64) {
         let types: Arc<VariableTypes> = Arc::default();
         let names = Names { authorizer: true, params: true, variables: true, patches: false };
@@ -208,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn what_variables_cost_comes_from_the_budget() {
+    fn variables_are_charged_to_the_budget() {
         let variables = [("long", "object.list.all(a, object.list.all(b, a != b || true))")];
         let (values, left) = run(&variables, &["variables.long"], 1000);
         assert_eq!(values, ["true"]);
@@ -219,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_variable_that_does_not_compile_says_so_where_it_is_used() {
+    fn a_variables_compile_error_appears_where_it_is_used() {
         let (values, _) = run(&[("x", "nope")], &["variables.x"], 1000);
         assert!(
             values[0].contains(r#"composited variable "x" fails to compile: compilation failed: ERROR"#),
@@ -228,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn without_an_authorizer_there_is_none_to_be_asked() {
+    fn the_authorizer_variable_can_be_absent() {
         let (values, _) = run(&[], &["authorizer.group('').resource('x').check('get').allowed()"], 1000);
         assert!(values[0].ends_with("resulted in error: no such attribute(s): authorizer"), "{values:?}");
     }

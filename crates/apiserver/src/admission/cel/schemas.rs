@@ -19,11 +19,10 @@ use std::sync::Arc;
 
 const REFERENCE: &str = "#/components/schemas/";
 
-/// The types of some kinds' objects, and of all that is in them. An object's type is named after the kind and the path at
-/// which it stands.
+/// The types of the objects of some kinds. A nested type is named after its kind and path.
 #[derive(Debug, Default)]
 pub(crate) struct SchemaTypes {
-    /// The schemas that definitions bring along.
+    /// The schemas from CRDs.
     own: Map,
     /// The object types that were met.
     objects: Mutex<HashMap<Arc<str>, Node>>,
@@ -37,7 +36,7 @@ struct Node {
 }
 
 impl SchemaTypes {
-    /// Learns the schema of a resource's objects; gives their type.
+    /// Registers the schema of a resource's objects and returns their type.
     pub fn learn(&mut self, resource: &Resource) -> Type {
         let (name, own) = schemas::published(resource);
         for (name, schema) in own {
@@ -51,7 +50,7 @@ impl SchemaTypes {
         self.name(&node, resource.kind.clone()).unwrap_or(Type::Dyn)
     }
 
-    /// A schema as it stands below others. One that refers to itself ends as an object without fields.
+    /// Resolves the references of a nested schema. A recursive one ends as an object without fields.
     fn resolve(&self, schema: &Value, on_the_way: &Arc<[String]>) -> Node {
         let Some(name) = reference(schema) else {
             return Node { schema: Arc::new(schema.clone()), on_the_way: on_the_way.clone() };
@@ -70,7 +69,7 @@ impl SchemaTypes {
         self.resolve(schema, &node.on_the_way)
     }
 
-    /// The type of a schema; nothing where expressions cannot reach. Objects get the name.
+    /// Returns the type of a schema, or `None` if expressions cannot access it. An object type gets `name`.
     fn name(&self, node: &Node, name: String) -> Option<Type> {
         let schema = &*node.schema;
         let text = |key: &str| schema.str_at(&[key]).unwrap_or_default();
@@ -116,7 +115,7 @@ impl SchemaTypes {
     }
 }
 
-/// What a schema refers to, itself or by a wrapping that keeps its own words.
+/// Returns the target of a schema's reference, which may be wrapped in `allOf`.
 fn reference(schema: &Value) -> Option<&str> {
     let direct = |schema: &'_ Value| schema.str_at(&["$ref"]).is_some();
     let all = schema.get("allOf").and_then(Value::as_array).unwrap_or_default();
@@ -124,7 +123,7 @@ fn reference(schema: &Value) -> Option<&str> {
     found.str_at(&["$ref"])?.strip_prefix(REFERENCE)
 }
 
-/// Whether a schema says of a resource what is said of every one.
+/// Returns whether a schema declares the metadata fields of every resource.
 fn has_metadata(types: &SchemaTypes, node: &Node) -> bool {
     let property = |node: &Node, name: &str| {
         let schema = node.schema.at(&["properties", name])?;
@@ -180,7 +179,7 @@ impl TypeProvider for SchemaTypes {
     }
 }
 
-/// Types of two providers; the first goes before.
+/// Two type providers, of which the first takes precedence.
 struct Both(Arc<SchemaTypes>, Arc<VariableTypes>);
 
 impl TypeProvider for Both {

@@ -1,4 +1,4 @@
-//! The types of what expressions on requests can name.
+//! The types of the variables of admission expressions.
 
 use cel::env::TypeProvider;
 use cel::types::Type;

@@ -16,13 +16,13 @@ pub(crate) const VARIABLES: &str = "kubernetes.variables";
 pub(crate) struct VariableTypes(Mutex<HashMap<Arc<str>, Type>>);
 
 impl VariableTypes {
-    /// Lets later expressions use a variable. One that does not compile may be anything.
+    /// Declares a variable for later expressions. One that does not compile has a dynamic type.
     pub fn declare(&self, name: &str, ty: Option<&Type>) {
         self.0.lock().insert(name.into(), ty.map_or(Type::Dyn, declared));
     }
 }
 
-/// The type under which upstream declares a variable: simple types, lists and maps; of others nothing is known.
+/// Returns the type that upstream declares for a variable. Only simple types, lists and maps are retained.
 fn declared(ty: &Type) -> Type {
     match ty {
         Type::Any
@@ -96,7 +96,7 @@ impl Variables {
         self.all.get(index).map(|(name, expression)| (&**name, expression))
     }
 
-    /// Whether one may ask for a variable of requests.
+    /// Returns whether any of them may use a request variable.
     pub fn mention(&self, variable: &str) -> bool {
         self.all.iter().any(|(_, expression)| expression.mentions(variable))
     }

@@ -1,4 +1,4 @@
-//! The expressions of webhooks and policies that are written: whether they compile and give what they are for.
+//! Validation of the expressions in webhook configurations and policies: they must compile and have the right type.
 
 use super::expression::{Compiled, Failed, Names, compile, condition, environment};
 use super::patches::{JSON_PATCH, OBJECT};
@@ -8,10 +8,10 @@ use cel::types::Type;
 use kinds::expressions::{Compiler, Expression, Fault, Purpose};
 use std::sync::Arc;
 
-/// Compiles the expressions of one object. Those that it had before may use all that the server knows.
+/// Compiles the expressions of one object. Unchanged expressions may use every library that the server has.
 #[derive(Debug, Default)]
 pub struct WrittenExpressions {
-    /// The variables so far.
+    /// The variables declared so far.
     types: Arc<VariableTypes>,
 }
 
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn expressions_give_what_they_are_for() {
+    fn expressions_must_have_the_type_of_their_purpose() {
         let apply = "Object{spec: Object.spec{replicas: object.spec.replicas + 1}}";
         let patch = "[JSONPatch{op: 'add', path: '/metadata/labels/' + jsonpatch.escapeKey('a/b'), value: 'x'}]";
         for (purpose, text, expected) in [
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn variables_can_be_used_by_what_follows() {
+    fn later_expressions_can_use_variables() {
         let mut expressions = WrittenExpressions::default();
         let mut errors = |purpose, text| {
             let expression = Expression { text, purpose, params: true, variables: true, stored: false };
@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(errors(Purpose::Variable("b"), "variables.a + 1 > params.n"), None);
         assert_eq!(errors(Purpose::Validation, "variables.b"), None);
         assert!(errors(Purpose::Variable("wrong"), "nope").is_some());
-        // What does not compile may be anything.
+        // A variable that does not compile has a dynamic type.
         assert_eq!(errors(Purpose::Validation, "variables.wrong.x == 1"), None);
         assert!(errors(Purpose::Validation, "variables.a").is_some());
         assert!(errors(Purpose::Validation, "variables.none").is_some());

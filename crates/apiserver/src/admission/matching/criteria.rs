@@ -3,18 +3,18 @@
 use object::Value;
 use object::selector::Labels;
 
-/// Which requests are meant.
+/// The criteria that select requests.
 #[derive(Debug)]
 pub(crate) struct Criteria {
-    /// What is meant; none stands for everything.
+    /// The rules that match. `None` matches everything.
     pub rules: Option<Vec<Rule>>,
-    /// What is not meant, whatever the rules say.
+    /// The rules that exclude a request, which take precedence.
     pub excluded: Vec<Rule>,
-    /// Whether rules mean other versions of what they name, too.
+    /// Whether rules also match other versions of their resources.
     pub equivalent: bool,
-    /// The namespaces that are meant; the error is upstream's text.
+    /// The namespace selector, or upstream's error message.
     pub namespaces: Result<Labels, String>,
-    /// The objects that are meant.
+    /// The object selector.
     pub objects: Result<Labels, String>,
 }
 
@@ -31,7 +31,8 @@ impl Criteria {
         }
     }
 
-    /// Reads the `matchConstraints` of a policy or the `matchResources` of a binding: without rules everything is meant.
+    /// Parses the `matchConstraints` of a policy or the `matchResources` of a binding. Without rules, everything
+    /// matches.
     pub fn of_policy(constraints: &Value) -> Self {
         Criteria {
             rules: Some(rules(constraints, "resourceRules")).filter(|rules| !rules.is_empty()),
@@ -42,9 +43,9 @@ impl Criteria {
         }
     }
 
-    /// Whether requests for a resource might be meant, whatever they do; `group` is its group, in any version.
+    /// Returns whether any request for a resource, in any version, might match.
     pub fn concern(&self, group: &str, resource: &str) -> bool {
-        // Objects of one plural are in several groups; rules mean those of the other groups, too.
+        // Some resources are served in several groups, and a rule matches them all.
         let shared = resource == "events";
         let Some(rules) = &self.rules else { return true };
         rules.iter().any(|rule| {
@@ -79,7 +80,7 @@ pub(crate) struct Rule {
     groups: Vec<String>,
     versions: Vec<String>,
     resources: Vec<String>,
-    /// The objects that are meant; none stands for all.
+    /// The matching object names. Empty matches all.
     names: Vec<String>,
     scope: Scope,
 }
@@ -91,7 +92,7 @@ enum Scope {
     Namespaced,
 }
 
-/// What a rule is held against.
+/// The request attributes that a rule is matched against.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MatchAttributes<'a> {
     /// The operation.
@@ -104,7 +105,7 @@ pub(crate) struct MatchAttributes<'a> {
     pub resource: &'a str,
     /// The subresource.
     pub subresource: &'a str,
-    /// The namespace; empty for what is in none.
+    /// The namespace. Empty for a cluster-scoped resource.
     pub namespace: &'a str,
     /// The object's name; empty where none is named.
     pub name: &'a str,
@@ -130,7 +131,7 @@ impl Rule {
         }
     }
 
-    /// Whether a request is meant.
+    /// Returns whether a request matches.
     pub fn matches(&self, requested: MatchAttributes<'_>) -> bool {
         // Requests for a namespace carry its name as theirs, and are of the cluster all the same.
         let of_cluster = requested.resource == "namespaces" || requested.namespace.is_empty();
@@ -163,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn without_rules_everything_is_meant_and_with_some_what_they_name() {
+    fn only_criteria_without_rules_match_everything() {
         assert!(criteria("{}").concern("g", "widgets"));
         let named = |groups: &str, resources: &str| {
             criteria(&format!(r#"{{"resourceRules":[{{"apiGroups":[{groups}],"resources":[{resources}]}}]}}"#))
@@ -204,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_mean_what_they_name() {
+    fn rules_match_the_listed_requests() {
         let requested = MatchAttributes {
             operation: "CREATE",
             group: "g",

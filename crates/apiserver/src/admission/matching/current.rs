@@ -4,18 +4,18 @@ use super::{Matching, Place};
 use crate::api::response::Outcome;
 use object::{Status, Value, go};
 
-/// The objects of a request, in the version of whoever saw them last.
+/// The objects of a request, in the version that the last webhook or policy saw.
 pub(crate) struct Current<'a> {
     own: Place,
     /// The version.
     pub place: Place,
-    /// The object; none for a delete.
+    /// The new object. `None` for a delete.
     pub object: Option<Value>,
-    /// The object as it was; none for a create.
+    /// The old object. `None` for a create.
     pub old: Option<Value>,
-    /// What `old` was before any conversion.
+    /// `old` before any conversion.
     original: Option<&'a Value>,
-    /// Whether somebody changed the object.
+    /// Whether the object has been mutated.
     pub changed: bool,
 }
 
@@ -28,7 +28,7 @@ impl<'a> Current<'a> {
         Current { place: own.clone(), own, object, old, original, changed: false }
     }
 
-    /// Gives back what became of the object, in the version in which it was sent; tells whether it was changed.
+    /// Converts the object back to the request's version, and returns whether it was mutated.
     pub async fn finish(mut self, matching: &Matching<'_>, object: Option<&mut Value>) -> Outcome<bool> {
         if !self.changed {
             return Ok(false);

@@ -22,13 +22,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use store::Revision;
 
-/// A request that webhooks or policies may be about, with what they ask of it more than once.
+/// A request that is matched against webhooks or policies, with cached lookups.
 pub(crate) struct Matching<'a> {
     /// The state of admission.
     pub context: &'a Context,
-    /// What the request does.
+    /// The attributes of the request.
     pub attributes: Attributes<'a>,
-    /// What is served now.
+    /// The current catalogue.
     pub catalogue: Arc<Catalogue>,
     stored_namespace: Option<(Stored, Revision)>,
     namespace_labels: Option<Option<Map>>,
@@ -77,19 +77,19 @@ impl<'a> Matching<'a> {
         }
     }
 
-    /// The version in which the request was made.
+    /// Returns the version of the request.
     pub fn place(&self) -> Place {
         Place::of(self.attributes.resource, self.attributes.subresource)
     }
 
-    /// The version in which the request is meant by criteria; none if it is not.
+    /// Returns the version in which the request matches the criteria, or `None`.
     pub async fn find_match(
         &mut self,
         criteria: &Criteria,
         object: Option<&Value>,
         old: Option<&Value>,
     ) -> Outcome<Option<Place>> {
-        // Whatever else goes wrong matters only for what the rules mean.
+        // Other errors count only if the rules match.
         let Some(place) = self.ruled(criteria) else { return Ok(None) };
         let namespace = self.in_namespace(criteria, object).await;
         if matches!(namespace, Ok(false)) {
@@ -163,7 +163,7 @@ impl<'a> Matching<'a> {
         self.attributes.resource.group.is_empty() && self.attributes.resource.plural == "namespaces"
     }
 
-    /// Whether the namespace of the request is meant.
+    /// Returns whether the request's namespace matches.
     async fn in_namespace(&mut self, criteria: &Criteria, object: Option<&Value>) -> Outcome<bool> {
         let namespace = self.namespace();
         if namespace.is_empty() && !self.is_namespace() {
@@ -185,7 +185,7 @@ impl<'a> Matching<'a> {
         Ok(selector.matches(labels))
     }
 
-    /// The namespace of the request as it is stored, with its revision; 404 if it is not there.
+    /// Returns the request's stored Namespace and its revision, or 404.
     async fn stored_namespace(&mut self) -> Outcome<(Stored, Revision)> {
         if let Some(held) = &self.stored_namespace {
             return Ok(held.clone());
@@ -199,7 +199,7 @@ impl<'a> Matching<'a> {
         Ok(found)
     }
 
-    /// The namespace of the request as `namespaceObject` shows it: null for what is in none, and for namespaces.
+    /// Returns the value of `namespaceObject`, which is null for cluster-scoped resources and Namespaces.
     pub async fn namespace_object(&mut self) -> Outcome<Value> {
         const SHOWN: [&str; 12] = [
             "name",
@@ -252,7 +252,7 @@ impl<'a> Matching<'a> {
         request
     }
 
-    /// The request as expressions see it. Dry runs are told of either way.
+    /// Returns the value of `request`, which always includes `dryRun`.
     pub fn request_of_expressions(&self, place: &Place) -> Value {
         let mut request = self.request(place);
         request.insert("uid", "");
@@ -271,7 +271,7 @@ impl<'a> Matching<'a> {
         })
     }
 
-    /// Whom expressions may ask about, and the check of the request's own resource.
+    /// Returns the values of `authorizer` and `authorizer.requestResource`.
     pub fn authorizer(&self) -> (Requester, Check) {
         let attributes = self.attributes;
         let resource = attributes.resource;
@@ -286,12 +286,12 @@ impl<'a> Matching<'a> {
         self.catalogue.resource(&place.group, &place.version, &self.attributes.resource.plural)
     }
 
-    /// Reads an object that a patch made in a version: defaults come, and what built-in kinds do not know goes. Gives
-    /// what was unknown; the error is Go's text.
+    /// Decodes a patched object in a version: sets defaults, and drops the unknown fields of built-in kinds. Returns
+    /// those fields, or Go's error message.
     pub fn complete(&self, place: &Place, object: &mut Value) -> Result<Vec<String>, String> {
         let Some(resource) = self.resource_in(place) else { return Ok(Vec::new()) };
         let whole = (resource.group.as_str(), resource.version.as_str(), resource.kind.as_str());
-        // Of other objects, such as scales, and of custom ones that are no longer what they were, nothing is known.
+        // There is no schema for other objects, such as Scales or custom resources whose kind was changed.
         let (group, version, kind) = &place.kind;
         let is = |key: &str, wanted: &str| object.str_at(&[key]) == Some(wanted);
         let unchanged = is("apiVersion", &resource.api_version()) && is("kind", &resource.kind);
@@ -309,7 +309,7 @@ impl<'a> Matching<'a> {
         Ok(unknown)
     }
 
-    /// Lets a webhook own what it changed. Of objects in other versions than the request's nothing is told.
+    /// Assigns the fields that a webhook changed to it. Only objects in the request's version are tracked.
     pub async fn attribute(&self, place: &Place, before: &Value, after: Value, manager: &str) -> Value {
         let attributes = self.attributes;
         let part = match attributes.subresource {
@@ -357,7 +357,7 @@ impl<'a> Matching<'a> {
     }
 }
 
-/// What upstream says of an object that a patch made one of another kind.
+/// Returns upstream's message for an object whose kind was changed by a patch.
 fn another(object: &Value, wanted: &str) -> String {
     let text = |key: &str| object.str_at(&[key]).unwrap_or_default();
     let (kind, api_version) = (text("kind"), text("apiVersion"));

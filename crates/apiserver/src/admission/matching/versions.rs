@@ -5,7 +5,7 @@ use crate::api::response::Outcome;
 use object::Value;
 use std::collections::HashMap;
 
-/// The objects of a request, each version of them made once.
+/// The objects of a request, converted once per version.
 pub(crate) struct Versions<'v> {
     own: Place,
     object: Option<&'v Value>,
@@ -20,7 +20,7 @@ impl<'v> Versions<'v> {
         Versions { own: matching.place(), object, old: matching.attributes.old, converted: HashMap::new() }
     }
 
-    /// Makes sure that the objects are there in a version.
+    /// Converts the objects to a version unless that was done already.
     pub async fn prepare(&mut self, matching: &Matching<'_>, place: &Place) -> Outcome<()> {
         if place.kind == self.own.kind || self.converted.contains_key(&place.kind) {
             return Ok(());

@@ -1,11 +1,11 @@
-//! For whom the volumes of a pod need tokens.
+//! The audiences for which the volumes of a pod need tokens.
 
 use crate::registry::Stored;
 use object::Value;
 use store::Store;
 
-/// Whether a volume of a pod needs a token for somebody: a projected token, or that of a driver, whichever way the volume
-/// leads to it. The error says what could not be found on the way, unless another volume needs the token.
+/// Returns whether a pod's volume needs a token for an audience, as a projected token or through a CSI driver. A failed
+/// lookup is an error only if no other volume needs the token.
 pub(super) async fn names(store: &dyn Store, pod: &Value, audience: &str) -> Result<bool, String> {
     let mut failed = Vec::new();
     for volume in list(pod, &["spec", "volumes"]) {
@@ -26,7 +26,7 @@ pub(super) async fn names(store: &dyn Store, pod: &Value, audience: &str) -> Res
     }
 }
 
-/// Whether the driver of a volume needs a token for somebody.
+/// Returns whether a volume's CSI driver needs a token for an audience.
 async fn needs(store: &dyn Store, pod: &Value, volume: &Value, audience: &str) -> Result<bool, String> {
     let driver = if let Some(driver) = volume.str_at(&["csi", "driver"]) {
         driver.to_owned()

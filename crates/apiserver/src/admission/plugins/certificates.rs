@@ -1,5 +1,4 @@
-//! CertificateApproval, CertificateSigning, CertificateSubjectRestriction: who may approve and sign which requests, and
-//! whom nobody may ask to be.
+//! The CertificateApproval, CertificateSigning and CertificateSubjectRestriction plugins.
 
 use super::{Plugin, RequestAttributes};
 use crate::api::response::Outcome;
@@ -13,7 +12,7 @@ use x509_parser::prelude::{FromDer, X509CertificationRequest};
 /// The signer whose certificates are users of this server.
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
 
-/// Refuses a write of a request for a certificate.
+/// Validates a write of a CertificateSigningRequest.
 pub(super) async fn check(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<()> {
     let Some(old) = attributes.old else { return check_subject(attributes, request) };
     let (verb, plugin) = match attributes.subresource {
@@ -55,7 +54,7 @@ async fn is_allowed(attributes: RequestAttributes<'_>, verb: &str, signer: &str)
     false
 }
 
-/// Nobody becomes an administrator by a certificate.
+/// Rejects a request for a client certificate in `system:masters`.
 fn check_subject(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<()> {
     let signer = request.str_at(&["spec", "signerName"]).unwrap_or_default();
     if signer != CLIENT_SIGNER || !attributes.creates() || !attributes.has(Plugin::CertificateSubjectRestriction) {
@@ -72,7 +71,7 @@ fn check_subject(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<
     }
 }
 
-/// The organizations of the subject of a certificate request in PEM form; nothing if it cannot be read.
+/// Returns the subject's organizations in a PEM certificate request, or `None` if it cannot be parsed.
 fn organizations(pem: &[u8]) -> Option<Vec<String>> {
     let (_, pem) = x509_parser::pem::parse_x509_pem(pem).ok()?;
     let (_, request) = X509CertificationRequest::from_der(&pem.contents).ok()?;

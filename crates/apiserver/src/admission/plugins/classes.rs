@@ -4,7 +4,7 @@ use super::{Plugin, RequestAttributes};
 use crate::api::response::Outcome;
 use object::Value;
 
-/// Gives a new claim the default class of storage.
+/// Sets the default StorageClass in a new PVC.
 pub(super) async fn default_storage(attributes: RequestAttributes<'_>, claim: &mut Value) -> Outcome<()> {
     const MARKS: [&str; 2] =
         ["storageclass.kubernetes.io/is-default-class", "storageclass.beta.kubernetes.io/is-default-class"];
@@ -19,7 +19,7 @@ pub(super) async fn default_storage(attributes: RequestAttributes<'_>, claim: &m
     Ok(())
 }
 
-/// Gives a new ingress the default class.
+/// Sets the default IngressClass in a new Ingress.
 pub(super) async fn default_ingress(attributes: RequestAttributes<'_>, ingress: &mut Value) -> Outcome<()> {
     let named = ingress.at(&["spec", "ingressClassName"]).is_some_and(|n| !n.is_null())
         || ingress.at(&["metadata", "annotations", "kubernetes.io/ingress.class"]).is_some();
@@ -33,7 +33,7 @@ pub(super) async fn default_ingress(attributes: RequestAttributes<'_>, ingress: 
     Ok(())
 }
 
-/// The newest of the classes that are marked; of those of one age the first by name.
+/// Returns the newest default class. Ties are broken by name.
 fn default(classes: Vec<Value>, marks: &[&str]) -> Option<String> {
     let marked = |class: &Value| marks.iter().any(|m| class.str_at(&["metadata", "annotations", m]) == Some("true"));
     let order =

@@ -15,7 +15,7 @@ async fn ranges(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<Ve
     Ok(ranges)
 }
 
-/// Gives a new pod the defaults of its namespace.
+/// Sets the defaults of the namespace's LimitRanges in a new pod.
 pub(super) async fn set_defaults(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
     if attributes.creates() && attributes.has(Plugin::LimitRanger) {
         ranges(attributes, pod).await?.iter().for_each(|range| limits::set_defaults(range, pod));
@@ -23,7 +23,7 @@ pub(super) async fn set_defaults(attributes: RequestAttributes<'_>, pod: &mut Va
     Ok(())
 }
 
-/// Refuses what is out of range. Of pods only their creation and resizing matter.
+/// Rejects values outside the LimitRanges. Pods are checked only on creation and resize.
 pub(super) async fn check(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<()> {
     let plural = attributes.resource.plural.as_str();
     let matters = attributes.creates()

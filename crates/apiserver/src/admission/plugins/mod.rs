@@ -1,5 +1,5 @@
-//! The admission plugins that a real server has built in, by its names. The rules that need only objects are in
-//! [`kinds::admission`]; here the objects are found, and asked about in the order in which upstream asks.
+//! The built-in admission plugins, under upstream's names and in upstream's order. This module looks up the objects
+//! that they need. The rules without I/O are in [`kinds::admission`].
 
 mod certificates;
 mod classes;
@@ -148,7 +148,8 @@ impl Default for Plugins {
 }
 
 impl Plugins {
-    /// The default ones with `enabled` and without `disabled`. The error names what is unknown or not there.
+    /// Returns the default plugins with `enabled` and without `disabled`. The error names an unknown or unsupported
+    /// plugin.
     pub fn new(enabled: &[String], disabled: &[String]) -> Result<Self, String> {
         let mut plugins = Self::default();
         for (names, on) in [(enabled, true), (disabled, false)] {
@@ -181,7 +182,7 @@ impl Plugins {
     }
 }
 
-/// A write that plugins are asked about. Objects are in the form that is worked on.
+/// The attributes of a write, as the built-in plugins see them. Objects are in the working form.
 #[derive(Clone, Copy)]
 pub(crate) struct RequestAttributes<'a> {
     /// The state of admission.
@@ -190,13 +191,13 @@ pub(crate) struct RequestAttributes<'a> {
     pub resource: &'a Resource,
     /// The subresource; often empty.
     pub subresource: &'a str,
-    /// The namespace; empty for what is in none.
+    /// The namespace. Empty for a cluster-scoped resource.
     pub namespace: &'a str,
-    /// Who writes.
+    /// The user.
     pub user: &'a UserInfo,
-    /// Whether nothing is going to be stored.
+    /// Whether the request is a dry run.
     pub dry_run: bool,
-    /// The object as it is; none for a create.
+    /// The current object. `None` for a create.
     pub old: Option<&'a Value>,
     /// The time.
     pub now: Timestamp,
@@ -217,7 +218,7 @@ impl RequestAttributes<'_> {
         namespace.ok_or_else(|| crate::admission::namespace_not_found(self.namespace))
     }
 
-    /// Does what a plugin does, and counts how long that takes.
+    /// Runs a plugin and records its duration.
     async fn during<T>(&self, plugin: Plugin, phase: Phase, doing: impl Future<Output = Outcome<T>>) -> Outcome<T> {
         let operation = if self.old.is_none() { "CREATE" } else { "UPDATE" };
         self.context.registry.metrics.admission.during(plugin.name(), operation, phase, doing).await
@@ -247,12 +248,12 @@ impl RequestAttributes<'_> {
         Ok(entry.and_then(|e| Stored::read(e.value)).map(|s| s.value(0)))
     }
 
-    /// The objects of a built-in kind whose keys begin so, with their versions, as far as this server knows.
+    /// Lists the built-in objects under a key prefix from the local replica, with their resource versions.
     fn list(&self, prefix: &str) -> Outcome<Vec<Value>> {
         objects(self.context.registry.store.replica().list(&Range::prefix(prefix), &ListOptions::default()))
     }
 
-    /// As [`RequestAttributes::list`], with what other servers wrote last.
+    /// Like [`RequestAttributes::list`], but includes the latest writes of other servers.
     async fn newest(&self, prefix: &str) -> Outcome<Vec<Value>> {
         objects(self.context.registry.store.list(&Range::prefix(prefix), ListOptions::default()).await)
     }
@@ -263,7 +264,7 @@ fn objects(page: Result<Page, ReadError>) -> Outcome<Vec<Value>> {
     Ok(entries.into_iter().filter_map(|e| Some(Stored::read(e.value)?.value(e.mod_revision))).collect())
 }
 
-/// Completes an object that is to be written, or refuses it.
+/// Runs the mutating plugins.
 pub(crate) async fn mutate(attributes: RequestAttributes<'_>, object: &mut Value) -> Outcome<()> {
     if attributes.has(Plugin::NamespaceAutoProvision) && attributes.creates() && attributes.resource.namespaced {
         Box::pin(provision::ensure_namespace(attributes, object)).await?;
@@ -301,7 +302,7 @@ pub(crate) async fn mutate(attributes: RequestAttributes<'_>, object: &mut Value
     }
 }
 
-/// Refuses what must not be written as it is then; gives warnings.
+/// Runs the validating plugins.
 pub(crate) async fn validate(
     attributes: RequestAttributes<'_>,
     object: &Value,
@@ -342,7 +343,7 @@ pub(crate) async fn validate(
     }
 }
 
-/// Charges quotas for what is about to be written: the last question of all.
+/// Charges the ResourceQuotas for a write. This is the last admission check.
 pub(crate) async fn charge(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<Charge> {
     attributes.during(Plugin::ResourceQuota, Validate, quota::charge(attributes, object)).await
 }

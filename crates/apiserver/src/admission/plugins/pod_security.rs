@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// How many pods of a namespace are looked at when its policy changes.
 const MAX_PODS: usize = 3000;
 
-/// Subresources of pods that are measured; through others nothing of the pod changes that matters.
+/// Returns whether a pod subresource can change fields that the standards restrict.
 fn concerns(subresource: &str) -> bool {
     matches!(subresource, "" | "ephemeralcontainers" | "resize")
 }
@@ -62,7 +62,7 @@ fn has_exempt_runtime(attributes: RequestAttributes<'_>, pod: &Value) -> bool {
     attributes.configuration().exemptions.runtime_classes.iter().any(|name| Some(name.as_str()) == class)
 }
 
-/// Refuses a pod that violates what the namespace enforces; warns of what it is to be warned of.
+/// Rejects a pod that violates the enforced standard, and warns about the `warn` standard.
 pub(super) async fn check_pod(
     attributes: RequestAttributes<'_>,
     pod: &Value,
@@ -87,7 +87,7 @@ pub(super) async fn check_pod(
     Ok(())
 }
 
-/// Notes in the audit log what would violate a standard.
+/// Records violations of a standard in the audit annotations.
 fn note(standard: Standard, template: &Value) {
     if standard.level == Level::Privileged {
         return;
@@ -134,7 +134,7 @@ pub(super) async fn check_template(
     Ok(())
 }
 
-/// Refuses labels of a namespace that choose no policy, and warns of pods that violate a new one.
+/// Rejects invalid policy labels on a Namespace, and warns about pods that violate a new policy.
 pub(super) async fn check_namespace(
     attributes: RequestAttributes<'_>,
     namespace: &Value,

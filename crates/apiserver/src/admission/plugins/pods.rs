@@ -7,10 +7,10 @@ use kinds::admission::additions;
 use kinds::read::{Read, list_mut};
 use object::{Value, map};
 
-/// What the keys of priority classes start with.
+/// The key prefix of PriorityClasses.
 const CLASSES: &str = "/registry/priorityclasses/";
 
-/// Gives a new pod the priority of its class, or of the default class; a changed one keeps what it has.
+/// Sets the priority of a new pod from its PriorityClass or the default one. An updated pod keeps its priority.
 pub(super) async fn prioritise(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
     if !attributes.has(Plugin::Priority) || !attributes.subresource.is_empty() {
         return Ok(());
@@ -55,7 +55,7 @@ async fn default_class(attributes: RequestAttributes<'_>) -> Outcome<Option<Valu
     Ok(defaults.min_by_key(|c| c.get("value").and_then(Value::as_int).unwrap_or(0)))
 }
 
-/// Lets only one class be the default.
+/// Rejects a second default PriorityClass.
 pub(super) async fn check_class(attributes: RequestAttributes<'_>, class: &Value) -> Outcome<()> {
     let is_default = class.get("globalDefault").and_then(Value::as_bool) == Some(true);
     if !is_default || !attributes.has(Plugin::Priority) {
@@ -71,7 +71,7 @@ pub(super) async fn check_class(attributes: RequestAttributes<'_>, class: &Value
     }
 }
 
-/// Lets a pod stay for a while on a node that is not ready or not reachable.
+/// Adds the default tolerations for nodes that are not ready or unreachable.
 pub(super) fn tolerate(attributes: RequestAttributes<'_>, pod: &mut Value) {
     if attributes.subresource.is_empty() && attributes.has(Plugin::DefaultTolerationSeconds) {
         let own = pod.sub("spec").list("tolerations").len();
@@ -87,7 +87,7 @@ pub(super) fn tolerate(attributes: RequestAttributes<'_>, pod: &mut Value) {
     }
 }
 
-/// Keeps pods away from a new node until somebody says that it is ready.
+/// Taints a new node as not ready.
 pub(super) fn taint(attributes: RequestAttributes<'_>, node: &mut Value) {
     if attributes.creates() && attributes.has(Plugin::TaintNodesByCondition) {
         additions::taint(node);

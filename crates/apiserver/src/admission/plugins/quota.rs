@@ -1,4 +1,4 @@
-//! ResourceQuota: charges the quotas of a namespace before something is written, and gives back what was not needed.
+//! The ResourceQuota plugin: charges the quotas of a namespace before a write, and refunds them if it fails.
 
 use super::{Plugin, RequestAttributes};
 use crate::admission::Loopback;
@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 /// One namespace is charged by one request at a time; namespaces that share a lock only wait for each other.
 static CHARGING: [Mutex<()>; 32] = [const { Mutex::const_new(()) }; 32];
-/// How often a quota that somebody else writes at the same time is tried.
+/// The maximum number of attempts after conflicts on a ResourceQuota.
 const TRIES: usize = 10;
 
 async fn lock(namespace: &str) -> MutexGuard<'static, ()> {
@@ -22,7 +22,7 @@ async fn lock(namespace: &str) -> MutexGuard<'static, ()> {
     CHARGING[index].lock().await
 }
 
-/// What was charged for a write. It has to be given back if the write does not take place.
+/// The charge for a write, which must be refunded if the write fails.
 #[derive(Default)]
 pub(crate) struct Charge(Option<Box<Charged>>);
 
@@ -52,7 +52,7 @@ impl Charged {
 }
 
 impl Charge {
-    /// Gives back what was charged. What cannot be given back is found by whoever counts anew.
+    /// Refunds the charge. If that fails, the quota controller's next recount corrects the usage.
     pub async fn refund(self) {
         let Some(charged) = self.0 else { return };
         let _lock = lock(&charged.namespace).await;
@@ -80,7 +80,7 @@ async fn put(loopback: &Loopback, namespace: &str, mut quota: Value, used: Map) 
     loopback.request(Method::PUT, &path, Some(&quota)).await
 }
 
-/// Charges for a write, or refuses it. A dry run is judged and not charged.
+/// Charges for a write, or rejects it. A dry run is checked but not charged.
 pub(super) async fn charge(attributes: RequestAttributes<'_>, object: &Value) -> Outcome<Charge> {
     const UNCOUNTED: [&str; 2] = ["events", "bindings"];
     let resource = attributes.resource;
@@ -161,7 +161,7 @@ async fn charge_all(
             let name = quota.name().to_owned();
             match put(&attributes.context.loopback, attributes.namespace, quota, used).await {
                 Ok(_) => charged.push(name),
-                // Somebody else wrote it, or it is gone.
+                // The quota was changed or deleted concurrently.
                 Err(Failure::Object(404 | 409, _)) => again = true,
                 Err(failure) => return Err(failure),
             }

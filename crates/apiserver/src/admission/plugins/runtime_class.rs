@@ -1,14 +1,14 @@
-//! The admission plugin RuntimeClass: pods take over what their runtime class asks for.
+//! The RuntimeClass plugin, which copies the overhead and scheduling constraints of a RuntimeClass to its pods.
 
 use super::{Plugin, RequestAttributes};
 use crate::api::response::Outcome;
 use object::{Map, Value, go};
 
-/// What the keys of runtime classes start with.
+/// The key prefix of RuntimeClasses.
 const CLASSES: &str = "/registry/runtimeclasses/";
 
-/// Completes a pod that is to be created with the overhead and the scheduling of its class. 403 where there is no such
-/// class or the pod contradicts it.
+/// Sets the overhead and scheduling of a new pod. Returns 403 if its RuntimeClass is missing or the pod conflicts with
+/// it.
 pub(super) async fn complete(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
     if !attributes.creates() || !attributes.has(Plugin::RuntimeClass) {
         return Ok(());
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_takes_over_what_its_class_asks_for() {
+    fn a_pod_gets_the_settings_of_its_class() {
         let class = value(
             r#"{"overhead":{"podFixed":{"cpu":"1"}},"scheduling":{"nodeSelector":{"a":"b"},"tolerations":[{"key":"k"}]}}"#,
         );

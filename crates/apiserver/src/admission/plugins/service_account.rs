@@ -1,4 +1,4 @@
-//! ServiceAccount: finds a pod's account.
+//! The ServiceAccount plugin.
 
 use super::{Plugin, RequestAttributes};
 use crate::api::generated::random_suffix;
@@ -7,11 +7,11 @@ use kinds::admission::service_account as rules;
 use object::{Value, go};
 use std::time::Duration;
 
-/// How often the account that every namespace gets is looked for, and how long is waited in between.
+/// The number of lookups of the default ServiceAccount, and the delay between them.
 const TRIES: usize = 10;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Gives a new pod its account and what that brings.
+/// Sets the ServiceAccount of a new pod, with its token volume and image pull secrets.
 pub(super) async fn complete(attributes: RequestAttributes<'_>, pod: &mut Value) -> Outcome<()> {
     if !attributes.creates() || !attributes.has(Plugin::ServiceAccount) || rules::is_mirror(pod) {
         return Ok(());
@@ -22,7 +22,7 @@ pub(super) async fn complete(attributes: RequestAttributes<'_>, pod: &mut Value)
     Ok(())
 }
 
-/// Refuses pods that use what their account does not give.
+/// Rejects a pod that uses Secrets which its ServiceAccount does not allow.
 pub(super) async fn check(attributes: RequestAttributes<'_>, pod: &Value) -> Outcome<()> {
     let debugs = attributes.old.is_some() && attributes.subresource == "ephemeralcontainers";
     if !(attributes.creates() || debugs) || !attributes.has(Plugin::ServiceAccount) {
@@ -46,7 +46,7 @@ pub(super) async fn check(attributes: RequestAttributes<'_>, pod: &Value) -> Out
     Ok(())
 }
 
-/// The account. The one that every namespace gets may be on its way.
+/// Returns the ServiceAccount, waiting briefly for the default one to be created.
 async fn find(attributes: RequestAttributes<'_>, pod: &Value, name: &str) -> Outcome<Value> {
     let namespace = attributes.namespace;
     let key = format!("/registry/serviceaccounts/{namespace}/{name}");

@@ -6,14 +6,14 @@ use kinds::admission::additions;
 use kinds::quantity::Quantity;
 use object::Value;
 
-/// Keeps a new volume or claim until nobody uses it.
+/// Adds the finalizer that protects a new PersistentVolume or PVC while it is in use.
 pub(super) fn protect(attributes: RequestAttributes<'_>, object: &mut Value, finalizer: &str) {
     if attributes.creates() && attributes.has(Plugin::StorageObjectInUseProtection) {
         additions::protect(object, finalizer);
     }
 }
 
-/// Lets claims grow only where their class of storage can.
+/// Rejects the expansion of a PVC whose StorageClass does not allow it.
 pub(super) async fn check_resize(attributes: RequestAttributes<'_>, claim: &Value) -> Outcome<()> {
     let Some(old) =
         attributes.old.filter(|_| attributes.updates() && attributes.has(Plugin::PersistentVolumeClaimResize))

@@ -1,5 +1,4 @@
-//! Nobody learns from a policy what they may not read: whoever names a kind of parameters, or parameters, must have leave to
-//! read them.
+//! Prevents a policy from disclosing objects: its author needs permission to read the parameters that it refers to.
 //!
 //! Source: `pkg/registry/admissionregistration/*/authz.go`.
 
@@ -12,8 +11,7 @@ use crate::registry::catalogue::Resource;
 use object::Value;
 use object::field::{FieldError, Path};
 
-/// The error of a write of a policy or binding by somebody who may not read its parameters; other kinds pass. `old` is
-/// none for a create.
+/// Returns an error if the author of a policy or binding may not read its parameters. `old` is `None` for a create.
 pub(crate) async fn param_access_error(
     context: &Context,
     user: &UserInfo,
@@ -58,7 +56,7 @@ async fn param_kind_denial(context: &Context, user: &UserInfo, old: Option<&Valu
     ))
 }
 
-/// Upstream compares references by their addresses, so that each update asks.
+/// Upstream compares references by address, so every update is checked.
 async fn param_ref_denial(context: &Context, user: &UserInfo, policies: &str, new: &Value) -> Option<String> {
     let reference = new.at(&["spec", "paramRef"]).filter(|reference| !reference.is_null())?;
     let text = |key: &str| reference.str_at(&[key]).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What binds a policy to requests and parameters.
+//! The binding of a policy to requests and parameters.
 
 use crate::admission::matching::Criteria;
 use object::Value;
@@ -11,18 +11,18 @@ pub(super) struct Binding {
     pub name: String,
     /// The name of the policy.
     pub policy: String,
-    /// Which of the requests that the policy is about are meant; none stands for all.
+    /// Narrows the requests that the policy matches. `None` matches all of them.
     pub criteria: Option<Criteria>,
     /// Where the parameters are.
     pub params: Option<ParamRef>,
-    /// What follows from a validation that fails, in this order.
+    /// The actions for a failed validation, in order.
     pub actions: Vec<Action>,
 }
 
-/// What follows from a validation that fails.
+/// An action for a failed validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
-    /// The request is refused.
+    /// The request is rejected.
     Deny,
     /// The client is warned.
     Warn,
@@ -52,7 +52,7 @@ pub(super) struct ParamRef {
     pub required: bool,
 }
 
-/// Which parameters are meant.
+/// The selection of parameters.
 #[derive(Debug)]
 pub(super) enum Chosen {
     /// The one of a name.

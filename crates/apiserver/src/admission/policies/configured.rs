@@ -32,7 +32,7 @@ impl<S> Default for Configured<S> {
 }
 
 impl<S: Sort> Configured<S> {
-    /// Reads what is configured. Policies that did not change are taken from `held`, with what was compiled of them.
+    /// Loads the policies and bindings. Unchanged policies are reused from `held` with their compiled expressions.
     pub async fn read(store: &dyn Store, held: &Configured<S>) -> Result<Self, ReadError> {
         let mut bindings: BTreeMap<String, Vec<Binding>> = BTreeMap::new();
         let page = store.list(&Range::prefix(S::BINDINGS), ListOptions::default()).await?;

@@ -1,4 +1,4 @@
-//! A validating policy: which requests it is about, and what has to be true of them.
+//! A ValidatingAdmissionPolicy.
 
 use super::policy::{Policy, Sort};
 use crate::admission::cel::{Expression, Names, VariableTypes, Variables, compile, environment};
@@ -8,7 +8,7 @@ use cel::types::Type;
 use object::Value;
 use std::sync::{Arc, OnceLock};
 
-/// The reason of the answer where a policy names none.
+/// The default reason of a rejection.
 pub(super) const INVALID: &str = "Invalid";
 
 /// A ValidatingAdmissionPolicy.
@@ -16,7 +16,7 @@ pub(super) const INVALID: &str = "Invalid";
 pub(super) struct Definition {
     /// Which requests it is about.
     pub policy: Policy,
-    /// What there is to compile.
+    /// The spec, for compilation on first use.
     spec: Value,
     expressions: OnceLock<Expressions>,
 }
@@ -24,32 +24,32 @@ pub(super) struct Definition {
 /// The compiled expressions of a policy.
 #[derive(Debug)]
 pub(super) struct Expressions {
-    /// What has to be true for the policy to apply.
+    /// The match conditions.
     pub conditions: Vec<Expression>,
-    /// What others use.
+    /// The variables that other expressions use.
     pub variables: Variables,
-    /// What has to be true of a request.
+    /// The validations.
     pub validations: Vec<Validation>,
-    /// What is recorded about it.
+    /// The audit annotations.
     pub annotations: Vec<Annotation>,
-    /// Whether any may ask for the namespace of the request.
+    /// Whether any expression may use `namespaceObject`.
     pub namespace: bool,
 }
 
-/// What has to be true of a request.
+/// A condition that a request must meet.
 #[derive(Debug)]
 pub(super) struct Validation {
     /// Whether it is.
     pub expression: Expression,
-    /// What the client is told if it is not, where that has to be worked out.
+    /// The expression that computes the failure message, if any.
     pub message_expression: Option<Expression>,
-    /// What the client is told otherwise.
+    /// The static failure message.
     pub message: String,
-    /// The reason of the answer.
+    /// The reason of the rejection.
     pub reason: &'static str,
 }
 
-/// What is recorded about a request.
+/// An audit annotation.
 #[derive(Debug)]
 pub(super) struct Annotation {
     /// Under which key.
@@ -72,7 +72,7 @@ impl Sort for Definition {
 }
 
 impl Definition {
-    /// Its expressions, compiled when first asked for.
+    /// Returns the expressions, which are compiled on first use.
     pub fn expressions(&self) -> &Expressions {
         self.expressions.get_or_init(|| Expressions::compile(&self.spec, self.policy.param_kind.is_some()))
     }
@@ -103,7 +103,7 @@ impl Expressions {
     }
 }
 
-/// What shows the namespace of the request.
+/// The name of the variable for the request's Namespace.
 pub(super) const NAMESPACE: &str = "namespaceObject";
 
 /// The conditions and the variables of a policy.

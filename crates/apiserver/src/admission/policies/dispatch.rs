@@ -13,23 +13,23 @@ use crate::api::response::Outcome;
 use object::{Status, Value, json, map};
 use std::time::{Duration, Instant};
 
-/// The first thing that refuses the request.
+/// The first reason to reject the request.
 struct Denial {
     message: String,
     reason: &'static str,
 }
 
-/// What a request comes to.
+/// The accumulated results of a request.
 struct Findings<'w> {
     denial: Option<Denial>,
     warnings: &'w mut Vec<String>,
-    /// What the present policy wants recorded: keys, each with its values.
+    /// The audit annotations of the current policy: keys with their values.
     annotations: Vec<(String, Vec<String>)>,
 }
 
 type Bound = configured::Bound<Definition>;
 
-/// Refuses what a policy refuses. The warnings of policies are told in any case.
+/// Evaluates the matching policies. Their warnings are returned even if the request is rejected.
 pub(super) async fn dispatch(
     context: &Context,
     configured: &Configured<Definition>,
@@ -103,7 +103,7 @@ async fn one(
     Ok(())
 }
 
-/// Counts what a binding does about a verdict.
+/// Records the metrics of a binding's verdict.
 fn count(context: &Context, bound: &Bound, binding: &Binding, verdict: &Verdict, took: Duration) {
     for violation in &verdict.violations {
         for action in &binding.actions {
@@ -128,7 +128,7 @@ impl Findings<'_> {
         self.deny(bound, binding, &format!("failed to configure {what}: {why}"), INVALID);
     }
 
-    /// Does what a binding asks for.
+    /// Performs the actions of a binding.
     fn act(&mut self, bound: &Bound, binding: &Binding, verdict: Verdict) {
         for violation in verdict.violations {
             for action in &binding.actions {
@@ -181,7 +181,7 @@ fn failure(bound: &Bound, binding: &Binding, violation: &Violation) -> String {
     json::to_string(&Value::Array(vec![Value::Object(failure)]))
 }
 
-/// The answer to a request that is refused.
+/// Returns the status of a rejected request.
 fn rejection(attributes: Attributes<'_>, object: Option<&Value>, denial: Denial) -> Status {
     let mut status = forbidden(attributes, object, &denial.message);
     status.reason = denial.reason;

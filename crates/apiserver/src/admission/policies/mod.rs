@@ -1,9 +1,8 @@
-//! Policies in CEL: ValidatingAdmissionPolicies refuse requests, or warn of them; MutatingAdmissionPolicies
-//! ([`MutatingPolicies`]) change objects.
+//! Admission policies in CEL. ValidatingAdmissionPolicies reject requests or warn about them, and [`MutatingPolicies`]
+//! change objects.
 //!
-//! Policies and bindings are read when the server starts and whenever one is written, before that write is answered; a
-//! policy's expressions are compiled when a request is first meant by it, and kept until the policy changes. Where no
-//! binding is, a request costs nothing more.
+//! Policies and bindings are loaded at start-up, and after each write of one before its response. A policy is compiled
+//! when it first matches a request, and again after it changes. Without bindings, a request has no extra cost.
 
 mod authorization;
 mod binding;
@@ -34,7 +33,8 @@ use crate::registry::catalogue::Resource;
 use object::Value;
 use std::sync::Arc;
 
-/// What policies never see: themselves, lest nobody could mend them, and questions without which nobody gets in.
+/// The resources that policies never see: policies themselves, so that they can be repaired, and the reviews that
+/// clients need for access.
 const EXEMPT: [(&str, &str); 10] = [
     ("admissionregistration.k8s.io", "validatingadmissionpolicies"),
     ("admissionregistration.k8s.io", "validatingadmissionpolicybindings"),

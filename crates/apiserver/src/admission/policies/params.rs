@@ -90,7 +90,7 @@ pub(super) async fn find(
     Ok(params)
 }
 
-/// What a failure says.
+/// Returns the message of a failure.
 pub(super) fn text(failure: Failure) -> String {
     match failure {
         Failure::Status(status) => status.message,

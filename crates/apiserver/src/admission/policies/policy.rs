@@ -1,4 +1,4 @@
-//! What policies of both sorts say: which requests they are about.
+//! The fields that validating and mutating policies share.
 
 use super::params::ParamKind;
 use crate::admission::matching::Criteria;
@@ -11,7 +11,7 @@ pub(super) struct Policy {
     pub name: String,
     /// Which requests it is about.
     pub criteria: Criteria,
-    /// Whether what cannot be told refuses a request.
+    /// Whether an evaluation error rejects the request.
     pub required: bool,
     /// The kind of its parameters.
     pub param_kind: Option<ParamKind>,
@@ -31,15 +31,15 @@ impl Policy {
 
 /// A sort of policies.
 pub(super) trait Sort: Sized {
-    /// What the keys of policies start with.
+    /// The key prefix of the policies.
     const POLICIES: &'static str;
-    /// What the keys of bindings start with.
+    /// The key prefix of the bindings.
     const BINDINGS: &'static str;
 
-    /// Reads a policy; `policy` is what it shares with the other sort.
+    /// Parses a policy. `policy` has the shared fields.
     fn read(policy: Policy, spec: Value) -> Self;
 
-    /// What it shares with the other sort.
+    /// Returns the shared fields.
     fn policy(&self) -> &Policy;
 }
 

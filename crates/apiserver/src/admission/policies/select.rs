@@ -1,4 +1,4 @@
-//! Which policies and bindings are meant by a request, and what their expressions see of it.
+//! Selects the policies and bindings that match a request, and builds the scopes of their expressions.
 
 use super::binding::Binding;
 use super::params;
@@ -11,7 +11,7 @@ use crate::registry::catalogue::Resource;
 use object::Value;
 use std::sync::Arc;
 
-/// What a policy makes of a request that it is about.
+/// A policy's match of a request.
 pub(super) struct PolicyMatch {
     /// The version in which it sees the request.
     pub place: Place,
@@ -19,7 +19,7 @@ pub(super) struct PolicyMatch {
     params: Option<Arc<Resource>>,
 }
 
-/// Whether a policy is about a request. The error says why the policy cannot be applied.
+/// Matches a policy against a request. The error is why the policy cannot be applied.
 pub(super) async fn find_match(
     matching: &mut Matching<'_>,
     policy: &Policy,
@@ -32,7 +32,7 @@ pub(super) async fn find_match(
     Ok(Some(PolicyMatch { place, params }))
 }
 
-/// The parameters with which a binding applies a policy to a request; empty if it does not. The error says why the
+/// Returns the parameters with which a binding applies a policy, or none if it does not match. The error is why the
 /// binding cannot be applied.
 pub(super) async fn params(
     context: &Context,
@@ -50,7 +50,7 @@ pub(super) async fn params(
     }
     match (&matched.params, &binding.params) {
         (Some(resource), Some(reference)) => params::find(context, resource, reference, matching.namespace()).await,
-        // Parameters that are not asked for, or not given.
+        // The policy takes no parameters, or the binding specifies none.
         _ => Ok(vec![Value::Null]),
     }
 }
@@ -74,7 +74,7 @@ impl<'m> Seen<'m> {
         Seen { request, conditions, requester, check }
     }
 
-    /// What validations look at, and what conditions look at.
+    /// Returns the scopes of the validations and of the match conditions.
     pub fn scopes<'o>(
         &'o self,
         (object, old): (Option<&'o Value>, Option<&'o Value>),

@@ -1,5 +1,5 @@
-//! Checking the expressions of ValidatingAdmissionPolicies against the schemas of what they are about. It finds mistakes
-//! that show otherwise only when a request comes; what it finds changes nothing for requests.
+//! Type checking of ValidatingAdmissionPolicies against the schemas of the resources that they match. It reports
+//! mistakes early, and does not affect requests.
 //!
 //! Source of the rules and texts: `k8s.io/apiserver/pkg/admission/plugin/policy/validating/typechecking.go`.
 
@@ -17,16 +17,16 @@ use std::sync::Arc;
 /// How many kinds a rule is checked against.
 const MAX_TYPES: usize = 10;
 
-/// What is odd about an expression.
+/// A type checking warning for an expression.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// Where it is: `spec.validations[0].expression`.
     pub field: String,
-    /// What is odd, kind by kind.
+    /// The warnings for each kind.
     pub text: String,
 }
 
-/// Checks the validations of a policy and their messages against what is served now.
+/// Checks a policy's validations and message expressions against the served resources.
 pub fn check_types(catalogue: &Catalogue, policy: &Value) -> Vec<Warning> {
     let spec = policy.get("spec").unwrap_or(&Value::Null);
     let mut types = SchemaTypes::default();
@@ -55,7 +55,7 @@ pub fn check_types(catalogue: &Catalogue, policy: &Value) -> Vec<Warning> {
     warnings
 }
 
-/// What expressions on objects of a type may name.
+/// Returns the environment for expressions on objects of a type.
 fn environment(types: &Arc<SchemaTypes>, spec: &Value, object: &Type, params: Option<&Type>) -> Env {
     let variables: Arc<VariableTypes> = Arc::default();
     let env = typed_environment(types, &variables, object, params);
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_for_each_kind() {
+    fn type_errors_are_reported_for_each_kind() {
         let rest = r#""validations":[{"expression":"object.replicas > 1"},
             {"expression":"object.spec.replicas > 1","messageExpression":"'n ' + object.spec.replicas"}]"#;
         let found = warnings(&about(r#""replicasets","deployments""#, rest));
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_right_is_not_complained_of() {
+    fn correct_expressions_have_no_warnings() {
         let rest = r#""paramKind":{"apiVersion":"v1","kind":"ConfigMap"},
             "variables":[{"name":"pods","expression":"object.spec.template.spec"}],
             "validations":[
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_named_one_by_one_is_not_checked() {
+    fn wildcard_resources_are_not_checked() {
         let rest = r#""validations":[{"expression":"object.nope"}]"#;
         for resources in [r#""*""#, r#""pods/status""#, r#""nowhere""#] {
             assert_eq!(warnings(&about(resources, rest)), [], "{resources}");

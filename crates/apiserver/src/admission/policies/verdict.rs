@@ -1,4 +1,4 @@
-//! What a policy says of a request, with one parameter.
+//! The evaluation of a policy for one request and parameter.
 
 use super::definition::{Definition, Expressions, INVALID, Validation};
 use crate::admission::cel::{ConditionsResult, OUT_OF_BUDGET, POLICY_BUDGET, Run, Scope, evaluate_conditions};
@@ -10,25 +10,25 @@ const MAX_MESSAGE: usize = 5 * 1024;
 /// The most bytes of an annotation's value.
 const MAX_ANNOTATION: usize = 10 * 1024;
 
-/// What came of a policy.
+/// The result of a policy.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
-    /// What speaks against the request, to be acted upon as the binding says.
+    /// The violations, to which the binding's actions apply.
     pub violations: Vec<Violation>,
-    /// Errors of annotations, which refuse the request whatever the binding says.
+    /// Errors in annotations, which reject the request regardless of the binding's actions.
     pub errors: Vec<String>,
-    /// What is to be recorded: keys and values.
+    /// The audit annotations: keys and values.
     pub annotations: Vec<(String, String)>,
 }
 
-/// What speaks against a request.
+/// A failed validation.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Violation {
     /// The place of the validation in the policy.
     pub index: usize,
-    /// What the client is told.
+    /// The message for the client.
     pub message: String,
-    /// The reason of the answer.
+    /// The reason of the rejection.
     pub reason: &'static str,
     /// Whether it is that something could not be evaluated.
     pub failed: bool,
@@ -43,7 +43,7 @@ impl Verdict {
     }
 }
 
-/// Evaluates a policy. `conditions` is what its conditions look at.
+/// Evaluates a policy. `conditions` is the scope of its match conditions.
 pub(super) fn reach(policy: &Definition, conditions: Scope<'_>, scope: Scope<'_>) -> Verdict {
     let expressions = policy.expressions();
     if !expressions.conditions.is_empty() {
@@ -54,7 +54,7 @@ pub(super) fn reach(policy: &Definition, conditions: Scope<'_>, scope: Scope<'_>
             ConditionsResult::Errors(errors) => return Verdict::failed(policy, aggregate(&errors)),
         }
     }
-    // Only validations may ask for rights.
+    // Only validations may use `authorizer`.
     let others = Scope { authorizer: None, ..scope };
     let (violations, annotations) = match validate(policy, expressions, scope, others) {
         Ok(violations) => (violations, annotate(expressions, others)),
@@ -76,7 +76,7 @@ pub(super) fn reach(policy: &Definition, conditions: Scope<'_>, scope: Scope<'_>
     verdict
 }
 
-/// What the validations of a policy object to; the error is that the budget is spent.
+/// Evaluates the validations of a policy. The error means that the budget is exhausted.
 fn validate(
     policy: &Definition,
     expressions: &Expressions,
@@ -90,7 +90,7 @@ fn validate(
         let result = run.evaluate(&validation.expression, &mut budget).map_err(|_| OUT_OF_BUDGET.to_owned())?;
         results.push(result.map(|value| matches!(value, Cel::Bool(true))));
     }
-    // Messages are worked out whether they are needed or not: what they cost counts.
+    // Messages are always evaluated, because their cost counts.
     let run = Run::new(of_messages, &expressions.variables);
     let (mut messages, mut spent) = (Vec::with_capacity(results.len()), false);
     for validation in &expressions.validations {
@@ -123,7 +123,7 @@ fn validate(
     Ok(violations)
 }
 
-/// What the client is told of a validation that failed.
+/// Returns the message of a failed validation.
 fn told(validation: &Validation, worked_out: Option<String>) -> String {
     let fit = |text: &String| !text.is_empty() && text.len() <= MAX_MESSAGE && !text.contains('\n');
     worked_out.filter(fit).unwrap_or_else(|| validation.message.clone())
@@ -164,7 +164,7 @@ mod tests {
         json::parse(text.as_bytes()).unwrap()
     }
 
-    /// What a policy with a spec says of an object.
+    /// Evaluates a policy spec against an object.
     fn verdict(spec: &str, object: &str) -> Verdict {
         let policy: Definition = crate::admission::policies::policy::read(&value(&format!(
             r#"{{"metadata":{{"name":"p"}},"spec":{spec}}}"#
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn each_validation_that_fails_objects_with_its_message() {
+    fn each_failed_validation_reports_its_message() {
         let spec = r#"{"validations":[
             {"expression":" object.n > 1 "},
             {"expression":"object.n == 1"},
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_and_annotations_cannot_ask_for_rights() {
+    fn messages_and_annotations_cannot_use_the_authorizer() {
         let allowed = "authorizer.group('').resource('x').check('get').allowed()";
         let spec = format!(
             r#"{{"validations":[{{"expression":"{allowed}"}},{{"expression":"false","messageExpression":"string({allowed})"}}],
@@ -278,7 +278,7 @@ mod tests {
         };
         assert_eq!(with(r#"{"expression":"false","message":"m"}"#, 5), ["0 Invalid m"]);
         assert_eq!(with(r#"{"expression":"false","message":"m"}"#, 20), [format!("0 Invalid {OUT_OF_BUDGET}")]);
-        // What messages cost counts as well, even where nobody needs them.
+        // The cost of messages counts even if they are not needed.
         let message = format!(r#"{{"expression":"true","messageExpression":"string({dear})"}}"#);
         let all = vec![message.as_str(); 20].join(",");
         let spent = messages(&format!(r#"{{"validations":[{all}]}}"#), &object);

@@ -1,4 +1,4 @@
-//! The conditions of a webhook, judged for a request.
+//! Evaluation of a webhook's match conditions.
 
 use super::configured::Hook;
 use crate::admission::cel::{ConditionsResult, Run, Scope, Variables, evaluate_conditions};

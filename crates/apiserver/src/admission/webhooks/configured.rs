@@ -16,28 +16,28 @@ const VALIDATING: &str = "/registry/validatingwebhookconfigurations/";
 pub(super) struct Configured {
     /// Those that may change objects.
     pub mutating: Vec<Hook>,
-    /// Those that may refuse them.
+    /// The validating webhooks.
     pub validating: Vec<Hook>,
 }
 
 /// A webhook.
 #[derive(Debug)]
 pub(super) struct Hook {
-    /// Tells webhooks apart: configuration, name, and a number among those of the name.
+    /// A unique ID: the configuration, the name, and an index among webhooks of that name.
     pub uid: String,
     /// The name.
     pub name: String,
     /// Where it is.
     pub client: ClientConfig,
-    /// What it is called for.
+    /// The requests that it matches.
     pub criteria: Criteria,
     /// Whether a request fails with it.
     pub required: bool,
     /// Further conditions.
     pub conditions: Vec<Expression>,
-    /// How long it may take.
+    /// The timeout.
     pub timeout: Duration,
-    /// What it is sent; none if it knows no version that is known here.
+    /// The AdmissionReview version to send. `None` if it supports no known version.
     pub review: Option<&'static Review>,
     /// Whether it is called again when a later one changed the object.
     pub reinvoked: bool,

@@ -1,7 +1,7 @@
-//! Admission webhooks: those that MutatingWebhookConfigurations and ValidatingWebhookConfigurations name.
+//! Mutating and validating admission webhooks.
 //!
-//! The configurations are read when the server starts and whenever one is written, before that write is answered.
-//! Where there are none, a request costs nothing more.
+//! The configurations are loaded at start-up, and after each write of one before its response. Without any, a request
+//! has no extra cost.
 
 mod conditions;
 mod configured;
@@ -23,7 +23,7 @@ use object::{Status, Value};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The kinds that webhooks are never called for, lest nobody could mend them.
+/// The resources for which webhooks are never called, so that a broken configuration can be repaired.
 const EXEMPT: [&str; 6] = [
     "validatingwebhookconfigurations",
     "mutatingwebhookconfigurations",
@@ -43,8 +43,8 @@ pub struct Webhooks {
 }
 
 impl Webhooks {
-    /// Webhooks that are called by a client. `attribute` is whether what a webhook changes is owned by it, not by the
-    /// one who writes.
+    /// Returns webhooks that use `client`. If `attribute` is true, a webhook owns the fields that it changes, instead
+    /// of the user.
     pub fn new(client: Arc<WebhookClient>, attribute: bool) -> Self {
         Webhooks { client, configured: Latest::default(), attribute, mutating: true, validating: true }
     }
@@ -142,11 +142,11 @@ fn count<T>(matching: &Matching<'_>, hook: &Hook, mutating: bool, answer: &Resul
     matching.context.registry.metrics.admission.called(&hook.name, operation, mutating, outcome, began.elapsed());
 }
 
-/// Why a call of a webhook did not let a request pass.
+/// Why a webhook call did not admit a request.
 enum Rejection {
-    /// It could not be called, or did not answer as it should: a matter of the failure policy.
+    /// The call failed or the response was malformed. The failure policy applies.
     Call(String),
-    /// It refused, or its answer cannot be used.
+    /// The webhook denied the request, or its response cannot be applied.
     Request(Failure),
 }
 

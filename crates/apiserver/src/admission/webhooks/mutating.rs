@@ -1,5 +1,5 @@
-//! Webhooks that may change an object. They are called one after the other, each sees what the one before made; those
-//! that ask for it are called once more when somebody changed something afterwards.
+//! Mutating webhooks. They are called in sequence, and each sees the result of the previous one. Those that request
+//! reinvocation are called again if the object changed afterwards.
 
 use super::configured::Hook;
 use super::review::Call;
@@ -16,13 +16,13 @@ use std::time::Instant;
 /// How webhooks are called.
 #[derive(Clone, Copy)]
 pub(super) struct Calls<'a> {
-    /// By whom.
+    /// The client.
     pub client: &'a WebhookClient,
-    /// Whether what a webhook changes is owned by it.
+    /// Whether a webhook owns the fields that it changes.
     pub attribute: bool,
 }
 
-/// Lets webhooks change the object of a request; tells whether one did.
+/// Calls the matching webhooks and returns whether one changed the object.
 pub(super) async fn dispatch(
     calls: Calls<'_>,
     context: &Context,
@@ -54,7 +54,7 @@ async fn one(
     let called = matching.find_match(&hook.criteria, current.object.as_ref(), current.old.as_ref()).await?;
     let Some(place) = called else { return Ok(()) };
     current.bring_to(matching, &place).await?;
-    // What a client's object says that it is counts for nothing here; what a webhook makes of it does.
+    // The kind in the client's object is ignored here, but the kind that a webhook sets is not.
     let odd = |object: &&mut Value| object.str_at(&["kind"]) != Some(&place.kind.2);
     if let Some(object) = current.object.as_mut().filter(|object| !current.changed && odd(object)) {
         object.set_at(&["kind"], place.kind.2.as_str().into());
@@ -93,7 +93,7 @@ async fn one(
     }
 }
 
-/// Applies a webhook's patch; tells whether the object is another one then.
+/// Applies a webhook's patch and returns whether the object changed.
 async fn apply(
     attribute: bool,
     hook: &Hook,
@@ -124,7 +124,7 @@ async fn apply(
     Ok(changed)
 }
 
-/// Reads what a patch made as an object of the version, with its defaults.
+/// Decodes the patched object in its version and sets defaults.
 fn decode(matching: &Matching<'_>, place: &Place, object: &mut Value) -> Result<(), String> {
     if !matches!(object, Value::Object(_)) {
         const TYPE: &str =

@@ -1,4 +1,4 @@
-//! What webhooks are asked, and what their answers mean.
+//! AdmissionReview requests and responses.
 
 use super::Rejection;
 use super::configured::Hook;
@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, go, json};
 
-/// What a webhook said to a request that it lets pass.
+/// The response of a webhook that allowed the request.
 pub(super) struct Admitted {
     /// The patch for the object, if there is one.
     pub patch: Option<Vec<u8>>,
@@ -18,7 +18,7 @@ pub(super) struct Admitted {
 /// A call of a webhook.
 #[derive(Clone, Copy)]
 pub(super) struct Call<'a> {
-    /// By whom.
+    /// The client.
     pub client: &'a WebhookClient,
     /// The webhook.
     pub hook: &'a Hook,
@@ -86,7 +86,7 @@ impl Call<'_> {
     }
 }
 
-/// The response of an answer, if it is one.
+/// Validates an AdmissionReview and returns its `response`.
 fn verify<'a>(review: &Review, answer: &'a Value, uid: &str, mutating: bool) -> Result<&'a Value, String> {
     let response = answer.get("response").ok_or("webhook response was absent")?;
     // Webhooks of the older version never had to care for these.
@@ -117,7 +117,7 @@ fn verify<'a>(review: &Review, answer: &'a Value, uid: &str, mutating: bool) -> 
     }
 }
 
-/// The status of a refused request.
+/// Returns the status of a denied request.
 fn denial(name: &str, status: Option<&Value>) -> Failure {
     let mut status = status.and_then(Value::as_object).cloned().unwrap_or_default();
     let code = status.get("code").and_then(Value::as_int).filter(|code| *code >= 400).unwrap_or(400);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_verified() {
+    fn responses_are_verified() {
         let wrap = |response: &str| {
             value(&format!(r#"{{"apiVersion":"admission.k8s.io/v1","kind":"AdmissionReview","response":{response}}}"#))
         };

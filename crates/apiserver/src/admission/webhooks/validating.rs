@@ -1,4 +1,4 @@
-//! Webhooks that may refuse a request. They are called side by side.
+//! Validating webhooks, which are called concurrently.
 
 use super::configured::Hook;
 use super::review::Call;
@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use object::{Status, Value};
 use std::time::Instant;
 
-/// Asks the webhooks that are called for a request.
+/// Calls the webhooks that match a request.
 pub(super) async fn dispatch(
     client: &WebhookClient,
     context: &Context,

@@ -1,4 +1,4 @@
-//! What admission took, and what it refused.
+//! The metrics of admission: durations and rejections.
 
 use super::family::{Counters, Histograms, NONE};
 use prometheus::proto::MetricFamily;
@@ -12,7 +12,7 @@ const PLUGIN_SECONDS: [f64; 6] = [0.005, 0.025, 0.1, 0.5, 1.0, 2.5];
 const WEBHOOK_SECONDS: [f64; 8] = [0.005, 0.025, 0.1, 0.5, 1.0, 2.5, 10.0, 25.0];
 /// The same for policies.
 const POLICY_SECONDS: [f64; 5] = [5e-7, 1e-3, 1e-2, 1e-1, 1.0];
-/// What upstream calls what came of a policy.
+/// Upstream's labels for the result of a policy.
 const POLICY: [&str; 4] = ["policy", "policy_binding", "error_type", "enforcement_action"];
 
 /// The counters of admission.
@@ -26,16 +26,16 @@ pub(crate) struct Admission {
     check_durations: Histograms,
 }
 
-/// What came of the call of a webhook.
+/// The result of a webhook call.
 #[derive(Clone, Copy)]
 pub(crate) enum Called {
-    /// The request may go on.
+    /// The webhook admitted the request.
     Admitted,
-    /// The webhook could not be called; the request goes on.
+    /// The call failed, and the request continues.
     Ignored,
-    /// The webhook could not be called, and that refuses the request.
+    /// The call failed, and the request is rejected.
     Failed,
-    /// The webhook refused the request with this code.
+    /// The webhook rejected the request with this code.
     Refused(u16),
 }
 
@@ -92,7 +92,7 @@ impl Default for Admission {
     }
 }
 
-/// Does something; tells whether it failed, as a label has it, and how many seconds it took.
+/// Runs a future. Returns its result, whether it failed as a label value, and its duration in seconds.
 async fn timed<T, E>(doing: impl Future<Output = Result<T, E>>, tell: impl FnOnce(&str, f64)) -> Result<T, E> {
     let began = Instant::now();
     let outcome = doing.await;
@@ -101,7 +101,7 @@ async fn timed<T, E>(doing: impl Future<Output = Result<T, E>>, tell: impl FnOnc
 }
 
 impl Admission {
-    /// Does what a plugin does, and counts how long that takes; of one without a name nothing is counted.
+    /// Runs a plugin and records its duration, unless it has no name.
     pub async fn during<T, E>(
         &self,
         name: &str,
@@ -117,7 +117,7 @@ impl Admission {
         .await
     }
 
-    /// Does what all plugins do that may be configured, and counts how long that takes.
+    /// Runs the whole admission chain and records its duration.
     pub async fn during_all<T, E>(
         &self,
         operation: &str,
@@ -136,14 +136,14 @@ impl Admission {
             Called::Admitted => {}
             Called::Ignored => self.open.count(&[webhook, ty]),
             Called::Failed => self.rejections.count(&[webhook, ty, operation, "calling_webhook_error", "503"]),
-            // Codes that are none make one series, as upstream.
+            // As upstream, invalid codes share one series.
             Called::Refused(code) => {
                 self.rejections.count(&[webhook, ty, operation, "no_error", &code.min(600).to_string()]);
             }
         }
     }
 
-    /// Counts what a binding did about a policy's objection.
+    /// Records the action of a binding on a policy violation.
     pub fn record_violation(&self, policy: &str, binding: &str, failed: bool, action: &str, took: Duration) {
         let error = if failed { "invalid_error" } else { "no_error" };
         let labels = [policy, binding, error, action];
@@ -181,7 +181,7 @@ impl Admission {
     }
 }
 
-/// What upstream calls a phase.
+/// Returns upstream's label for a phase.
 fn phase_type(phase: Phase) -> &'static str {
     match phase {
         Phase::Mutate => "admit",
@@ -189,7 +189,7 @@ fn phase_type(phase: Phase) -> &'static str {
     }
 }
 
-/// What upstream calls the two types of webhooks here.
+/// Returns upstream's label for the type of a webhook.
 fn webhook_type(mutating: bool) -> &'static str {
     if mutating { "admit" } else { "validating" }
 }
@@ -198,11 +198,11 @@ fn flag(value: bool) -> &'static str {
     if value { "true" } else { "false" }
 }
 
-/// What may be done with an object.
+/// A phase of admission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// It may be changed.
     Mutate,
-    /// It may be refused.
+    /// The request may be rejected.
     Validate,
 }

@@ -8,13 +8,12 @@ use std::collections::HashMap;
 /// Labels that all series of a family have, with their values.
 type Fixed = &'static [(&'static str, &'static str)];
 
-/// The label of what the API server itself answers.
+/// The `component` label of requests that the API server handles itself.
 pub(crate) const COMPONENT: Fixed = &[("component", "apiserver")];
 /// No labels.
 pub(crate) const NONE: Fixed = &[];
 
-/// Series of one name. The names are constants that Prometheus takes; were one not, its series would be missing, and
-/// nothing else.
+/// The series of one metric. The names are valid constants. An invalid one would only omit its series.
 pub(crate) struct Family<B: MetricVecBuilder> {
     series: Option<MetricVec<B>>,
     fixed: Fixed,
@@ -29,7 +28,7 @@ pub(crate) type Histograms = Family<<HistogramVec as Built>::Builder>;
 
 /// Names the builders, which Prometheus does not.
 pub(crate) trait Built {
-    /// What makes the series.
+    /// The builder of the series.
     type Builder: MetricVecBuilder;
 }
 
@@ -78,7 +77,7 @@ impl Histograms {
 }
 
 impl<B: MetricVecBuilder> Family<B> {
-    /// One series, for those who count often.
+    /// Returns one series, to avoid repeated lookups.
     pub fn one(&self, values: &[&str]) -> Option<B::M> {
         self.series.as_ref().map(|series| series.with_label_values(values))
     }
@@ -92,7 +91,7 @@ impl<B: MetricVecBuilder> Family<B> {
                     metric.get_label().iter().map(|l| (l.name(), l.value())).collect();
                 if are(&labels) {
                     labels.retain(|label, _| !self.fixed.iter().any(|(fixed, _)| fixed == label));
-                    // One that is gone already is as good.
+                    // A series that was already removed is no error.
                     let _ = series.remove(&labels);
                 }
             }

@@ -1,4 +1,4 @@
-//! Who asked, and whether they might.
+//! The metrics of authentication and authorization.
 
 use super::family::{Counters, Histograms, NONE};
 use prometheus::IntCounter;
@@ -22,7 +22,7 @@ const LEFT_SECONDS: [f64; 14] = [
     31_104_000.0,
 ];
 
-/// The counters of authentication and authorisation.
+/// The metrics of authentication and authorization.
 pub(crate) struct Identity {
     attempts: Counters,
     users: Counters,
@@ -53,7 +53,7 @@ impl Default for Identity {
             &[],
             &LEFT_SECONDS,
         );
-        // The only series is there from the start.
+        // The only series exists from the start.
         drop(certificates.one(&[]));
         let (success, other) = (attempts.one(&["success"]), users.one(&["other"]));
         let allowed = decisions.one(&["allowed"]);
@@ -85,7 +85,7 @@ impl Identity {
         self.certificates.observe(&[], left as f64);
     }
 
-    /// Counts what an authorizer said. None here denies; one that does not allow has no opinion, as upstream's RBAC.
+    /// Records an authorization decision. As with upstream's RBAC, a denial is counted as no opinion.
     pub fn authorized(&self, allowed: bool) {
         match allowed {
             true => count(self.allowed.as_ref()),

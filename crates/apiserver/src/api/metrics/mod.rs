@@ -20,25 +20,25 @@ use prometheus::{Histogram, IntCounter, IntGauge};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// What tells the series of requests apart, as upstream.
+/// Upstream's labels for requests.
 const LABELS: [&str; 8] = ["verb", "group", "version", "resource", "subresource", "scope", "dry_run", "code"];
-/// The same of all answers together.
+/// The labels without the status code.
 const TIMED: [&str; 7] = ["verb", "group", "version", "resource", "subresource", "scope", "dry_run"];
-/// The same of what has no answer yet, or no effect.
+/// The labels without the status code and the dry run.
 const RESOURCE_LABELS: [&str; 6] = ["verb", "group", "version", "resource", "subresource", "scope"];
-/// Upper bounds in seconds: upstream's, and three for what is faster than its fastest.
+/// Bucket bounds in seconds: upstream's, and three smaller ones.
 const SECONDS: [f64; 26] = [
     0.0005, 0.001, 0.0025, 0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1.0, 1.25, 1.5, 2.0, 3.0, 4.0, 5.0, 6.0, 8.0,
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
 ];
-/// Upper bounds in bytes of answers (upstream's).
+/// Upstream's bucket bounds for response sizes, in bytes.
 const SIZES: [f64; 7] = [1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 
 /// The counters of one server.
 pub(crate) struct Metrics {
     /// Those of admission.
     pub admission: Admission,
-    /// Those of authentication and authorisation.
+    /// The metrics of authentication and authorization.
     pub identity: Identity,
     requests: Counters,
     durations: Histograms,
@@ -116,7 +116,7 @@ impl Metrics {
         InFlight::new(self.in_flight.one(&[info.class()]))
     }
 
-    /// Counts an answer.
+    /// Records a response. `is_served` is whether the catalogue has the request's resource.
     pub fn record_response(
         &self,
         observed: ObservedRequest<'_>,
@@ -150,7 +150,7 @@ impl Metrics {
         }
     }
 
-    /// Forgets what was counted of a resource that is served no more.
+    /// Removes the series of a resource that is no longer served.
     pub fn forget(&self, of: ResourceLabels<'_>) {
         let has = |labels: &HashMap<&str, &str>, last: (&str, &str)| {
             let all = [("group", of.group), ("version", of.version), last];
@@ -202,10 +202,10 @@ impl Metrics {
     }
 }
 
-/// A request that is answered.
+/// The parts of a request that determine its labels.
 #[derive(Clone, Copy)]
 pub(crate) struct ObservedRequest<'a> {
-    /// What its path says.
+    /// The parsed path and verb.
     pub info: &'a RequestInfo,
     /// Its parameters.
     pub query: &'a Query,
@@ -222,7 +222,7 @@ impl ObservedRequest<'_> {
             && content().is_some_and(|value| value.starts_with(b"application/apply-patch+"))
     }
 
-    /// What upstream says of `dryRun`.
+    /// Returns upstream's `dry_run` label.
     fn dry_run(self) -> &'static str {
         let mut all = self.query.all("dryRun").peekable();
         match (all.peek().is_some(), all.all(|value| value == "All")) {
@@ -233,7 +233,7 @@ impl ObservedRequest<'_> {
     }
 }
 
-/// Bytes of an answer that is made while it is sent; counted at its end.
+/// The size of a streamed response, which is recorded when it ends.
 struct Size {
     histogram: Histogram,
     bytes: usize,
@@ -251,7 +251,7 @@ impl Drop for Size {
     }
 }
 
-/// The labels of a request. What clients make up must not make series without end.
+/// Returns the labels of a request. Unknown resources share one series, so that clients cannot create unlimited series.
 fn labels_of(info: &RequestInfo, is_served: bool) -> [&str; 6] {
     let verb = verb(info);
     if !is_served {
@@ -260,7 +260,7 @@ fn labels_of(info: &RequestInfo, is_served: bool) -> [&str; 6] {
     [verb, &info.group, &info.version, &info.resource, &info.subresource, scope(info)]
 }
 
-/// What upstream calls what a request does.
+/// Returns upstream's `verb` label.
 fn verb(info: &RequestInfo) -> &'static str {
     match (info.is_resource, info.verb) {
         (false, _) | (true, Verb::Other) => known_method(&info.method),
@@ -303,7 +303,7 @@ impl Drop for InFlight {
     }
 }
 
-/// The name of a method, if it is one that anything here knows.
+/// Returns the name of a standard method, or `other`.
 fn known_method(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
@@ -331,7 +331,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_gone_leaves_no_series() {
+    fn removed_resources_leave_no_series() {
         let metrics = Metrics::default();
         for (resource, code) in [("deployments", "200"), ("deployments", "404"), ("bs", "200")] {
             metrics.requests.count(&["GET", "apps", "v1", resource, "", "cluster", "", code]);
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn applies_and_dry_runs_are_told_apart() {
+    fn applies_and_dry_runs_have_their_own_labels() {
         let (method, headers) = (Method::PATCH, |value: &'static str| {
             HeaderMap::from_iter([(header::CONTENT_TYPE, http::HeaderValue::from_static(value))])
         });

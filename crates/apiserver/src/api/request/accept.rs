@@ -1,11 +1,11 @@
-//! The form of answer that a client asks for.
+//! Content negotiation.
 
 use super::Query;
 use crate::api::response::{Failure, Outcome};
 use http::{HeaderMap, header};
 use object::Status;
 
-/// How an answer is written.
+/// The encoding of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
     /// `application/json`
@@ -16,7 +16,7 @@ pub enum Encoding {
     Protobuf,
 }
 
-/// What an answer shows of the objects.
+/// The representation of the objects in a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// The objects themselves.
@@ -29,12 +29,12 @@ pub enum Shape {
     MetadataList,
 }
 
-/// The form of an answer.
+/// The negotiated format of a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Form {
     /// How it is written.
     pub encoding: Encoding,
-    /// What it shows.
+    /// The representation of the objects.
     pub shape: Shape,
     /// The version of `meta.k8s.io` of tables and metadata: `v1` or `v1beta1`.
     pub version: &'static str,
@@ -42,12 +42,12 @@ pub struct Form {
     pub pretty: bool,
 }
 
-/// What a resource can answer with.
+/// The formats that a resource supports.
 #[derive(Clone, Copy, Debug)]
 pub struct Offer {
     /// Whether the resource is a custom one.
     pub custom: bool,
-    /// Whether the answer is a watch.
+    /// Whether the response is a watch.
     pub watch: bool,
     /// Whether whole objects have a protobuf form; metadata alone always has one.
     pub protobuf: bool,
@@ -93,7 +93,7 @@ pub(crate) fn negotiate_among(
         }
         return Ok(Form { encoding, shape, version, ..form });
     }
-    // The router of built-in kinds sees media types first, and says so in its own words.
+    // Upstream's router for built-in kinds checks media types first, with its own message.
     if !offer.custom && !known {
         let message = format!("406: Not Acceptable\n\nAvailable representations: {}", OFFERED.join(", "));
         return Err(Status { details: Some(Default::default()), ..Status::new(406, "NotAcceptable", message) }.into());
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_acceptable_is_told_as_the_kinds_router_does() {
+    fn unacceptable_types_get_the_error_of_the_kinds_router() {
         let types = "application/json, application/yaml, application/vnd.kubernetes.protobuf";
         let custom = format!("only the following media types are accepted: {types}");
         assert_eq!(form("text/html", true), Err(custom.clone()));

@@ -1,4 +1,4 @@
-//! Reading the body of a write, with upstream's texts for what is wrong with it.
+//! Parsing request bodies, with upstream's error messages.
 
 use crate::api::response::{Failure, Outcome};
 use http::{HeaderMap, header};
@@ -8,7 +8,7 @@ use object::{Status, Value, go, json, yaml};
 /// The language of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Language {
-    /// `application/json`, also where nothing is said.
+    /// `application/json`, which is the default.
     Json,
     /// `application/yaml`
     Yaml,
@@ -16,7 +16,7 @@ pub enum Language {
     Protobuf,
 }
 
-/// The media type of a body without its parameters, in small letters; nothing where it is malformed.
+/// Returns the lower-case media type of a body without parameters, or `None` if it is malformed.
 pub fn media_type(headers: &HeaderMap) -> Option<String> {
     let Some(value) = headers.get(header::CONTENT_TYPE) else { return Some(String::new()) };
     let value = value.to_str().ok()?;
@@ -37,21 +37,21 @@ pub fn language(headers: &HeaderMap) -> Outcome<Language> {
     }
 }
 
-/// 415 with the media types that are taken.
+/// Returns 415 with the accepted media types.
 pub fn unsupported(accepted: &[&str]) -> Failure {
     let types = accepted.join(", ");
     let message = format!("the body of the request was in an unknown format - accepted media types include: {types}");
     Status::new(415, "UnsupportedMediaType", message).into()
 }
 
-/// What a body holds.
+/// A parsed body.
 #[derive(Debug)]
 pub struct Parsed {
     /// The value.
     pub value: Value,
     /// Whether a key is repeated in an object of a JSON text.
     pub repeats: bool,
-    /// Keys that are repeated in a YAML text, as upstream words them, if they were asked for.
+    /// Upstream's messages for duplicate YAML keys, if they were requested.
     pub issues: Vec<String>,
 }
 
@@ -75,7 +75,7 @@ impl Text<'_> {
     }
 }
 
-/// Why a body cannot be read: what upstream's decoder says.
+/// Parses a body. The error is the message of upstream's decoder.
 pub fn parse(body: &[u8], language: Language, strict: bool) -> Result<Parsed, String> {
     let (value, repeats, issues) = match language {
         Language::Json => {
@@ -107,7 +107,7 @@ pub fn parse(body: &[u8], language: Language, strict: bool) -> Result<Parsed, St
 const TYPE_META: &str =
     "struct { APIVersion string \"json:\\\"apiVersion,omitempty\\\"\"; Kind string \"json:\\\"kind,omitempty\\\"\" }";
 
-/// What is wrong with the types of `apiVersion` and `kind`. (Upstream finds these two whatever their case.)
+/// Checks the types of `apiVersion` and `kind`, which upstream matches case-insensitively.
 pub fn check_type(value: &Value) -> Option<String> {
     let members = value.as_object()?;
     ["apiVersion", "kind"].iter().find_map(|key| {
@@ -133,7 +133,7 @@ fn json_error(body: &[u8], error: &json::Error) -> String {
     format!("couldn't get version/kind; json parse error: {text}")
 }
 
-/// 400 for a body that says nothing of its kind.
+/// Returns 400 for a body whose kind cannot be determined.
 pub fn unrecognized(kind: &str, error: &str, body: &[u8]) -> Failure {
     let summary = summarize(body);
     let message = format!("the object provided is unrecognized (must be of type {kind}): {error} ({summary})");
@@ -155,7 +155,7 @@ fn summarize(body: &[u8]) -> String {
     }
 }
 
-/// How upstream puts the issues of strict reading into one sentence.
+/// Joins strict decoding errors as upstream does.
 pub fn strict_error(issues: &[String]) -> String {
     let (yaml, other): (Vec<&String>, Vec<&String>) = issues.iter().partition(|i| i.starts_with("line "));
     let mut parts: Vec<String> = Vec::new();
@@ -172,7 +172,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bodies_that_are_no_objects_are_told_as_upstream_does() {
+    fn non_object_bodies_get_upstreams_errors() {
         for (body, text) in [
             ("{", "couldn't get version/kind; json parse error: unexpected end of JSON input"),
             ("{} {}", "couldn't get version/kind; json parse error: invalid character '{' after top-level value"),

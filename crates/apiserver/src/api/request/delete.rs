@@ -7,7 +7,7 @@ use http::HeaderMap;
 use object::field::{FieldError, Path};
 use object::{Status, Value, go};
 
-/// What becomes of the objects that are owned by a deleted one.
+/// The propagation policy for the dependents of a deleted object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Propagation {
@@ -19,15 +19,15 @@ pub enum Propagation {
 /// The options of a delete.
 #[derive(Clone, Debug, Default)]
 pub struct DeleteOptions {
-    /// Whether nothing is to be deleted.
+    /// Whether the request is a dry run.
     pub dry_run: bool,
-    /// What becomes of dependents, where the client says so.
+    /// The propagation policy, if the client specified one.
     pub propagation: Option<Propagation>,
     /// The uid that the object has to have.
     pub uid: Option<String>,
     /// The version that the object has to have.
     pub version: Option<String>,
-    /// How many seconds the object may take to end.
+    /// The grace period in seconds.
     pub grace: Option<i64>,
     /// The options as they were sent, for admission.
     pub object: Value,
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_options_are_told() {
+    fn invalid_options_are_reported() {
         for (body, query, text) in [
             ("{", "", "couldn't get version/kind; json parse error: unexpected end of JSON input"),
             (

@@ -1,10 +1,10 @@
-//! A request's method and path, taken apart (upstream's `RequestInfo`).
+//! A request's parsed method and path, like upstream's `RequestInfo`.
 
 use super::Query;
 use super::query::percent_decoded;
 use http::Method;
 
-/// What a request does. Authorisation knows it by its name.
+/// The verb of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs)]
 pub enum Verb {
@@ -16,12 +16,12 @@ pub enum Verb {
     Patch,
     Delete,
     DeleteCollection,
-    /// A method that means nothing to a resource.
+    /// A method that has no verb.
     Other,
 }
 
 impl Verb {
-    /// The name that authorisation and webhooks know; empty for [`Verb::Other`].
+    /// Returns the name that authorizers and webhooks see. Empty for [`Verb::Other`].
     pub fn name(self) -> &'static str {
         match self {
             Verb::Get => "get",
@@ -37,14 +37,14 @@ impl Verb {
     }
 }
 
-/// What a path and a method stand for.
+/// The parsed method and path of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestInfo {
-    /// Whether the path names a resource (`/api/v1/…`, `/apis/G/V/…`) rather than a page such as `/healthz`.
+    /// Whether the path names a resource (`/api/v1/…`, `/apis/G/V/…`), unlike `/healthz`.
     pub is_resource: bool,
     /// The path as it was sent, decoded.
     pub path: String,
-    /// What is done with the resource; for pages the method in small letters is [`RequestInfo::method`].
+    /// The verb of a resource request. Non-resource requests use [`RequestInfo::method`] in lower case.
     pub verb: Verb,
     /// The HTTP method.
     pub method: Method,
@@ -52,17 +52,17 @@ pub struct RequestInfo {
     pub group: String,
     /// The version.
     pub version: String,
-    /// The namespace; empty where there is none. `/namespaces/x` itself has the namespace `x`.
+    /// The namespace, or an empty string. `/namespaces/x` itself has the namespace `x`.
     pub namespace: String,
     /// The plural name of the resource.
     pub resource: String,
     /// The subresource; often empty.
     pub subresource: String,
-    /// The object's name; empty for a collection. A list or watch of one name by a field selector has that.
+    /// The object's name. Empty for a collection, unless a field selector selects one name.
     pub name: String,
     /// Whether the path itself names an object.
     pub names_object: bool,
-    /// What follows the subresource.
+    /// The path segments after the subresource.
     pub rest: Vec<String>,
     /// Whether the path is an old `/watch/` one.
     pub watch_path: bool,
@@ -72,7 +72,7 @@ pub struct RequestInfo {
 const OF_NAMESPACE: [&str; 2] = ["status", "finalize"];
 
 impl RequestInfo {
-    /// Takes a request's method and path apart.
+    /// Parses a request's method and path.
     pub fn new(method: &Method, path: &str, query: &Query) -> Self {
         let decoded = percent_decoded(path);
         let mut info = RequestInfo {
@@ -147,7 +147,7 @@ impl RequestInfo {
             if matches!(info.verb, Verb::List | Verb::Watch | Verb::DeleteCollection) {
                 let fields = query.get("fieldSelector").and_then(|f| object::selector::Fields::parse(f).ok());
                 let name = fields.as_ref().and_then(|f| f.required("metadata.name"));
-                // Authorisation by name covers a list of that one object.
+                // A permission for a name covers a list of that one object.
                 info.name = name.filter(|n| object::names::path_segment(n).is_empty()).unwrap_or_default().to_owned();
             }
         }

@@ -1,4 +1,4 @@
-//! What a request asks for: its path, its options, its body, the form of its answer.
+//! Parsing requests: the path, options, body and accepted formats.
 
 mod accept;
 pub mod body;

@@ -1,4 +1,4 @@
-//! The options of writes, lists and watches, and what is wrong with them.
+//! Parsing and validation of the options of writes, lists and watches.
 
 use super::Query;
 use crate::api::response::{Failure, Outcome};
@@ -7,10 +7,10 @@ use object::selector::{Fields, Labels};
 use object::status::Qualified;
 use object::{Status, go, metadata};
 
-/// What happens when a client sends fields that the kind does not have.
+/// The handling of unknown and duplicate fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldValidation {
-    /// Nothing.
+    /// They are dropped silently.
     Ignore,
     /// The client is warned.
     Warn,
@@ -21,19 +21,19 @@ pub enum FieldValidation {
 /// The options of a write.
 #[derive(Clone, Debug)]
 pub struct WriteOptions {
-    /// Whether nothing is to be stored.
+    /// Whether the request is a dry run.
     pub dry_run: bool,
-    /// Who writes, for field ownership; empty when the client does not say.
+    /// The field manager. Empty if the client specified none.
     pub field_manager: String,
-    /// What is done about unknown fields.
+    /// The handling of unknown fields.
     pub validation: FieldValidation,
     /// The same as the client gave it; often empty.
     pub given_validation: String,
-    /// Whether an apply takes fields over from others.
+    /// Whether an apply takes ownership of conflicting fields.
     pub force: bool,
 }
 
-/// What kind of write the options are for.
+/// The verb to which write options belong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs)]
 pub enum Write {
@@ -83,7 +83,7 @@ impl WriteOptions {
     }
 }
 
-/// Whether a dry run is asked for; anything but `All` is an error.
+/// Returns whether a dry run is requested. Any value other than `All` is an error.
 pub(crate) fn dry_run<'v>(values: impl Iterator<Item = &'v str>, errors: &mut Vec<FieldError>) -> bool {
     let values: Vec<&str> = values.collect();
     if values.iter().any(|v| *v != "All") {
@@ -123,13 +123,13 @@ pub struct ListOptions {
     pub fields: Fields,
     /// The version as the client gave it.
     pub version: String,
-    /// How the version is meant.
+    /// The `resourceVersionMatch` parameter.
     pub version_match: String,
     /// At most this many objects; 0 is no limit.
     pub limit: usize,
-    /// Where the last page ended; empty for the first one.
+    /// The continue token. Empty for the first page.
     pub continues: String,
-    /// After how many seconds a watch ends; at once if there are none left, as upstream's deadline has passed then.
+    /// The timeout of a watch in seconds. As upstream, a watch without time left ends immediately.
     pub timeout: Option<u64>,
     /// Whether a watch may send bookmarks.
     pub bookmarks: bool,
@@ -237,7 +237,7 @@ pub fn parse_version(text: &str) -> Result<u64, String> {
     }
 }
 
-/// A number as Go's `strconv.ParseUint` reads it; the error is its word for what is wrong.
+/// Parses a number like Go's `strconv.ParseUint`, with its error messages.
 pub fn parse_unsigned(text: &str) -> Result<u64, &'static str> {
     if text.is_empty() || !text.bytes().all(|b| b.is_ascii_digit()) {
         return Err("invalid syntax");
@@ -245,7 +245,7 @@ pub fn parse_unsigned(text: &str) -> Result<u64, &'static str> {
     text.parse().map_err(|_| "value out of range")
 }
 
-/// A signed number of the query; what is none is 400 as upstream words it.
+/// Parses a signed query parameter, or returns upstream's 400.
 fn number(query: &Query, key: &str) -> Outcome<Option<i64>> {
     let Some(text) = query.get(key).filter(|t| !t.is_empty()) else { return Ok(None) };
     match text.parse::<i64>() {
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn options_that_do_not_go_together_are_refused() {
+    fn conflicting_options_are_rejected() {
         for (query, watch, text) in [
             (
                 "resourceVersionMatch=Exact",
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_means_what_its_match_says() {
+    fn resource_version_match_selects_the_revision() {
         for (query, at) in [
             ("", At::Latest),
             ("resourceVersion=0", At::Any),

@@ -7,7 +7,7 @@ use percent_encoding::percent_decode_str;
 pub struct Query(Vec<(String, String)>);
 
 impl Query {
-    /// Reads a query; what cannot be decoded is kept as far as it can.
+    /// Parses a query. Invalid escapes are preserved as far as possible.
     pub fn parse(query: Option<&str>) -> Self {
         let pairs = query.unwrap_or_default().split('&').filter(|p| !p.is_empty());
         Query(

@@ -38,7 +38,7 @@ enum Operand {
 }
 
 impl JsonPath {
-    /// Reads a path such as `.status.conditions[?(@.type=="Ready")].status`; nothing if it is malformed.
+    /// Parses a path such as `.status.conditions[?(@.type=="Ready")].status`. Returns `None` if it is malformed.
     pub fn parse(text: &str) -> Option<Self> {
         Some(JsonPath(Some(steps(text)?)))
     }
@@ -107,7 +107,7 @@ fn identifier(text: &str) -> (String, &str) {
     (name, "")
 }
 
-/// Where the bracket that `text` starts with ends; quotes and nested brackets are passed over.
+/// Finds the end of the bracket that starts `text`, skipping quotes and nested brackets.
 fn closing(text: &str) -> Option<usize> {
     let (mut depth, mut quote) = (0, None);
     let mut escaped = false;
@@ -133,7 +133,7 @@ fn closing(text: &str) -> Option<usize> {
 
 fn bracket(text: &str) -> Option<Vec<Step>> {
     let text = text.trim();
-    // What stands in quotes is a path of its own: client-go takes its dots for steps.
+    // client-go treats quoted text as a path, so its dots separate steps.
     if let Some(inner) = text.strip_prefix('\'').and_then(|t| t.strip_suffix('\'')).filter(|t| !t.contains('\'')) {
         return steps(&format!(".{inner}"));
     }
@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_paths_are_told() {
+    fn malformed_paths_are_rejected() {
         for path in [".a[", ".a[?(@.x==)]"] {
             assert_eq!(JsonPath::parse(path), None, "{path}");
         }

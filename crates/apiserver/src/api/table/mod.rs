@@ -1,4 +1,4 @@
-//! Tables: what `kubectl get` shows.
+//! Tables, as `kubectl get` shows them.
 
 pub(crate) mod ages;
 mod json_path;
@@ -8,7 +8,7 @@ pub use json_path::JsonPath;
 use jiff::Timestamp;
 use object::{Map, Value, go, json, map};
 
-/// What each row of a table carries of its object.
+/// The part of its object that each row includes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Include {
     /// Nothing.
@@ -20,7 +20,7 @@ pub enum Include {
 }
 
 impl Include {
-    /// Reads the parameter `includeObject`; `None` for what it may not be.
+    /// Parses the `includeObject` parameter. Returns `None` for an invalid value.
     pub fn parse(text: &str) -> Option<Self> {
         Some(match text {
             "" | "Metadata" => Include::Metadata,
@@ -31,7 +31,7 @@ impl Include {
     }
 }
 
-/// The cell of a custom column of a type; null where there is nothing, or something else than the type.
+/// Returns the cell of a printer column. It is null if the value is missing or has another type.
 pub fn custom_cell(ty: &str, path: &JsonPath, object: &Value, now: Timestamp) -> Value {
     let found = path.find(object);
     let Some(value) = found.first().copied() else { return Value::Null };
@@ -51,7 +51,7 @@ pub fn custom_cell(ty: &str, path: &JsonPath, object: &Value, now: Timestamp) ->
     }
 }
 
-/// Only the metadata of an object; `version` is the version of `meta.k8s.io` that the client asks for.
+/// Returns an object as `PartialObjectMetadata` in the requested `version` of `meta.k8s.io`.
 pub fn partial(object: &Value, version: &str) -> Value {
     Value::Object(map! {
         "kind" => "PartialObjectMetadata",

@@ -1,5 +1,4 @@
-//! Calls of webhooks: a review goes out, a review comes back, and whatever goes wrong is told in the words of Go's
-//! HTTP client and of upstream's REST client.
+//! Webhook calls. Errors use the messages of Go's HTTP client and upstream's REST client.
 
 use super::resolve::Resolver;
 use super::transport::{Peer, Repeatable, Transport, text};
@@ -20,15 +19,15 @@ use std::time::Duration;
 use store::Store;
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// How long an answer may be, in bytes. (Upstream sets no limit.)
+/// The maximum size of a response in bytes. Upstream has no limit.
 const MAX_ANSWER: usize = 64 << 20;
-/// How often a call is made again when the webhook asks for that by `Retry-After`.
+/// The maximum number of retries that a webhook can request with `Retry-After`.
 const RETRIES: usize = 10;
 /// How many redirects are followed.
 const REDIRECTS: usize = 10;
-/// How much of an answer is repeated in a message.
+/// The maximum length of a response that an error message quotes.
 const MAX_REPEATED: usize = 2048;
-/// How many `caBundle`s connections are kept for.
+/// The maximum number of CA bundles with pooled connections.
 const BUNDLES: usize = 256;
 
 /// Where a webhook is.
@@ -103,8 +102,7 @@ impl WebhookClient {
         self.transport(&config.bundle).map(drop)
     }
 
-    /// Sends a review and gives the one that answers it, its fields checked to be of their types. The error is
-    /// upstream's text.
+    /// Sends a review and returns the response, whose field types are checked. The error is upstream's message.
     pub(crate) async fn call(
         &self,
         config: &ClientConfig,
@@ -161,7 +159,7 @@ impl WebhookClient {
         Call { transport, resolver: &self.resolver, deadline, authorization: None }
     }
 
-    /// Who finds services.
+    /// Returns the Service resolver.
     pub(super) fn resolver(&self) -> &Resolver {
         &self.resolver
     }
@@ -220,17 +218,17 @@ fn clean_path(path: &str) -> String {
     segments.join("/")
 }
 
-/// Why a call has no answer.
+/// Why a call has no response.
 pub(super) enum Fault {
-    /// No answer came.
+    /// The request failed.
     Request(String),
-    /// The time was over before an answer came.
+    /// The call timed out.
     Deadline,
-    /// The answer broke off.
+    /// The response body was cut off.
     Body(String),
 }
 
-/// What comes back.
+/// A webhook's HTTP response.
 pub(super) struct Answer {
     /// The code.
     pub status: StatusCode,
@@ -239,20 +237,20 @@ pub(super) struct Answer {
     pub body: Bytes,
 }
 
-/// A call, with all that it takes to get its answer.
+/// The parameters of a call.
 pub(super) struct Call<'c> {
     /// Where connections are.
     pub transport: &'c Transport,
-    /// Who finds services.
+    /// The Service resolver.
     pub resolver: &'c Resolver,
     /// When it has to be over.
     pub deadline: Instant,
-    /// What the header `Authorization` says to this host and port.
+    /// The `Authorization` header for a host and port.
     pub authorization: Option<(&'c HeaderValue, &'c Authority)>,
 }
 
 impl Call<'_> {
-    /// Posts; again, where the answer asks for that.
+    /// Posts the review, and retries if the response requests that.
     pub async fn post(&self, config: &ClientConfig, uri: Uri, body: Bytes) -> Result<Answer, Fault> {
         for attempt in 0.. {
             let answer = self.follow(config, Method::POST, uri.clone(), body.clone()).await?;
@@ -346,7 +344,7 @@ async fn collect(response: Response<Incoming>) -> Result<Answer, String> {
     Ok(Answer { status: parts.status, headers: parts.headers, body: bytes.freeze() })
 }
 
-/// The seconds after which the webhook wants to be asked again.
+/// Returns the seconds after which the webhook requests a retry.
 fn retry_after(answer: &Answer) -> Option<u64> {
     let busy = answer.status == StatusCode::TOO_MANY_REQUESTS || answer.status.is_server_error();
     answer.headers.get(RETRY_AFTER).filter(|_| busy)?.to_str().ok()?.parse().ok()
@@ -367,7 +365,7 @@ fn join(base: &Uri, location: &str) -> Option<Uri> {
     target.parse().ok()
 }
 
-/// The review of an answer, or why there is none.
+/// Decodes the review in a response.
 fn read(answer: &Answer, kind: &'static Review) -> Result<Value, String> {
     let content_type = answer.headers.get(CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or_default();
     if !(200..=206).contains(&answer.status.as_u16()) {
@@ -381,7 +379,7 @@ fn read(answer: &Answer, kind: &'static Review) -> Result<Value, String> {
     review::decode(&answer.body, kind)
 }
 
-/// What upstream's REST client makes of a code that is no success.
+/// Returns the error of upstream's REST client for a failure code.
 fn refusal(answer: &Answer, content_type: &str) -> String {
     if let Some(message) = review::failure_message(&answer.body) {
         return message;
@@ -436,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn redirects_lead_where_they_say() {
+    fn redirect_locations_are_resolved() {
         let base: Uri = "https://h:1/a/b?timeout=5s".parse().unwrap();
         for (location, expected) in [
             ("/x", "https://h:1/x"),
@@ -449,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_are_worded_as_upstream_does() {
+    fn error_responses_get_upstreams_messages() {
         let with = |code: u16, body: &'static str| Answer {
             status: StatusCode::from_u16(code).unwrap(),
             headers: HeaderMap::new(),

@@ -1,4 +1,5 @@
-//! A program that is called at one URL with the server's own credentials, not as an object of the cluster says.
+//! A webhook at a fixed URL that is called with the server's own credentials, instead of one that an API object
+//! configures.
 
 use super::client::{Call, Fault, Target};
 use super::transport::Transport;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Where requests go, and over which TLS.
+/// A webhook's URL and TLS configuration.
 pub struct Endpoint {
     client: Arc<WebhookClient>,
     transport: Transport,
@@ -39,11 +40,11 @@ impl Endpoint {
         Endpoint { client, transport: Transport::plain(), config, uri }
     }
 
-    /// Posts JSON; gives the code of the answer. The header `Authorization` goes to the URL's own host only.
+    /// Posts JSON and returns the status code. The `Authorization` header is sent only to the URL's own host.
     ///
     /// # Errors
     ///
-    /// There was no answer, in words for people.
+    /// A human-readable message if there was no response.
     pub async fn post(
         &self,
         authorization: Option<&HeaderValue>,

@@ -1,4 +1,4 @@
-//! From a service to an address that answers for it.
+//! Resolves a Service to the addresses of its endpoints.
 
 use crate::api::codec::Stored;
 use object::{Value, go};

@@ -1,5 +1,5 @@
-//! Reviews: the objects that go to webhooks and come back. What comes back is decoded as Go's decoders do it, with
-//! their errors, since a webhook's author has to understand them.
+//! The review objects that webhooks exchange. Responses are decoded with the rules and errors of Go's decoders, which
+//! webhook authors know.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -78,7 +78,7 @@ const ADMISSION: &[Field] =
 const CONVERSION: &[Field] =
     &[("request", Type::Raw), ("response", Type::Struct("ConversionResponse", CONVERSION_RESPONSE))];
 
-/// What the scheme of upstream's client knows beside reviews: kinds of every group, and kinds of no group.
+/// The other kinds in the scheme of upstream's client: those of every group, and those without a group.
 const OF_EVERY_GROUP: [&str; 7] =
     ["WatchEvent", "ListOptions", "GetOptions", "DeleteOptions", "CreateOptions", "UpdateOptions", "PatchOptions"];
 const OF_NO_GROUP: [&str; 5] = ["Status", "APIVersions", "APIGroupList", "APIGroup", "APIResourceList"];
@@ -127,7 +127,7 @@ impl Review {
     }
 }
 
-/// Decodes what a webhook sent: JSON or YAML, a review of this kind; what the type knows not is dropped.
+/// Decodes a JSON or YAML response as a review of this kind. Unknown fields are dropped.
 pub(crate) fn decode(body: &[u8], review: &'static Review) -> Result<Value, String> {
     let value = parse(body)?;
     let (api_version, kind) = type_of(&value)?;
@@ -184,7 +184,7 @@ fn type_of(value: &Value) -> Result<(String, String), String> {
     Ok((api_version, text("kind")?))
 }
 
-/// The message of a `Status` that tells of a failure, if the body is one.
+/// Returns the message of the body if it is a failure `Status`.
 pub(crate) fn failure_message(body: &[u8]) -> Option<String> {
     let value = parse(body).ok()?;
     let (api_version, kind) = type_of(&value).ok()?;
@@ -195,7 +195,7 @@ pub(crate) fn failure_message(body: &[u8]) -> Option<String> {
     Some(value.str_at(&["message"]).unwrap_or_default().to_owned())
 }
 
-/// Checks the fields of structures; the first mismatch is told, as Go does.
+/// Checks the field types of structures. Like Go, it reports the first mismatch.
 #[derive(Default)]
 struct Decoder {
     path: Vec<&'static str>,
@@ -295,7 +295,7 @@ fn go_type(ty: &Type) -> String {
     name.to_owned()
 }
 
-/// Go tells where base64 ends to be that: where the group of four starts that is not whole.
+/// Returns Go's base64 error, whose offset is the start of the incomplete group of four.
 fn base64_error(text: &str, error: &base64::DecodeError) -> String {
     let at = match error {
         base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => *at,
@@ -310,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_review_is_told_as_go_does() {
+    fn malformed_reviews_get_gos_errors() {
         for (body, expected) in [
             (
                 r#"{"kind":"AdmissionReview","apiVersion":"admission.k8s.io/v9"}"#,

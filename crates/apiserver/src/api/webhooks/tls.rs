@@ -20,7 +20,7 @@ pub(super) fn client_config(bundle: &str) -> Result<Arc<ClientConfig>, String> {
     Ok(Arc::new(builder.with_no_client_auth()))
 }
 
-/// A failed handshake in Go's words. `host` is the name that was asked for.
+/// Returns Go's message for a failed handshake. `host` is the requested name.
 pub(super) fn failure(error: &std::io::Error, host: &str) -> String {
     let inner = error.get_ref().and_then(|e| e.downcast_ref::<Error>());
     match inner {
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wrong_names_are_told_as_go_does() {
+    fn name_mismatches_get_gos_errors() {
         let presented = ["DnsName(\"localhost\")".to_owned(), "IpAddress(127.0.0.1)".to_owned()];
         for (presented, host, expected) in [
             (&presented[..], "a.b.svc", "certificate is valid for localhost, not a.b.svc"),

@@ -1,4 +1,4 @@
-//! Connections to webhooks: opened when they are needed, kept for the next call, per authority and `caBundle`.
+//! The connection pool for webhooks, per authority and CA bundle.
 
 use super::resolve::{Address, Resolver};
 use super::tls;
@@ -20,12 +20,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// How many connections to an authority are kept.
+/// The maximum number of idle connections per authority.
 const IDLE: usize = 32;
 /// How long an unused connection stays in the pool (Go's default).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Where a request goes.
+/// The destination of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Peer {
     /// A host and a port.
@@ -151,7 +151,7 @@ async fn start_http(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static
     Ok(sender)
 }
 
-/// Connects to the first address of a host that answers. Where none does, an IPv4 address's failure is told first.
+/// Connects to the first reachable address of a host. If there is none, the error of an IPv4 address is preferred.
 async fn dial(host: &str, port: u16) -> Result<TcpStream, String> {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     let found = tokio::net::lookup_host((bare, port)).await;

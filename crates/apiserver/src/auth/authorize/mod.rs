@@ -1,4 +1,4 @@
-//! Who may do what: the seam between requests and an authoriser.
+//! The authorizer interface and its basic implementations.
 
 mod webhook;
 
@@ -13,18 +13,18 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// What a request wants to do, for an authoriser.
+/// The attributes of a request, as an authorizer sees them.
 #[derive(Clone, Copy, Debug)]
 pub struct Attributes<'a> {
-    /// Who asks.
+    /// The user.
     pub user: &'a UserInfo,
-    /// `get`, `list`, `create`, … or, for a page, the HTTP method in small letters.
+    /// The verb, such as `get`, or the lower-case HTTP method of a non-resource request.
     pub verb: &'a str,
     /// The resource's group.
     pub group: &'a str,
     /// The resource's version.
     pub version: &'a str,
-    /// The plural of the resource; empty for a page.
+    /// The plural name of the resource. Empty for a non-resource request.
     pub resource: &'a str,
     /// The subresource.
     pub subresource: &'a str,
@@ -32,18 +32,18 @@ pub struct Attributes<'a> {
     pub name: &'a str,
     /// The namespace.
     pub namespace: &'a str,
-    /// The path of a page.
+    /// The path of a non-resource request.
     pub path: &'a str,
 }
 
 impl Attributes<'_> {
-    /// Whether the request is for a page, not for a resource.
+    /// Returns whether this is a non-resource request.
     pub fn is_page(&self) -> bool {
         self.resource.is_empty() && self.version.is_empty()
     }
 }
 
-/// Why a request is refused, as upstream words it; `reason` is what the authoriser says, perhaps nothing.
+/// Returns upstream's message for a denied request. `reason` is the authorizer's, and may be empty.
 pub fn denial(attributes: &Attributes<'_>, reason: &str) -> String {
     let user = go::quote(&attributes.user.name);
     let verb = attributes.verb;
@@ -67,12 +67,12 @@ pub fn denial(attributes: &Attributes<'_>, reason: &str) -> String {
     why
 }
 
-/// Why a request is allowed. It is put into words only for those who want to read it.
+/// The reason for allowing a request. It is formatted only on demand.
 #[derive(Clone, Debug)]
 pub enum Reason {
-    /// As it says; perhaps nothing.
+    /// A text, which may be empty.
     Text(Cow<'static, str>),
-    /// A role gives the right.
+    /// A role grants the permission.
     Granted(Granted),
 }
 
@@ -90,12 +90,12 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What an authoriser says.
+/// The decision of an authorizer.
 #[derive(Clone, Debug)]
 pub enum Decision {
     /// Yes, and why.
     Allow(Reason),
-    /// Not that it knows of; the reason may be empty.
+    /// The request is not allowed. The reason may be empty.
     Deny(String),
 }
 
@@ -116,21 +116,21 @@ impl From<Decision> for Evaluation {
     }
 }
 
-/// The rules of a user, as far as an authoriser can tell them.
+/// The rules of a user, as far as an authorizer can list them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resolved {
     /// The rules.
     pub rules: Vec<Rule>,
-    /// What could not be resolved, for example roles that are bound but not there.
+    /// Resolution errors, such as a binding to a missing role.
     pub errors: Vec<String>,
-    /// Whether there may be more rights than the rules say.
+    /// Whether the user may have permissions beyond these rules.
     pub incomplete: bool,
 }
 
-/// What an authoriser answers, later.
+/// The future that an authorizer returns.
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Decides who may do what.
+/// Decides whether a user may make a request.
 pub trait Authorizer: Send + Sync + 'static {
     /// Whether the request is allowed.
     fn authorize<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Decision>;
@@ -185,7 +185,7 @@ impl Authorizer for AlwaysDeny {
 pub struct Union(Vec<Arc<dyn Authorizer>>);
 
 impl Union {
-    /// Asks these, in this order.
+    /// Consults the authorizers in this order.
     pub fn new(authorizers: Vec<Arc<dyn Authorizer>>) -> Self {
         Union(authorizers)
     }
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn masters_may_whatever_the_modes_say() {
+    fn masters_are_allowed_in_every_mode() {
         let deny = Union::new(vec![Arc::new(AlwaysDeny)]);
         let master = UserInfo { groups: vec![MASTERS.to_owned()], ..UserInfo::default() };
         assert_eq!(ask(&deny, &master), Ok(()));

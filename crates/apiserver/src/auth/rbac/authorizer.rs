@@ -1,4 +1,4 @@
-//! The authoriser over the roles and bindings of a store.
+//! The authorizer for the roles and bindings in a store.
 
 use super::index::Index;
 use super::rule::Rule;
@@ -12,7 +12,7 @@ use std::task::{Context, Poll, Waker};
 use store::{ListOptions, Range, ReadError, Revision, Store, Watch};
 use tokio::sync::Mutex;
 
-/// What the keys of the four kinds start with.
+/// The four RBAC kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     ClusterRole,
@@ -34,7 +34,7 @@ impl Kind {
         }
     }
 
-    /// What the keys start with.
+    /// Returns the key prefix.
     pub(crate) fn prefix(self) -> &'static str {
         match self {
             Kind::ClusterRole => "/registry/clusterroles/",
@@ -49,8 +49,8 @@ impl Kind {
     }
 }
 
-/// Decides by the roles and bindings in a store. A change is in force as soon as its write is answered: before each
-/// decision the changes are read that the store has told meanwhile.
+/// Authorizes by the roles and bindings in a store. A change takes effect when its write returns, because pending watch
+/// events are applied before each decision.
 pub struct Rbac {
     store: Arc<dyn Store>,
     index: RwLock<Index>,
@@ -73,7 +73,7 @@ impl Rbac {
         Ok(Arc::new(Rbac { store, index, seen: AtomicU64::new(revision), feed }))
     }
 
-    /// Brings the index to what the store holds now.
+    /// Updates the index from the store.
     async fn refresh(&self) {
         let now = self.store.revision();
         if self.seen.load(Ordering::Acquire) >= now {
@@ -81,7 +81,7 @@ impl Rbac {
         }
         let mut feeds = self.feed.lock().await;
         if !self.drain(&mut feeds) {
-            // The watch fell behind what the store remembers, or the store is closed.
+            // The watch fell behind the store's history, or the store is closed.
             match read(&*self.store).await {
                 Ok((index, new, _)) => {
                     *self.index.write() = index;
@@ -96,7 +96,7 @@ impl Rbac {
         self.seen.fetch_max(now, Ordering::AcqRel);
     }
 
-    /// Takes over the changes that are there; false when they cannot be told any more.
+    /// Applies the pending events. Returns false if a watch has failed.
     fn drain(&self, feeds: &mut [Feed]) -> bool {
         let mut context = Context::from_waker(Waker::noop());
         for feed in feeds {
@@ -147,7 +147,7 @@ impl Authorizer for Rbac {
     }
 }
 
-/// Reads everything and watches what follows. Gives the revision up to which the index is complete.
+/// Lists all objects and starts the watches. Returns the revision up to which the index is complete.
 async fn read(store: &dyn Store) -> Result<(Index, Vec<Feed>, Revision), ReadError> {
     let mut index = Index::default();
     let mut feeds = Vec::new();
@@ -165,7 +165,7 @@ async fn read(store: &dyn Store) -> Result<(Index, Vec<Feed>, Revision), ReadErr
                     feeds.push(Feed { kind, watch });
                     break;
                 }
-                // What was read is forgotten already; it is read again.
+                // The listed revision is already compacted, so list again.
                 Err(store::WatchError::Compacted { .. } | store::WatchError::Lagged { .. }) => {}
                 Err(error) => return Err(ReadError::Unavailable(error.to_string())),
             }
@@ -174,7 +174,7 @@ async fn read(store: &dyn Store) -> Result<(Index, Vec<Feed>, Revision), ReadErr
     Ok((index, feeds, complete))
 }
 
-/// Puts an object into the index, or takes it out.
+/// Adds an object to the index, or removes it.
 fn put(index: &mut Index, kind: Kind, key: &str, value: Option<&bytes::Bytes>) {
     let Some(place) = key.strip_prefix(kind.prefix()) else { return };
     let (namespace, name) =
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_missed_is_read_again() {
+    async fn missed_events_cause_a_reload() {
         let store: Arc<dyn Store> =
             Arc::new(Embedded::in_memory(Options { history_bytes: 2000, ..Options::default() }));
         let rbac = Rbac::open(store.clone()).await.unwrap();

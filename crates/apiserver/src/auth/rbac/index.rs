@@ -1,4 +1,4 @@
-//! Roles and bindings, arranged by who they are for.
+//! Roles and bindings, indexed by subject.
 
 use super::rule::{Rule, rules_of};
 use crate::auth::UserInfo;
@@ -13,14 +13,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The prefix of the names of service accounts' users.
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
 
-/// What is kept by namespace (empty for the cluster) and name.
+/// Values by namespace, which is empty for the cluster scope, and name.
 type Spaces<T> = HashMap<String, HashMap<String, T>>;
 
 /// All roles and bindings of a cluster. Changing one costs little; deciding costs no more than the bindings of the user
 /// in the cluster and in one namespace, however many there are for others.
 #[derive(Debug, Default)]
 pub struct Index {
-    /// The roles that are there or that bindings name.
+    /// The roles that exist or are bound.
     roles: Spaces<Arc<Role>>,
     bindings: Spaces<Arc<Binding>>,
     users: Holders,
@@ -29,14 +29,14 @@ pub struct Index {
     accounts: Holders,
 }
 
-/// Bindings by whom they are for, then by their namespace; those of one place in order of their names.
+/// Bindings by subject, then by namespace, sorted by name.
 type Holders = HashMap<Arc<str>, HashMap<String, Vec<Arc<Binding>>>>;
 
-/// A role, without rules where bindings name one that is not there. Bindings hold it, so that a decision looks nothing up.
+/// A role. It has no rules if it is bound but missing. Bindings point to it, so that a decision needs no lookup.
 #[derive(Debug)]
 struct Role {
     rules: ArcSwapOption<Vec<Rule>>,
-    /// What the rules are about; everything where there are none, since that has to be told.
+    /// A filter for the rules. It matches everything for a missing role, which must be reported.
     verbs: AtomicU64,
     targets: AtomicU64,
 }
@@ -63,7 +63,7 @@ impl Role {
     }
 }
 
-/// Verbs, and what they are applied to, as bits: different texts may share one, equal ones never differ.
+/// Verbs and resources as bit sets. Different strings may share a bit, but equal ones always do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Marks {
     verbs: u64,
@@ -71,7 +71,7 @@ struct Marks {
 }
 
 impl Marks {
-    /// The bit of what is no resource.
+    /// The bit of non-resource URLs.
     const PAGE: u64 = 1 << 63;
 
     fn of_rules(rules: &[Rule]) -> Self {
@@ -118,7 +118,7 @@ struct Binding {
     subjects: Vec<Subject>,
 }
 
-/// Who a binding is for.
+/// The subject of a binding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     User,
@@ -151,7 +151,7 @@ impl Subject {
     }
 }
 
-/// A right that somebody has: by which binding, and as whom.
+/// A granted permission, with its binding and subject.
 #[derive(Clone, Debug)]
 pub struct Granted {
     binding: Arc<Binding>,
@@ -186,23 +186,23 @@ fn describe(kind: Kind, name: &str) -> String {
 }
 
 impl Index {
-    /// Puts a Role (or, without a namespace, a ClusterRole) in its place.
+    /// Adds or replaces a Role, or a ClusterRole if the namespace is empty.
     pub fn put_role(&mut self, namespace: &str, name: &str, role: &Value) {
         self.role_cell(namespace, name).put(Some(rules_of(role)));
     }
 
-    /// Takes a role away.
+    /// Removes a role.
     pub fn remove_role(&mut self, namespace: &str, name: &str) {
         self.role_cell(namespace, name).put(None);
         self.forget_role(namespace, name);
     }
 
-    /// The place of a role, whether it is there or not.
+    /// Returns the slot of a role, which may be missing.
     fn role_cell(&mut self, namespace: &str, name: &str) -> Arc<Role> {
         self.roles.entry(namespace.to_owned()).or_default().entry(name.to_owned()).or_default().clone()
     }
 
-    /// Drops the place of a role that is not there and that nobody names.
+    /// Drops the slot of a missing role that no binding refers to.
     fn forget_role(&mut self, namespace: &str, name: &str) {
         let role = self.roles.get(namespace).and_then(|roles| roles.get(name));
         if role.is_some_and(|role| Arc::strong_count(role) == 1 && role.rules.load().is_none()) {
@@ -210,7 +210,7 @@ impl Index {
         }
     }
 
-    /// Puts a RoleBinding (or, without a namespace, a ClusterRoleBinding) in its place.
+    /// Adds or replaces a RoleBinding, or a ClusterRoleBinding if the namespace is empty.
     pub fn put_binding(&mut self, namespace: &str, name: &str, binding: &Value) {
         self.remove_binding(namespace, name);
         let cluster_role = binding.str_at(&["roleRef", "kind"]) == Some("ClusterRole");
@@ -234,7 +234,7 @@ impl Index {
         self.bindings.entry(namespace.to_owned()).or_default().insert(name.to_owned(), binding);
     }
 
-    /// Takes a binding away.
+    /// Removes a binding.
     pub fn remove_binding(&mut self, namespace: &str, name: &str) {
         let Some(binding) = take(&mut self.bindings, namespace, name) else { return };
         for subject in &binding.subjects {
@@ -257,7 +257,7 @@ impl Index {
         self.forget_role(space, &role);
     }
 
-    /// What the roles and bindings say of a request, in upstream's words.
+    /// Decides on a request, with upstream's reasons.
     pub fn decide(&self, request: &Attributes<'_>) -> Decision {
         let mut missing = Vec::new();
         let marks = Marks::of_request(request);
@@ -281,8 +281,7 @@ impl Index {
         }
     }
 
-    /// All rules that a user has in a namespace (and, with an empty one, in the cluster), and what is wrong with the
-    /// bindings.
+    /// Returns the rules of a user in a namespace, or in the cluster if it is empty, and the errors of their bindings.
     pub fn rules_for(&self, user: &UserInfo, namespace: &str) -> (Vec<Rule>, Vec<String>) {
         let (mut rules, mut missing) = (Vec::new(), Vec::new());
         let mut seen = HashSet::new();
@@ -304,7 +303,7 @@ impl Index {
         self.roles.get(if cluster_role { "" } else { namespace })?.get(name)?.rules.load_full()
     }
 
-    /// Shows the bindings of a user, those of the cluster first, until `look` gives something.
+    /// Visits the bindings of a user, cluster-wide ones first, until `look` returns a value.
     fn visit<'s, T>(
         &'s self,
         user: &UserInfo,
@@ -357,7 +356,7 @@ fn take<T>(spaces: &mut Spaces<T>, namespace: &str, name: &str) -> Option<T> {
     taken
 }
 
-/// What upstream says of a role that is not there.
+/// Returns upstream's message for a missing role.
 fn missing_role(cluster_role: bool, name: &str) -> String {
     let plural = if cluster_role { "clusterrole" } else { "role" };
     format!("{plural}.rbac.authorization.k8s.io {} not found", go::quote(name))
@@ -372,7 +371,7 @@ mod tests {
         json::parse(text.as_bytes()).unwrap()
     }
 
-    /// What is said of a request; the error is why it is refused.
+    /// Decides on a request. The error is the reason for a denial.
     fn decide(index: &Index, name: &str, groups: &[&str], namespace: &str) -> Result<String, String> {
         let groups = groups.iter().map(|g| (*g).to_owned()).collect();
         let user = UserInfo { name: name.to_owned(), groups, ..UserInfo::default() };
@@ -417,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn bindings_say_who_may() {
+    fn bindings_grant_permissions_to_their_subjects() {
         let index = index();
         assert_eq!(
             decide(&index, "x", &["ops"], "b"),
@@ -474,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_that_nobody_names_are_forgotten() {
+    fn unbound_missing_roles_are_dropped() {
         let mut index = index();
         let count = |index: &Index| index.roles.values().map(HashMap::len).sum::<usize>();
         assert_eq!(count(&index), 2);
@@ -488,7 +487,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_away_allows_nothing() {
+    fn removed_roles_and_bindings_grant_nothing() {
         let mut index = index();
         index.remove_binding("", "all");
         index.remove_role("", "reader");

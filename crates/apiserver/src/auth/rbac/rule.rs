@@ -1,4 +1,4 @@
-//! Rules of roles: what they allow, and whether they cover each other.
+//! Policy rules: matching requests, and checking that rules cover others.
 
 use crate::auth::authorize::Attributes;
 use object::{Value, go, map};
@@ -12,9 +12,9 @@ pub struct Rule {
     pub groups: Vec<String>,
     /// Resources: `pods`, `pods/log`, `*/scale`, `*`.
     pub resources: Vec<String>,
-    /// Names of objects; none for all.
+    /// The resource names. Empty means all.
     pub names: Vec<String>,
-    /// Paths that are no resources, perhaps with `*` at the end.
+    /// Non-resource URLs, which may end with `*`.
     pub paths: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ impl Rule {
             && (self.names.is_empty() || self.names.iter().any(|n| n == request.name))
     }
 
-    /// The rule taken apart into rules with one verb, one group, one resource and one name each, or one path.
+    /// Expands the rule into rules with one verb, and one group, resource and name or one path.
     pub fn parts(&self) -> Vec<Rule> {
         let mut out = Vec::new();
         let one = |s: &str| vec![s.to_owned()];
@@ -141,7 +141,7 @@ impl Rule {
     }
 }
 
-/// A rule with more parts than this is not taken apart: nobody writes such a one, and taking it apart costs much.
+/// A rule with more combinations than this is not expanded, because that is expensive and no real rule has so many.
 const MAX_PARTS: usize = 10_000;
 
 /// The parts of `wanted` that none of `held` covers.
@@ -158,7 +158,7 @@ pub fn uncovered(held: &[Rule], wanted: &[Rule]) -> Vec<Rule> {
     out
 }
 
-/// Brings rules about one resource together that differ in their verbs only, as upstream does before it shows them.
+/// Merges rules for one resource that differ only in their verbs, as upstream does for messages.
 pub fn compact(rules: Vec<Rule>) -> Vec<Rule> {
     let mut out: Vec<Rule> = Vec::new();
     for rule in rules {
@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_allow_what_they_name() {
+    fn rules_allow_only_matching_requests() {
         let pods = resources("get list", "-", "pods");
         assert!(allows(&pods, "get", "", "pods", "", "a"));
         assert!(!allows(&pods, "get", "", "pods", "log", "a"));
@@ -252,13 +252,13 @@ mod tests {
     }
 
     #[test]
-    fn a_star_at_the_end_of_a_path_covers_what_follows() {
+    fn a_trailing_star_matches_any_suffix() {
         assert!(covers_path("/api/*", "/api/v1") && covers_path("*", "/x") && covers_path("/x", "/x"));
         assert!(!covers_path("/api", "/api/v1"));
     }
 
     #[test]
-    fn what_is_not_held_is_told_part_by_part() {
+    fn uncovered_rules_are_listed_individually() {
         let held = [resources("get", "-", "pods")];
         let wanted = [resources("get list", "-", "pods")];
         let missing: Vec<String> = uncovered(&held, &wanted).iter().map(Rule::describe).collect();

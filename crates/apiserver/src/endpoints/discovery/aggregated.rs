@@ -109,7 +109,7 @@ fn resource(resource: &Resource) -> Map {
     out
 }
 
-/// A kind: built-in resources leave out the group and version that are their own, those of definitions do not.
+/// Returns a group, version and kind. Built-in resources omit their own group and version, but custom resources do not.
 fn kind(resource: &Resource, group: &str, version: &str, kind: &str) -> Map {
     let own = (group, version) == (resource.group.as_str(), resource.version.as_str());
     let (group, version) = if own && !resource.is_custom() { ("", "") } else { (group, version) };

@@ -1,5 +1,5 @@
-//! The discovery documents: what is served, for clients that look before they ask. The old form is a document a group
-//! and version, the aggregated form tells everything at once.
+//! The discovery documents. The legacy format has one document per group version, and the aggregated format lists all
+//! resources at once.
 
 mod aggregated;
 mod legacy;
@@ -21,7 +21,7 @@ use std::sync::{Arc, OnceLock};
 /// The media type of the aggregated form.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
-/// The answer, if the path is one of these pages. Every method gets it, as upstream's router has it.
+/// Returns the response if the path is a discovery document. As upstream, any method is accepted.
 pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/');
     let steps: Vec<&str> = path.strip_prefix('/')?.split('/').collect();
@@ -125,7 +125,7 @@ fn negotiate(headers: &HeaderMap) -> Result<Format, Status> {
     Err(Status::new(406, "NotAcceptable", format!("only the following media types are accepted: {types}")))
 }
 
-/// The groups as clients see them: built-in ones in the order of their priority, then those of definitions by name.
+/// Returns the groups in discovery order: built-in ones by priority, then those of CRDs by name.
 fn in_order(catalogue: &Catalogue) -> impl Iterator<Item = &Arc<Group>> {
     let built_in = kinds::groups().filter(|g| !g.is_empty()).filter_map(|g| catalogue.group(g));
     let custom = catalogue.groups().filter(|g| g.custom && !kinds::groups().any(|b| b == g.name));
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn the_form_is_the_first_one_that_there_is() {
+    fn the_first_supported_format_is_chosen() {
         let v2 = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
         assert_eq!(prefers(v2), Some(true));
         assert_eq!(prefers("application/json;g=apidiscovery.k8s.io;v=v9;as=APIGroupDiscoveryList"), None);

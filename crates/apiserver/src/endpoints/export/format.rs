@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read() {
+    fn an_export_round_trips() {
         let text = stream();
         assert_eq!(text.lines().count(), 4);
         assert!(text.contains(r#""object":{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}"#));
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_that_is_not_whole_is_refused() {
+    fn an_incomplete_stream_is_rejected() {
         let text = stream();
         let lines: Vec<&str> = text.split_inclusive('\n').collect();
         for (text, why) in [

@@ -1,5 +1,5 @@
-//! The OpenAPI documents: version 3 a document for each group and version, version 2 all in one. Nothing is made before
-//! it is asked for, and nothing is kept afterwards.
+//! The OpenAPI documents: one per group version in v3, and a single one in v2. They are built on request and not
+//! cached.
 
 mod paths;
 mod protobuf;
@@ -16,7 +16,7 @@ use http::{HeaderValue, StatusCode, header};
 use object::{Map, Value, json, map};
 use ring::digest::{Context as Hasher, SHA512};
 
-/// The answer, if the path is one of these pages.
+/// Returns the response if the path is an OpenAPI document.
 pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> Option<Response> {
     let path = info.path.trim_end_matches('/').strip_prefix("/openapi/")?;
     let catalogue = context.rest.registry.catalogue();
@@ -28,7 +28,7 @@ pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> O
     })
 }
 
-/// The pages that are served and are not about a group.
+/// Returns the served paths that belong to no group.
 fn pages(context: &Context) -> impl Iterator<Item = &'static str> {
     let identity = context.rest.tokens.accounts.iter().flat_map(|_| v3::IDENTITY_PAGES);
     v3::PAGES.into_iter().chain(identity)
@@ -68,7 +68,7 @@ fn place_of(group: &Group, version: &Version) -> String {
     }
 }
 
-/// What names the content of a document. For definitions it is made of their text, so that nothing need be rendered.
+/// Returns the content hash of a document. For CRDs it is derived from their identity, so that nothing is rendered.
 fn hash(group: &Group, version: &Version) -> String {
     if !group.custom {
         return built_in_hash(&place_of(group, version));
@@ -103,7 +103,7 @@ fn version_3(context: &Context, catalogue: &Catalogue, place: &str, parts: &Part
         None => document(catalogue, place),
     };
     let Some((document, hash)) = document else {
-        // A document that is gone, or never was: Go's handler answers with an empty body.
+        // Go's handler responds to an unknown document with an empty body.
         return with_body(404, "text/plain; charset=utf-8", Body::Whole(Bytes::new()));
     };
     let asked = Query::parse(parts.uri.query());

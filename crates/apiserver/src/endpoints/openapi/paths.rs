@@ -1,15 +1,15 @@
-//! The paths of a resource with what can be done there, as OpenAPI v3 has them.
+//! The OpenAPI v3 paths and operations of a resource.
 
 use crate::registry::catalogue::{Resource, Subresource};
 use crate::registry::schemas;
 use crate::rest::builtin::RETURNS_DELETED_OBJECT;
 use object::{Map, Value, map};
 
-/// Where the schemas of a document stand.
+/// The prefix of schema references.
 const SCHEMAS: &str = "#/components/schemas/";
 const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
-/// The media types of answers: definitions' resources have no protobuf.
+/// The media types of responses. Custom resources do not support protobuf.
 const BUILT_IN_TYPES: &[&str] = &["application/json", "application/vnd.kubernetes.protobuf", "application/yaml"];
 const CUSTOM_TYPES: &[&str] = &["application/json", "application/yaml"];
 
@@ -83,7 +83,7 @@ pub(super) struct Paths<'a> {
     schema: String,
     /// `/apis/GROUP/VERSION`
     root: String,
-    /// The group and version as they stand in operation ids: `AppsV1`.
+    /// The group and version in operation IDs, such as `AppsV1`.
     scope: String,
     tag: String,
     types: &'static [&'static str],
@@ -122,7 +122,7 @@ pub(super) fn of_resource(resource: &Resource, schema: &str) -> Map {
     paths.out
 }
 
-/// A name as a part of an operation id: what is neither letter nor digit goes, the letter after it becomes large.
+/// Converts a name to camel case for an operation ID, dropping everything except letters and digits.
 pub(super) fn word(text: &str, mut capital: bool) -> String {
     let mut out = String::new();
     for (i, c) in text.chars().enumerate() {
@@ -145,7 +145,7 @@ impl Paths<'_> {
         self.resource.verbs.contains(&verb)
     }
 
-    /// `Namespaced` or nothing, as it stands in operation ids.
+    /// Returns `Namespaced` or an empty string, for operation IDs.
     fn namespaced(&self) -> &'static str {
         if self.resource.namespaced { "Namespaced" } else { "" }
     }
@@ -381,7 +381,7 @@ impl Paths<'_> {
         Operation { method, parameters, body }
     }
 
-    /// Adds a path: parameters that all its operations have stand with the path, the others with their operation.
+    /// Adds a path. Parameters that all its operations share are listed on the path.
     fn add(&mut self, path: String, operations: Vec<Operation>) {
         let Some(first) = operations.first() else { return };
         let shared: Vec<(&str, &str)> =
@@ -389,7 +389,7 @@ impl Paths<'_> {
         let in_path = ["name", "namespace", "path"].into_iter().filter(|n| path.contains(&format!("{{{n}}}")));
         let mut common: Vec<(&str, bool, &str)> = in_path.map(|name| (name, true, "string")).collect();
         common.extend(shared.iter().map(|(name, kind)| (*name, false, *kind)));
-        // A parameter of the path goes before a query of its name.
+        // A path parameter takes precedence over a query parameter of the same name.
         common.sort_by_key(|(name, in_path, _)| (*name, !in_path));
         let mut item = Map::new();
         item.insert("parameters", common.into_iter().map(|(n, p, k)| parameter(n, p, k)).collect::<Vec<Map>>());
@@ -419,7 +419,7 @@ fn content(types: &[&str], schema: &str) -> Map {
     types.iter().map(|t| (*t, Value::Object(reference.clone()))).collect()
 }
 
-/// Puts a schema in the place of the reference in an operation's answers.
+/// Replaces the schema reference in an operation's responses.
 fn set_answer_type(body: &mut Map, schema: &Map) {
     let answers = body.get_mut("responses").and_then(Value::as_object_mut);
     for answer in answers.into_iter().flat_map(Map::values_mut) {
@@ -429,7 +429,7 @@ fn set_answer_type(body: &mut Map, schema: &Map) {
     }
 }
 
-/// The schema of what goes in and out of a subresource.
+/// Returns the schema of a subresource's request and response bodies.
 fn schema_of(resource: &Resource, own: &str, sub: &Subresource) -> String {
     if (&sub.group, &sub.version, &sub.kind) == (&resource.group, &resource.version, &resource.kind) {
         return own.to_owned();

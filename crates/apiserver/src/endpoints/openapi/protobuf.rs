@@ -1,11 +1,11 @@
-//! The version 2 document in protobuf (messages of `openapi.v2`): the only form in which client-go asks for it.
+//! The protobuf encoding (`openapi.v2`) of the v2 document, which is the only one that client-go requests.
 
 use object::{Map, Value, json};
 
-/// The media type that clients name, and the one that answers carry.
+/// The media type of the response. Clients may request it under an older spelling.
 pub(super) const MEDIA_TYPE: &str = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
 
-/// The document of [`crate::endpoints::openapi::v2::document`] as a message `Document`.
+/// The document of [`super::v2::document`] as a message `Document`.
 pub(super) fn document(document: &Value) -> Vec<u8> {
     let mut out = Message::default();
     out.text(1, document.get("swagger"));

@@ -1,4 +1,4 @@
-//! OpenAPI version 2: one document of everything, made from the version 3 paths.
+//! OpenAPI v2: a single document, converted from the v3 paths.
 
 use super::{paths, v3};
 use crate::registry::catalogue::{Catalogue, Resource};
@@ -21,7 +21,7 @@ const TYPES: [&str; 10] = [
     "application/apply-patch+yaml",
 ];
 
-/// The document. `pages` are those of [`v3::PAGES`] that are served.
+/// Builds the document. `pages` are the served entries of [`v3::PAGES`].
 pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'static str>) -> Value {
     let mut all = Map::new();
     let texts = descriptions::read();
@@ -109,7 +109,7 @@ fn media_types(content: &Map) -> Vec<String> {
     types
 }
 
-/// Parameters with their type beside their name, the body among them.
+/// Converts parameters to v2, where the type is inline and the body is a parameter.
 fn parameters(value: Value, body: Option<&Value>) -> Value {
     let Value::Array(items) = value else { return value };
     let mut out: Vec<Value> = Vec::new();

@@ -36,16 +36,16 @@ pub(super) fn document(group: &Group, version: &Version) -> Value {
     finish(all, schemas, &texts)
 }
 
-/// The pages that are not about a group: where their documents stand, and what tokens are checked with.
+/// The paths that belong to no group: the discovery roots, the version and the token keys.
 pub(super) const PAGES: [&str; 3] = ["api", "apis", "version"];
 pub(super) const IDENTITY_PAGES: [&str; 2] = [".well-known/openid-configuration", "openid/v1/jwks"];
 
-/// The document of one of the pages.
+/// Builds the document of a path that belongs to no group.
 pub(super) fn page(place: &str) -> Value {
     finish([page_path(place)].into_iter().collect(), Map::new(), &descriptions::read())
 }
 
-/// The path of one of the pages.
+/// Returns the path item of a path that belongs to no group.
 pub(super) fn page_path(place: &str) -> (String, Value) {
     let text = || map! { "type" => "string" };
     let meta = |kind: &str| reference(&format!("io.k8s.apimachinery.pkg.apis.meta.v1.{kind}"));
@@ -105,7 +105,7 @@ fn get(id: &str, schema: Map, tag: &str, types: &[&str]) -> Value {
     })
 }
 
-/// Puts a document together: the paths, and all schemas that they lead to.
+/// Assembles a document from the paths and all schemas that they refer to.
 fn finish(paths: Map, mut schemas: Map, texts: &Descriptions) -> Value {
     let mut wanted = Vec::new();
     let paths = Value::Object(paths);
@@ -138,7 +138,7 @@ fn finish(paths: Map, mut schemas: Map, texts: &Descriptions) -> Value {
     })
 }
 
-/// A reference stands in an `allOf` only if something is said beside it.
+/// A reference is wrapped in `allOf` only if it has sibling keywords.
 fn bare_references(schema: &mut Value) {
     match schema {
         Value::Object(members) => {
@@ -174,7 +174,7 @@ fn collect(value: &Value, out: &mut Vec<String>) {
     }
 }
 
-/// These definitions and all that they lead to.
+/// Returns these schemas and all that they refer to.
 pub(super) fn closure(mut wanted: Vec<String>) -> BTreeSet<String> {
     let mut out = BTreeSet::new();
     while let Some(name) = wanted.pop() {

@@ -1,5 +1,5 @@
-//! What is written down of requests: an `audit.k8s.io/v1` `Event` in JSON for each stage of those that a policy chooses,
-//! as a line of a file, for a webhook, or both.
+//! The audit log: an `audit.k8s.io/v1` Event for each stage of the requests that a policy selects, written to a file, a
+//! webhook or both.
 
 mod policy;
 mod rotation;
@@ -35,11 +35,11 @@ const MAX_ID: usize = 64;
 /// How long a user agent is written.
 const MAX_AGENT: usize = 1024;
 
-/// Who is at the other end of a connection; connections put it into the extensions of their requests.
+/// The remote address of a connection, which the listener adds to the extensions of its requests.
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
 
-/// Writes what a policy asks for.
+/// Writes the audit events that a policy selects.
 pub struct Log {
     policy: Policy,
     out: Option<Mutex<Box<dyn Write + Send>>>,
@@ -50,13 +50,13 @@ pub struct Log {
 }
 
 impl Log {
-    /// Chooses as a policy says; where events go is said by the functions that follow.
+    /// Returns a log without a backend. The methods below add backends.
     pub fn new(policy: Policy, clock: Clock) -> Self {
         let (events, unwritten) = (AtomicU64::new(0), AtomicU64::new(0));
         Log { policy, out: None, webhook: None, clock, events, unwritten }
     }
 
-    /// Writes to a file, behind what is there, and begins new ones as `rotation` says; `-` is standard output.
+    /// Appends to a file and rotates it as `rotation` specifies. `-` is standard output.
     pub fn to_file(self, path: &Path, rotation: Rotation) -> std::io::Result<Self> {
         if path == Path::new("-") {
             return Ok(self.to(Box::new(std::io::stdout())));
@@ -80,20 +80,20 @@ impl Log {
         self.events.load(Ordering::Relaxed)
     }
 
-    /// By where events go, as upstream calls it: how many did not arrive there.
+    /// Returns the number of undelivered events for each backend, under upstream's names.
     pub(crate) fn errors(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let written = self.out.as_ref().map(|_| ("log", self.unwritten.load(Ordering::Relaxed)));
         written.into_iter().chain(self.webhook.as_ref().map(|webhook| ("webhook", webhook.lost())))
     }
 
-    /// Sends what waits for the webhook, as far as that is possible within a time.
+    /// Flushes the events that are buffered for the webhook, within a timeout.
     pub async fn finish(&self, patience: std::time::Duration) {
         if let Some(webhook) = &self.webhook {
             webhook.finish(patience).await;
         }
     }
 
-    /// Writes that a request came, if the policy asks for it; gives what is to be known at its end.
+    /// Records the arrival of a request. Returns its entry if the policy selects it.
     pub(crate) async fn begin(
         self: &Arc<Self>,
         parts: &Parts,
@@ -144,7 +144,7 @@ impl Log {
         Some(entry)
     }
 
-    /// Writes that a request's credentials were refused.
+    /// Records a request whose credentials were rejected.
     pub(crate) async fn unauthenticated(self: &Arc<Self>, parts: &Parts, info: &RequestInfo) {
         let entry = self.begin(parts, info, &UserInfo::default(), &Bytes::new()).await;
         let Some(mut entry) = entry else { return };
@@ -160,7 +160,7 @@ impl Log {
     /// Writes a line to the file, if there is one.
     fn write(&self, line: &[u8]) {
         let Some(out) = &self.out else { return };
-        // One write a line, so that lines stay whole whoever else writes to the file.
+        // One write per line keeps lines intact if another process appends to the file.
         let mut out = out.lock();
         if let Err(error) = out.write_all(line).and_then(|()| out.flush()) {
             self.unwritten.fetch_add(1, Ordering::Relaxed);
@@ -173,12 +173,12 @@ impl Log {
     }
 }
 
-/// The object of an answer that is JSON or protobuf.
+/// Decodes a JSON or protobuf response body.
 fn answered(bytes: &[u8]) -> Option<Value> {
     json::parse(bytes).ok().or_else(|| kinds::protobuf::read(bytes).ok())
 }
 
-/// A request that is audited, until its end.
+/// The audit state of a running request.
 pub(crate) struct Entry {
     log: Arc<Log>,
     extent: Extent,
@@ -188,17 +188,17 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Handles the request; what is noted meanwhile is written at its end.
+    /// Runs the handler and collects its audit annotations.
     pub async fn during<F: Future>(&self, handling: F) -> F::Output {
         ANNOTATIONS.scope(self.annotations.clone(), handling).await
     }
 
-    /// Notes as whom the request acts.
+    /// Records the impersonated user.
     pub fn acts_as(&mut self, user: &UserInfo) {
         self.event.insert("impersonatedUser", user_value(user));
     }
 
-    /// Writes the end of the request, which for an answer that goes on is its beginning; gives the answer the id.
+    /// Records the completion of the request, or the start of a streamed response, and sets the `Audit-Id` header.
     pub async fn complete(mut self, response: &mut Response) {
         if let Ok(value) = HeaderValue::from_str(&self.id) {
             response.headers_mut().insert(ID, value);
@@ -277,7 +277,7 @@ fn id(parts: &Parts) -> String {
     given.to_owned()
 }
 
-/// Where the request comes from: what proxies say, then the other end of the connection.
+/// Returns the source IPs: those that proxies report, then the remote address.
 fn addresses(parts: &Parts) -> Vec<String> {
     let text = |name: &str| parts.headers.get(name).and_then(|v| v.to_str().ok()).unwrap_or_default().to_owned();
     let mut out: Vec<String> = Vec::new();
@@ -335,7 +335,7 @@ fn request_object(parts: &Parts, info: &RequestInfo, text: &Bytes) -> Option<Val
     body::parse(text, language, false).ok().map(|parsed| parsed.value)
 }
 
-/// What the request is about; what the path does not say is said by the object.
+/// Returns the object reference. The body supplies the fields that the path lacks.
 fn reference(info: &RequestInfo, object: Option<&Value>) -> Map {
     let mut out = Map::new();
     let of_object = |key: &str| object.map_or("", |o| o.meta_str(key));
@@ -439,7 +439,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn objects_are_written_where_the_level_asks_for_them() {
+    async fn objects_are_logged_at_the_levels_that_include_them() {
         let events = logged("RequestResponse", &[MAP, MAP]).await;
         assert_eq!(events[1].str_at(&["requestObject", "data", "k"]), Some("v"));
         assert!(events[1].str_at(&["responseObject", "metadata", "uid"]).is_some());

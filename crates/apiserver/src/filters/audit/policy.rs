@@ -7,11 +7,11 @@ use object::{Value, yaml};
 pub enum Level {
     /// Nothing.
     None,
-    /// Who did what, and what came of it.
+    /// The user, the action and the status.
     Metadata,
     /// The object of the request too.
     Request,
-    /// The object of the answer too.
+    /// Also the response body.
     RequestResponse,
 }
 
@@ -80,7 +80,7 @@ pub(super) struct RequestAttributes<'a> {
     pub path: &'a str,
 }
 
-/// What is to be written of a request.
+/// The level of detail for a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Extent {
     pub level: Level,
@@ -109,7 +109,7 @@ fn stages(value: &Value) -> Result<Vec<String>, String> {
 }
 
 impl Policy {
-    /// Reads a policy; the error says what is wrong with it.
+    /// Parses a policy, or returns why it is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         let policy = yaml::parse(text.as_bytes())?;
         let text_of = |key: &str| policy.str_at(&[key]).unwrap_or_default();
@@ -158,7 +158,7 @@ impl Policy {
         Ok(Policy { rules: rules.collect::<Result<_, String>>()? })
     }
 
-    /// What is to be written of a request; nothing where the level is none.
+    /// Returns the level of detail for a request, or `None` if it is not audited.
     pub(super) fn extent(&self, attributes: &RequestAttributes<'_>) -> Option<Extent> {
         let rule = self.rules.iter().find(|rule| rule.matches(attributes)).filter(|rule| rule.level != Level::None)?;
         Some(Extent {
@@ -271,7 +271,7 @@ rules:
     }
 
     #[test]
-    fn mistakes_are_told() {
+    fn invalid_policies_are_reported() {
         for (text, why) in [
             ("kind: Policy", "audit.k8s.io/v1"),
             ("apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: []", "at least one rule"),

@@ -9,18 +9,18 @@ use std::path::{Path, PathBuf};
 /// The time in the names of older files.
 const STAMP: &str = "%Y-%m-%dT%H-%M-%S.%3f";
 
-/// When a file is full, and how long older ones are kept.
+/// When a file is rotated, and how long rotated files are retained.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rotation {
     /// The largest size of a file, in bytes; 0 for any.
     pub max_size: u64,
-    /// How many older files are kept; 0 for all.
+    /// The maximum number of rotated files. 0 retains all.
     pub max_backups: usize,
-    /// For how many days older files are kept; 0 for ever.
+    /// The maximum age of rotated files in days. 0 retains them indefinitely.
     pub max_age: i64,
 }
 
-/// A file that takes lines, and makes way for a new one when it is full.
+/// A file of lines that is rotated when it is full.
 pub(super) struct Rotating {
     path: PathBuf,
     file: File,
@@ -30,17 +30,17 @@ pub(super) struct Rotating {
 }
 
 impl Rotating {
-    /// Opens the file behind what is there.
+    /// Opens the file for appending.
     pub fn open(path: &Path, rotation: Rotation, clock: Clock) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         let size = file.metadata()?.len();
         let mut opened = Rotating { path: path.to_owned(), file, size, rotation, clock };
-        // What became too old while nobody looked.
+        // Remove the files that expired while the server was stopped.
         opened.forget()?;
         Ok(opened)
     }
 
-    /// Puts the file aside and begins a new one.
+    /// Renames the file and opens a new one.
     fn rotate(&mut self) -> io::Result<()> {
         fs::rename(&self.path, self.aside())?;
         self.file = OpenOptions::new().create(true).append(true).open(&self.path)?;
@@ -55,7 +55,7 @@ impl Rotating {
         (format!("{}-", part(self.path.file_stem())), extension)
     }
 
-    /// The name for the file when it is put aside; one that is not taken.
+    /// Returns an unused name for the rotated file.
     fn aside(&self) -> PathBuf {
         let ((before, after), mut time) = (self.around(), (self.clock)());
         loop {
@@ -97,7 +97,7 @@ impl Rotating {
 }
 
 impl Write for Rotating {
-    /// Takes a line as a whole.
+    /// Writes a whole line.
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let length = line.len() as u64;
         if self.rotation.max_size > 0 && self.size > 0 && self.size + length > self.rotation.max_size {

@@ -1,4 +1,4 @@
-//! Audit events for a program elsewhere: in batches that no request waits for, or one by one before the answer.
+//! The audit webhook. Events are sent in background batches, or individually before the response.
 
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -18,7 +18,7 @@ const FACTOR: f64 = 1.5;
 /// How many batches are on their way at the same time.
 const AT_ONCE: usize = 8;
 
-/// Takes lists of events.
+/// Receives batches of events.
 pub trait Receiver: Send + Sync + 'static {
     /// Sends an `EventList` in JSON.
     ///
@@ -31,7 +31,7 @@ pub trait Receiver: Send + Sync + 'static {
 /// Why a list did not arrive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unsent {
-    /// In words for those who run the server.
+    /// The message for operators.
     pub why: String,
     /// Whether it may arrive another time.
     pub again: bool,
@@ -50,7 +50,7 @@ pub struct Settings {
     pub wait: Duration,
     /// How many batches are sent a second; 0 for any number.
     pub rate: f64,
-    /// How many may be sent at once after a quiet time.
+    /// The maximum burst of batches after an idle period.
     pub burst: u32,
     /// How long after a failure the next attempt begins; each further one waits longer.
     pub backoff: Duration,
@@ -74,7 +74,7 @@ impl Default for Settings {
 /// Sends events to a receiver.
 pub struct Webhook {
     out: Arc<Out>,
-    /// Where events wait for their batch; none where requests wait instead, or when it is over.
+    /// The buffer of events. `None` in blocking mode and after shutdown.
     queue: Mutex<Option<mpsc::Sender<Bytes>>>,
     worker: Mutex<Option<JoinHandle<()>>>,
 }
@@ -97,7 +97,7 @@ impl Webhook {
         Webhook { out, queue: Mutex::new(Some(sender)), worker: Mutex::new(Some(worker)) }
     }
 
-    /// Takes an event in JSON. In batches it is sent some time; otherwise it is sent when this ends.
+    /// Buffers an event in batch mode, and otherwise sends it before returning.
     pub(super) async fn take(&self, event: Bytes) {
         if self.out.settings.blocking {
             return self.out.deliver(&[event]).await;
@@ -113,7 +113,7 @@ impl Webhook {
         self.out.lost.load(Ordering::Relaxed)
     }
 
-    /// Sends what waits, as far as that is possible within a time. Events that come later are lost.
+    /// Flushes the buffered events within a timeout. Later events are dropped.
     pub(super) async fn finish(&self, patience: Duration) {
         self.queue.lock().take();
         let worker = self.worker.lock().take();
@@ -125,7 +125,7 @@ impl Webhook {
     }
 }
 
-/// Sends what comes in, in batches.
+/// Sends incoming events in batches.
 async fn batches(out: Arc<Out>, mut events: mpsc::Receiver<Bytes>) {
     let (settings, mut sending) = (out.settings, JoinSet::new());
     let mut throttle = Throttle::new(settings.rate, settings.burst);
@@ -186,7 +186,7 @@ fn list(events: &[Bytes]) -> Bytes {
     out.freeze()
 }
 
-/// Lets so many through in a second, and some at once after a quiet time.
+/// A token bucket: a rate per second with a burst.
 struct Throttle {
     rate: f64,
     most: f64,
@@ -218,7 +218,7 @@ mod tests {
     use super::*;
     use object::{Value, json};
 
-    /// Remembers what arrives; the first lists do not.
+    /// Records the delivered events, after failing the first batches.
     #[derive(Default)]
     struct Inbox {
         lists: Mutex<Vec<Bytes>>,
@@ -251,7 +251,7 @@ mod tests {
     const EVENT: Bytes = Bytes::from_static(br#"{"kind":"Event"}"#);
 
     #[tokio::test(start_paused = true)]
-    async fn events_go_in_batches_when_those_are_full_or_have_waited() {
+    async fn batches_are_sent_when_full_or_after_the_wait() {
         let inbox = Arc::new(Inbox::default());
         let webhook = Webhook::start(inbox.clone(), Settings { batch: 3, ..Settings::default() });
         for _ in 0..4 {
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_finds_no_room_is_lost_and_counted_while_nobody_waits() {
+    async fn overflowing_events_are_dropped_and_counted_without_blocking() {
         let inbox = Arc::new(Inbox { stuck: true, ..Inbox::default() });
         let webhook = Webhook::start(inbox, Settings { batch: 1, buffer: 5, ..Settings::default() });
         for _ in 0..100 {
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_may_arrive_later_is_sent_again() {
+    async fn transient_failures_are_retried() {
         for (refuse, again, arrives, lost, seconds) in
             [(2, true, 1, 0, 25), (4, true, 1, 0, 81), (5, true, 0, 1, 81), (1, false, 0, 1, 0)]
         {

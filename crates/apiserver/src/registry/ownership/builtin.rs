@@ -1,4 +1,4 @@
-//! Field managers of built-in kinds, from their published definitions.
+//! Merge schemas of built-in kinds, from their published types.
 
 use super::SharedSchema;
 use crate::api::api_version;
@@ -16,7 +16,7 @@ use std::sync::{Arc, LazyLock};
 
 static SCHEMAS: LazyLock<Mutex<HashMap<&'static str, SharedSchema>>> = LazyLock::new(Mutex::default);
 
-/// The merge schema of a definition, made once.
+/// Returns the cached merge schema of a type.
 pub(super) fn schema(definition: &'static str) -> SharedSchema {
     let mut schemas = SCHEMAS.lock();
     schemas.entry(definition).or_insert_with(|| Arc::new(convert(definition))).clone()
@@ -102,7 +102,7 @@ fn convert(root: &'static str) -> TypeSchema {
 
 struct Conversion {
     builder: SchemaBuilder,
-    /// What is converted, by name and by the map type that a field puts in the place of its own.
+    /// The converted types, by name and by the map type with which a field overrides them.
     named: HashMap<(&'static str, Option<bool>), TypeId>,
 }
 
@@ -181,7 +181,7 @@ impl Conversion {
                 let element = self.ty(item);
                 Atom { list: Some(ListType { element, kind: list_kind(schema) }), ..Atom::default() }
             }
-            // Definitions that stand for another have no content of their own.
+            // An alias has no fields of its own.
             Type::Ref(to) => map_atom(MapType::of_elements(self.reference(to.name(), None))),
         }
     }
@@ -191,7 +191,7 @@ fn map_atom(map: MapType) -> Atom {
     Atom { map: Some(map), ..Atom::default() }
 }
 
-/// The published list type, else what strategic merge patches do.
+/// Returns the published list type, or else the one that the patch strategy implies.
 fn list_kind(schema: &definitions::Schema) -> ListKind {
     match schema.list_type {
         Some(definitions::ListType::Atomic) => ListKind::Atomic,

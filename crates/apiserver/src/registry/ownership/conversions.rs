@@ -4,10 +4,10 @@ use fields::managed::{ConvertError, VersionConverter};
 use object::Value;
 use parking_lot::Mutex;
 
-/// What a definition's webhook made of objects while one write was worked out.
+/// The webhook conversions of one write.
 ///
-/// Field ownership is worked out without waiting for anybody. What it misses here it asks for; whoever works it out
-/// gets that from the webhook ([`Conversions::missing`], [`Conversions::learn`]) and works it out again.
+/// Field ownership is computed synchronously, and records the conversions that it lacks. The caller gets them from the
+/// webhook ([`Conversions::missing`], [`Conversions::learn`]) and repeats the computation.
 #[derive(Debug)]
 pub struct Conversions {
     versions: Vec<String>,
@@ -21,17 +21,17 @@ struct State {
 }
 
 impl Conversions {
-    /// Between the versions (`group/version`) of a definition.
+    /// Returns an empty set for the versions (`group/version`) of a CRD.
     pub fn new(versions: Vec<String>) -> Self {
         Conversions { versions, state: Mutex::default() }
     }
 
-    /// What was asked for in vain since the last call: objects, and the version in which each is wanted.
+    /// Returns the objects that were lacking since the last call, each with the version that is needed.
     pub fn missing(&self) -> Vec<(Value, String)> {
         std::mem::take(&mut self.state.lock().missing)
     }
 
-    /// Keeps what the webhook made of an object; the error is the text that a client is told.
+    /// Stores the webhook's result for an object. The error is the message for the client.
     pub fn learn(&self, object: Value, wanted: String, converted: Result<Value, String>) {
         self.state.lock().known.push((object, wanted, converted));
     }
@@ -58,7 +58,7 @@ mod tests {
     use object::map;
 
     #[test]
-    fn what_is_missing_is_asked_for_and_then_known() {
+    fn missing_conversions_are_requested_and_cached() {
         let conversions = Conversions::new(vec!["g/v1".to_owned(), "g/v2".to_owned()]);
         let object = Value::Object(map! { "apiVersion" => "g/v1" });
         assert!(conversions.convert(&object, "g/v3").is_err());

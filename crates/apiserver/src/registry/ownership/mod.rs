@@ -1,7 +1,7 @@
-//! Field ownership of a kind in one version: who owns what after a write.
+//! Field ownership of a kind in one version.
 //!
-//! The rules are those of the crate `fields`; this says with which schema, and what each subresource may own. Nothing is
-//! made before the first write of a kind needs it.
+//! The crate `fields` has the rules. This module supplies the schema and the fields that each subresource may own. Both
+//! are built on the first write of a kind.
 
 mod builtin;
 mod conversions;
@@ -23,7 +23,7 @@ use tokio::task::block_in_place;
 
 pub use fields::managed::{keep_times_of_noop, manager_name, restore_invalid_entries};
 
-/// What field ownership knows about a kind in one version.
+/// The field ownership rules of a kind in one version.
 #[derive(Debug)]
 pub struct Kind {
     source: Source,
@@ -46,7 +46,7 @@ impl std::fmt::Debug for Source {
     }
 }
 
-/// The merge schema of a kind: of a resource's own objects, or of what one of its subresources takes, such as a `Scale`.
+/// Returns the merge schema of a resource's kind, or of a subresource's kind such as `Scale`.
 pub(crate) fn schema_of(
     resource: Option<&Arc<Resource>>,
     group: &str,
@@ -67,7 +67,7 @@ impl Kind {
         Self::new(Source::Builtin(resource, version))
     }
 
-    /// Of a version of a definition. `converter` is asked where the definition wants a webhook to convert.
+    /// Returns the rules for a version of a CRD. `converter` is used if it specifies a conversion webhook.
     pub fn custom(definition: Arc<Definition>, version: &str, converter: Arc<dyn Converter>) -> Self {
         Self::new(Source::Custom { definition, version: version.to_owned(), converter })
     }
@@ -76,7 +76,7 @@ impl Kind {
         Kind { source, main: OnceLock::new(), status: OnceLock::new(), scale: OnceLock::new() }
     }
 
-    /// Gives a new object to its creator. `now` is in seconds since 1970.
+    /// Assigns all fields of a new object to its creator. `now` is in seconds since 1970.
     pub fn created(&self, mut object: Value, manager: &str, now: i64) -> Value {
         self.drop_empty(&mut object);
         // A Job without labels gets those of its template once its selector is generated. Its creator owns the ones it wrote.
@@ -89,7 +89,7 @@ impl Kind {
         self.manager(Part::Main).on_create(object, manager, now)
     }
 
-    /// Takes out what Go would not write; definitions' objects have all that was sent.
+    /// Removes the empty fields that Go omits. Custom resources are left unchanged.
     fn drop_empty(&self, object: &mut Value) {
         if let Source::Builtin(_, version) = &self.source
             && let Some(definition) = version.definition()
@@ -98,7 +98,7 @@ impl Kind {
         }
     }
 
-    /// Where a webhook converts the versions: what one write needs of it.
+    /// Returns an empty set of conversions for one write, if the kind has a conversion webhook.
     pub fn conversions(&self) -> Option<Arc<Conversions>> {
         let Source::Custom { definition, .. } = &self.source else { return None };
         if !definition.converts {
@@ -132,13 +132,13 @@ impl Kind {
         self.converting(part, conversions).on_update(live, new, manager, now)
     }
 
-    /// The owners of a scale, as its `managedFields`; `object` is what it scales.
+    /// Returns the `managedFields` of an object's Scale.
     pub fn owners_of_scale(&self, object: &Value) -> Value {
         let managers = managed::decode_managers(object).unwrap_or_default();
         managed::encode_managers(&self.scale_paths().to_scale(&managers))
     }
 
-    /// Gives an object the owners that its scale has after a write of the scale.
+    /// Copies the ownership of the replicas from an updated Scale to its object.
     pub fn own_by_scale(&self, object: &mut Value, scale: &Value) {
         let managers = managed::decode_managers(object).unwrap_or_default();
         let scale = managed::decode_managers(scale).unwrap_or_default();
@@ -245,7 +245,7 @@ impl Kind {
     }
 }
 
-/// What stands at a path of member names.
+/// Returns the value at a path of field names.
 fn at<'v>(object: &'v Value, path: &FieldPath) -> Option<&'v Value> {
     path.elements().iter().try_fold(object, |value, element| match element {
         PathElement::Field(name) => value.get(name),
@@ -253,7 +253,7 @@ fn at<'v>(object: &'v Value, path: &FieldPath) -> Option<&'v Value> {
     })
 }
 
-/// Conversion by a definition's webhook, from within the working out of ownership, which does not wait for anything.
+/// Webhook conversion during the synchronous computation of field ownership.
 struct WebhookConversion {
     /// The versions there are, as `group/version`.
     versions: Vec<String>,
@@ -274,7 +274,7 @@ impl VersionConverter for WebhookConversion {
             Ok(handle) if handle.runtime_flavor() == RuntimeFlavor::MultiThread => {
                 block_in_place(|| handle.block_on(converting))
             }
-            // With one thread nobody else could do the work meanwhile.
+            // A single-threaded runtime has no other worker to take over.
             _ => return Err(ConvertError::MissingVersion),
         };
         converted.map_err(ConvertError::Failed)
@@ -307,7 +307,7 @@ fn custom_manager(about: &Definition, version: &str, converter: &Arc<dyn Convert
         Part::Main => "status",
         _ => "spec",
     };
-    // Without a status subresource the status belongs to whoever writes it.
+    // Without a status subresource, the status is owned like any other field.
     let reset: Vec<FieldPath> = versions
         .iter()
         .find(|v| v.str_at(&["name"]) == Some(version))
@@ -336,7 +336,7 @@ impl VersionConverter for ScaleConverter {
         Err(ConvertError::MissingVersion)
     }
 
-    /// Upstream asks the converter of the custom resource, which knows nothing of scales.
+    /// Upstream calls the custom resource's converter, which does not support Scales.
     fn check_made(&self, _object: &Value) -> Result<(), String> {
         if self.custom {
             return Err("request to convert CR to an invalid group/version: autoscaling/v1".to_owned());

@@ -1,4 +1,4 @@
-//! Custom resources, over the schemas of their definitions.
+//! The strategy of custom resources, based on the schemas of their CRDs.
 
 use super::{Checked, Part, ScalePaths, Strategy, Writer};
 use crate::api::table::{Column, JsonPath};
@@ -11,7 +11,7 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-/// A custom resource in one version of its definition.
+/// A custom resource in one version of its CRD.
 pub struct Custom {
     definition: Arc<Definition>,
     name: String,
@@ -19,7 +19,7 @@ pub struct Custom {
     made: OnceLock<Made>,
 }
 
-/// What is made of a definition when the resource is first used.
+/// The state that is derived from the CRD on first use.
 struct Made {
     version: Arc<Version>,
     storage: Arc<Version>,
@@ -33,7 +33,7 @@ struct Made {
 }
 
 impl Custom {
-    /// The strategy of the version `name` of a definition; `ownership` is what field ownership knows of it.
+    /// Returns the strategy of the version `name` of a CRD.
     pub fn new(definition: Arc<Definition>, name: &str, ownership: Kind) -> Self {
         Custom { definition, name: name.to_owned(), ownership, made: OnceLock::new() }
     }
@@ -71,7 +71,7 @@ impl Strategy for Custom {
     }
 
     fn complete(&self, object: &mut Value) -> Result<(), String> {
-        // A null among strings is the empty string of Go's maps.
+        // Go decodes null in a map of strings as the empty string.
         for key in ["labels", "annotations"] {
             let strings = object.get_mut("metadata").and_then(|m| m.get_mut(key)).and_then(Value::as_object_mut);
             for value in strings.into_iter().flat_map(Map::values_mut).filter(|v| v.is_null()) {
@@ -97,7 +97,7 @@ impl Strategy for Custom {
 
     fn restore(&self, object: &mut Value) {
         let version = object.str_at(&["apiVersion"]).unwrap_or_default().rsplit('/').next().unwrap_or_default();
-        // What is stored in a version that is gone is taken for one of this version.
+        // An object stored in a removed version is treated as one of this version.
         let version = self.definition.versions().iter().find(|v| v.version == version).unwrap_or(&self.made().version);
         version.restore(object);
     }
@@ -115,7 +115,7 @@ impl Strategy for Custom {
             return self.made().stored_fingerprint;
         }
         self.made().storage.coerce(object);
-        // Another version has other defaults, and what is stored has none that its writer did not see.
+        // Another version has other defaults, and the stored object has only those that its writer saw.
         let mut restored = object.clone();
         self.made().storage.restore(&mut restored);
         if restored == *object { self.made().stored_fingerprint } else { 0 }
@@ -208,7 +208,7 @@ impl Strategy for Custom {
     }
 }
 
-/// The entry of a version in a definition.
+/// Returns the entry of a version in a CRD.
 fn describe<'d>(definition: &'d Value, name: &str) -> Option<&'d Value> {
     let versions = definition.at(&["spec", "versions"])?.as_array()?;
     versions.iter().find(|v| v.str_at(&["name"]) == Some(name))
@@ -221,19 +221,19 @@ pub(crate) fn storage_version(definition: &Value) -> &str {
     stored.and_then(|v| v.str_at(&["name"])).unwrap_or_default()
 }
 
-/// A number for a version's schema: what was stored under the same one needs no pruning and no defaults.
+/// Hashes a version's schema. An object stored with the same hash needs no pruning or defaulting.
 fn fingerprint(version: &Value) -> u64 {
     let schema = version.at(&["schema", "openAPIV3Schema"]);
     let digest = ring::digest::digest(&ring::digest::SHA256, &schema.map(object::json::to_vec).unwrap_or_default());
     let first = digest.as_ref().first_chunk().copied().unwrap_or_default();
-    // 0 is the fingerprint of nothing.
+    // The fingerprint 0 is reserved.
     u64::from_le_bytes(first).max(1)
 }
 
 const NAME_DESCRIPTION: &str = "Name must be unique within a namespace. Is required when creating resources, although some resources may allow a client to request the generation of an appropriate name automatically. Name is primarily intended for creation idempotence and configuration definition. Cannot be updated. More info: https://kubernetes.io/docs/concepts/overview/working-with-objects/names#names";
 const AGE_DESCRIPTION: &str = "CreationTimestamp is a timestamp representing the server time when this object was created. It is not guaranteed to be set in happens-before order across separate operations. Clients may not set this value. It is represented in RFC3339 form and is in UTC.\n\nPopulated by the system. Read-only. Null for lists. More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#metadata";
 
-/// The columns of a version: the name, then those of the definition, or the age where it has none.
+/// Returns the columns of a version: the name, then the CRD's printer columns or else the age.
 fn columns(version: &Value) -> Vec<(Column, Option<JsonPath>)> {
     let text = |v: &Value, key: &str| v.str_at(&[key]).unwrap_or_default().to_owned();
     let column = |name: &str, ty: &str, format: &str, description: &str| Column {
@@ -282,7 +282,7 @@ fn split(path: &str) -> Vec<String> {
     path.split('.').filter(|p| !p.is_empty()).map(str::to_owned).collect()
 }
 
-/// What stands at a path of member names.
+/// Returns the value at a path of field names.
 pub fn at<'v>(object: &'v Value, path: &[String]) -> Option<&'v Value> {
     path.iter().try_fold(object, |value, key| value.get(key))
 }
@@ -311,7 +311,7 @@ fn counts(key: &str, skip_status: bool) -> bool {
     key != "metadata" && !(skip_status && key == "status")
 }
 
-/// What is odd about the names of finalizers that `old` has not: they should be names, and carry a domain.
+/// Returns warnings for new finalizers that are not qualified names with a domain.
 fn finalizer_warnings(object: &Value, old: &Value) -> Vec<String> {
     let known = old.meta_list("finalizers");
     let added: BTreeSet<&str> = object.meta_list("finalizers").into_iter().filter(|f| !known.contains(f)).collect();

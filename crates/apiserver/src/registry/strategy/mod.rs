@@ -24,7 +24,7 @@ pub enum Part {
     Main,
     /// The subresource `status`.
     Status,
-    /// The subresource `scale`, after it was turned into a change of the object.
+    /// The `scale` subresource, translated into an update of the object.
     Scale,
     /// The subresource `finalize` of namespaces.
     Finalize,
@@ -45,18 +45,18 @@ impl Part {
     }
 }
 
-/// What a check found.
+/// The result of validation.
 #[derive(Clone, Debug, Default)]
 pub struct Checked {
-    /// What makes the object invalid.
+    /// The errors that make the object invalid.
     pub errors: Vec<FieldError>,
-    /// What its author should know, be the object valid or not.
+    /// Warnings that are returned even if the object is invalid.
     pub warnings: Vec<String>,
-    /// What its author should know of a valid object.
+    /// Warnings that are returned only for a valid object.
     pub hints: Vec<String>,
 }
 
-/// Who writes, and when.
+/// The user and the time of a write.
 #[derive(Clone, Copy, Debug)]
 pub struct Writer<'a> {
     /// The user.
@@ -70,13 +70,14 @@ pub fn unknown_field(path: &str) -> String {
     Issue::Unknown(path.to_owned()).to_string()
 }
 
-/// What is particular to a kind in one version.
+/// The rules of a kind in one version.
 pub trait Strategy: Send + Sync + 'static {
-    /// Brings what a client sent into the form that is worked on: types checked, unknown fields dropped, defaults set.
-    /// Gives the paths of unknown fields where `track` is true; the error is Go's text.
+    /// Converts a client's object to the working form: checks types, drops unknown fields and sets defaults. Returns
+    /// the paths of unknown fields if `track` is true. The error is Go's message.
     fn receive(&self, object: &mut Value, track: bool) -> Result<Vec<String>, String>;
 
-    /// [`Strategy::receive`] for the value of a JSON text. Gives what strict reading does not let pass, in upstream's words.
+    /// Like [`Strategy::receive`], for an object parsed from JSON text. Returns the strict decoding errors in
+    /// upstream's words.
     fn receive_text(&self, object: &mut Value, text: Text<'_>, track: bool) -> Result<Vec<String>, String> {
         let unknown = self.receive(object, track)?;
         let mut issues = if track { text.repetitions() } else { Vec::new() };
@@ -84,26 +85,26 @@ pub trait Strategy: Send + Sync + 'static {
         Ok(issues)
     }
 
-    /// [`Strategy::receive`] for what a strategic merge patch made, which upstream reads by rules and with texts of its own.
-    /// Gives what strict reading does not let pass.
+    /// Like [`Strategy::receive`], for the result of a strategic merge patch, which upstream decodes with other rules
+    /// and messages. Returns the strict decoding errors.
     fn receive_unstructured(&self, object: &mut Value) -> Result<Vec<String>, String> {
         let unknown = self.receive(object, true)?;
         Ok(unknown.iter().map(|path| unknown_field(path)).collect())
     }
 
-    /// Brings what an apply made of an object into the form that is worked on. Nulls stay, to be refused where they are
-    /// not allowed. The error is upstream's text.
+    /// Converts the result of an apply to the working form. Nulls remain, so that validation can reject them. The error
+    /// is upstream's message.
     fn complete(&self, object: &mut Value) -> Result<(), String> {
         self.receive_unstructured(object).map(drop)
     }
 
-    /// Brings what admission made of an object into the form that is worked on: as [`Strategy::receive`], but of custom
-    /// resources nothing is taken away, so that what is wrong is told.
+    /// Like [`Strategy::receive`], for the result of mutating admission. Custom resources are not pruned, so that
+    /// validation reports their faults.
     fn adopt(&self, object: &mut Value) -> Result<(), String> {
         self.receive(object, false).map(drop)
     }
 
-    /// From the form that is worked on to the one that is sent.
+    /// Converts from the working form to the external form.
     fn present(&self, object: &mut Value);
 
     /// Whether [`Strategy::present`] does anything at all.
@@ -111,29 +112,28 @@ pub trait Strategy: Send + Sync + 'static {
         false
     }
 
-    /// From the stored form (of any version, conversion webhooks apart) to the one that is worked on.
+    /// Converts from the stored form of any version to the working form, without conversion webhooks.
     fn load(&self, object: &mut Value);
 
-    /// Brings a stored object into the present shape of the version that it is stored in: the first half of
-    /// [`Strategy::load`], before a conversion webhook is asked.
+    /// Applies the current schema of its storage version to a stored object. This is the half of [`Strategy::load`]
+    /// before the conversion webhook.
     fn restore(&self, object: &mut Value) {
         let _ = object;
     }
 
-    /// Takes what this version does not know from an object that a conversion webhook made: the second half of
-    /// [`Strategy::load`].
+    /// Prunes the result of a conversion webhook to this version. This is the second half of [`Strategy::load`].
     fn coerce(&self, object: &mut Value) {
         let _ = object;
     }
 
-    /// From the form that is worked on to the stored one. Gives the fingerprint of the schema whose shape that has.
+    /// Converts from the working form to the stored form. Returns the fingerprint of the schema that was applied.
     fn save(&self, object: &mut Value) -> u64;
 
-    /// Names the schema of this version. What is stored under the same one is served as it is stored, `apiVersion`
-    /// apart.
+    /// Identifies the schema of this version. An object stored with the same fingerprint is served unchanged, except
+    /// for `apiVersion`.
     fn fingerprint(&self) -> u64;
 
-    /// What its author should know of an object to be created, as they wrote it.
+    /// Returns warnings about a new object as the client wrote it.
     fn warnings_before(&self, object: &Value) -> Vec<String> {
         let _ = object;
         Vec::new()
@@ -145,23 +145,23 @@ pub trait Strategy: Send + Sync + 'static {
         Cow::Borrowed(old)
     }
 
-    /// What creation sets by itself.
+    /// Sets the fields that the server owns in a new object.
     fn prepare_create(&self, object: &mut Value, writer: Writer<'_>);
 
-    /// What an update of `part` sets by itself, or takes back.
+    /// Sets or restores the fields that an update of `part` cannot change.
     fn prepare_update(&self, object: &mut Value, old: &Value, part: Part, writer: Writer<'_>);
 
     /// Checks an object that is to be created.
     fn validate(&self, object: &Value) -> Checked;
 
-    /// Checks what is to take the place of `old`.
+    /// Validates the replacement of `old`.
     fn validate_update(&self, object: &Value, old: &Value, part: Part) -> Checked;
 
-    /// Whether selectors may name a field beside `metadata.name` and, of kinds in namespaces, `metadata.namespace`; the
-    /// error is what the client is told.
+    /// Checks that a field selector may use a field other than `metadata.name` and `metadata.namespace`. The error is
+    /// the message for the client.
     fn knows_field(&self, field: &str) -> Result<(), String>;
 
-    /// The text of such a field of an object in the stored form for built-in kinds, in the sent form for others.
+    /// Returns the value of a selectable field. The object is in the working form.
     fn field<'o>(&self, object: &'o Value, field: &str) -> Cow<'o, str>;
 
     /// Returns the only path that [`Strategy::field`] reads for a field, if that is known, so that the rest of the object
@@ -174,10 +174,11 @@ pub trait Strategy: Send + Sync + 'static {
     /// The columns of tables.
     fn columns(&self) -> Vec<Column>;
 
-    /// The cells of an object's row; the object is in the form that is worked on.
+    /// Returns the table cells of an object in the working form.
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value>;
 
-    /// What an object's row says of its end, if it has come to that; the object is in the form that is worked on.
+    /// Returns the completion condition of an object's table row, if it has completed. The object is in the working
+    /// form.
     fn ended(&self, object: &Value) -> Option<kinds::Ended> {
         let _ = object;
         None
@@ -188,16 +189,16 @@ pub trait Strategy: Send + Sync + 'static {
         false
     }
 
-    /// What tables of many objects are sorted by, before their names; the object is in the form that is worked on.
+    /// Returns the key by which table rows are sorted before their names. The object is in the working form.
     fn rank(&self, object: &Value) -> i64 {
         let _ = object;
         0
     }
 
-    /// What field ownership knows about the kind.
+    /// Returns the field ownership rules of the kind.
     fn ownership(&self) -> &super::ownership::Kind;
 
-    /// Whether an update creates what is not there.
+    /// Returns whether an update creates a missing object.
     fn creates_on_update(&self) -> bool {
         false
     }
@@ -217,29 +218,29 @@ pub trait Strategy: Send + Sync + 'static {
         true
     }
 
-    /// How many seconds an object may take to end, given what the client asks for; none where the kind ends at once.
+    /// Returns the grace period in seconds, given the requested one. `None` if the kind has no graceful deletion.
     fn grace(&self, object: &Value, asked: Option<i64>) -> Option<i64> {
         let _ = (object, asked);
         None
     }
 
-    /// Whether a delete answers with the object that is gone rather than with a `Status`.
+    /// Returns whether a delete responds with the deleted object instead of a `Status`.
     fn returns_deleted(&self) -> bool {
         false
     }
 
-    /// Whether an object without finalizers that is going away stays nevertheless.
+    /// Returns whether a terminating object remains although it has no `metadata.finalizers`.
     fn holds(&self, object: &Value) -> bool {
         let _ = object;
         false
     }
 
-    /// After how many seconds an object goes by itself; 0 for never.
+    /// Returns the lifetime of an object in seconds, or 0 if it never expires.
     fn expires(&self) -> u64 {
         0
     }
 
-    /// Where `scale` finds its numbers; nothing when the kind has no such subresource.
+    /// Returns the paths of the `scale` subresource, if the kind has one.
     fn scale(&self) -> Option<ScalePaths> {
         None
     }
@@ -250,7 +251,7 @@ pub trait Strategy: Send + Sync + 'static {
 pub struct ScalePaths {
     /// The replicas that are wanted.
     pub spec: Vec<String>,
-    /// The replicas that are there.
+    /// The observed replicas.
     pub status: Vec<String>,
     /// The label selector as text (custom resources) or as an object (built-in kinds).
     pub selector: Option<Vec<String>>,

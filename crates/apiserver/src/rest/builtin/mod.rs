@@ -13,8 +13,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 
-/// The catalogue of a server without definitions; `optional` names the resources that are served beside those that
-/// always are.
+/// Returns the catalogue without CRDs. `optional` names additional resources to serve.
 pub(crate) fn catalogue(optional: &[&str]) -> Catalogue {
     let chosen: Vec<_> = kinds::optional().iter().filter(|r| optional.contains(&r.plural)).collect();
     Catalogue::new(kinds::groups().map(|name| group(name, &chosen)))
@@ -60,7 +59,7 @@ fn resource(resource: &'static kinds::Resource, version: &'static kinds::Version
         _ => Arc::new(builtin),
     };
     let storage = match resource.storage {
-        // Where upstream keeps them; the controller of definitions reads them there.
+        // Upstream's location, which the CRD controller reads.
         Some(storage) if storage.group == "apiextensions.k8s.io" => Storage {
             prefix: crate::rest::crd::PREFIX.to_owned(),
             version: storage.version.to_owned(),
@@ -100,7 +99,7 @@ fn resource(resource: &'static kinds::Resource, version: &'static kinds::Version
     }
 }
 
-/// What clients of an old kind are told.
+/// Returns the warning for a deprecated kind, or an empty string.
 fn deprecation(group: &str, kind: &str) -> &'static str {
     match (group, kind) {
         ("", "Endpoints") => "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
@@ -109,8 +108,8 @@ fn deprecation(group: &str, kind: &str) -> &'static str {
     }
 }
 
-/// The hash by which migrators see that the stored form of a resource changed: of its group, version and kind. Nothing
-/// for resources that are not stored.
+/// Returns the hash of a resource's storage group, version and kind, by which migrators detect changes. `None` if it is
+/// not stored.
 pub(crate) fn storage_version_hash(resource: &Resource) -> Option<String> {
     let (group, version) = if resource.is_custom() {
         (resource.group.as_str(), resource.storage.version.as_str())
@@ -119,7 +118,7 @@ pub(crate) fn storage_version_hash(resource: &Resource) -> Option<String> {
         let storage = built_in.storage?;
         (storage.group, storage.version)
     };
-    // Definitions and these networking kinds are stored by a real 1.33 server in their first, older version.
+    // kube-apiserver 1.33 stores CRDs and these networking kinds in their beta version.
     let version = match (group, resource.plural.as_str()) {
         ("apiextensions.k8s.io", _) | ("networking.k8s.io", "ipaddresses" | "servicecidrs") => "v1beta1",
         _ => version,
@@ -128,7 +127,7 @@ pub(crate) fn storage_version_hash(resource: &Resource) -> Option<String> {
     Some(STANDARD.encode(&hash.as_ref()[..8]))
 }
 
-/// Kinds whose deletion answers with the object, not with a `Status`.
+/// The resources for which a delete responds with the object instead of a `Status`.
 pub(crate) const RETURNS_DELETED_OBJECT: &[&str] = &[
     "persistentvolumeclaims",
     "pods",

@@ -37,7 +37,7 @@ impl Builtin {
         self.resource
     }
 
-    /// Decodes the value of a text, see [`kinds::decode_text`]. Gives what strict reading does not let pass.
+    /// Decodes with [`kinds::decode_text`] and returns the strict decoding errors.
     pub(crate) fn decode_text(&self, object: &mut Value, text: Text<'_>) -> Result<Vec<String>, String> {
         let Some(definition) = self.version.definition() else { return Ok(Vec::new()) };
         let decoded = kinds::decode_text(definition, std::mem::take(object), text.json, text.repeats)?;
@@ -54,7 +54,7 @@ impl Builtin {
         if self.resource.strategy.template.is_empty() { FINGERPRINT } else { TEMPLATE_FINGERPRINT }
     }
 
-    /// Sets the defaults of a decoded object, and brings it into the stored version; the error is Go's text.
+    /// Sets the defaults of a decoded object and converts it to the storage version. The error is Go's message.
     fn complete_decoded(&self, mut object: Value) -> Result<Value, String> {
         (self.version.default)(&mut object);
         (self.version.readable)(&object)?;
@@ -64,8 +64,8 @@ impl Builtin {
         Ok(object)
     }
 
-    /// What a certificate is asked by goes before other errors, and the certificate after them. (The crate `kinds` does
-    /// not know X.509.)
+    /// Adds errors in the certificate request before the others, and errors in the certificate after them. The crate
+    /// `kinds` does not parse X.509.
     fn add_certificate_errors(&self, object: &Value, old: Option<&Value>, errors: &mut Vec<FieldError>) {
         if self.resource.plural == "certificatesigningrequests" {
             errors.splice(..0, request_error(object));
@@ -259,7 +259,7 @@ impl Strategy for Builtin {
         if !self.resource.strategy.graceful {
             return None;
         }
-        // What no node runs, or what has ended, need not be stopped.
+        // A pod that is unscheduled or has completed needs no grace period.
         let placed = object.str_at(&["spec", "nodeName"]).is_some_and(|n| !n.is_empty());
         let ended = matches!(object.str_at(&["status", "phase"]), Some("Failed" | "Succeeded"));
         if !placed || ended {
@@ -294,7 +294,7 @@ impl Strategy for Builtin {
     }
 }
 
-/// What is wrong with the content of a request for a certificate. (What is no request at all is found with the rest.)
+/// Validates the content of a certificate request. General validation reports a value that is no request at all.
 fn request_error(object: &Value) -> Option<FieldError> {
     let pem = STANDARD.decode(object.str_at(&["spec", "request"])?).ok()?;
     let why = check_request(&request_der(&pem).ok()?).err()?;
@@ -302,7 +302,7 @@ fn request_error(object: &Value) -> Option<FieldError> {
     Some(kinds::approval::unfit_request(&pem, &spec.child("request"), why))
 }
 
-/// What is wrong with a certificate that an update brings. (What was there before may be anything.)
+/// Validates a certificate that an update sets. An unchanged one is not checked.
 fn certificate_error(object: &Value, old: &Value) -> Option<FieldError> {
     let text = |object: &Value| object.str_at(&["status", "certificate"]).unwrap_or_default().to_owned();
     let (new, old) = (text(object), text(old));

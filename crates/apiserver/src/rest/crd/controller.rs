@@ -1,7 +1,7 @@
-//! Definitions: from a stored CustomResourceDefinition to a served resource, and back to nothing.
+//! The lifecycle of a CustomResourceDefinition.
 //!
-//! The work is done while the request that changes a definition is answered, so that its resource serves when the
-//! answer is sent. Only the instances of a deleted one are removed afterwards.
+//! A CRD is reconciled during the request that changes it, so its resource is served when the response is sent. Only
+//! the custom resources of a deleted CRD are removed in the background.
 
 use super::{naming, serving};
 use crate::api::conditions::set_condition;
@@ -20,11 +20,11 @@ use std::time::Duration;
 use store::{ListOptions, Range, ReadError, Revision};
 use tokio::sync::MutexGuard;
 
-/// The finalizer of definitions: their instances go first.
+/// The finalizer that holds a CRD until its custom resources are deleted.
 const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
-/// After how long all servers of a store know that a definition goes away.
+/// The time after which all servers of a store have seen that a CRD is terminating.
 const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
-/// What the keys of definitions start with.
+/// The key prefix of CRDs.
 pub(crate) const PREFIX: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
 
 /// Serves the resources of CRDs, and deletes their custom resources with them.
@@ -41,13 +41,13 @@ impl Controller {
     }
 }
 
-/// The definitions that are known, by group.
+/// The loaded CRDs, by group.
 #[derive(Debug, Default)]
 struct Groups {
     groups: BTreeMap<String, GroupState>,
 }
 
-/// The definitions of a group by name, and what is to be known of all of them.
+/// The CRDs of a group by name, and the state that they share.
 #[derive(Debug, Default)]
 struct GroupState {
     definitions: BTreeMap<String, Serving>,
@@ -55,7 +55,7 @@ struct GroupState {
     /// Those that wait for names that others have.
     waiting: BTreeSet<String>,
     deleting: BTreeSet<String>,
-    /// Those that are other ones than before, or gone, and are still served as they were.
+    /// The CRDs that changed or were deleted since the catalogue was last updated.
     outdated: Vec<String>,
 }
 
@@ -68,7 +68,7 @@ struct Serving {
 }
 
 impl GroupState {
-    /// Puts a definition in the place of the one of its name. Its resources are kept if nothing of them changed.
+    /// Adds or replaces a CRD. Its resources are reused if they are unchanged.
     fn put(
         &mut self,
         name: &str,
@@ -109,7 +109,7 @@ impl GroupState {
     }
 }
 
-/// A new definition on its way to the store. Until it is served no other gets names.
+/// The creation of a CRD. No other CRD is assigned names until this one is served.
 pub(crate) struct Naming<'s> {
     controller: &'s Arc<Controller>,
     known: MutexGuard<'s, Groups>,
@@ -134,12 +134,12 @@ impl<'s> CreateTransaction<'s> for Naming<'s> {
     }
 }
 
-/// A definition is called PLURAL.GROUP.
+/// Returns the group of a CRD, whose name is `PLURAL.GROUP`.
 fn group_of(name: &str) -> &str {
     name.split_once('.').map_or("", |(_, group)| group)
 }
 
-/// The definition with the names it gets; nothing if it stays as it is.
+/// Returns the CRD with its accepted names, or `None` if they are unchanged.
 fn named(controller: &Controller, definition: &Value, taken: &naming::ClaimedNames) -> Option<Value> {
     let now = (controller.registry.clock)();
     let status = naming::status(definition, taken, &time(now))?;
@@ -151,7 +151,7 @@ fn named(controller: &Controller, definition: &Value, taken: &naming::ClaimedNam
     Some(ownership.updated(Part::Status, definition, new, "kube-apiserver", now.as_second(), None))
 }
 
-/// A definition marked for deletion: it gets its finalizer and a condition. The generation stays.
+/// Marks a CRD for deletion with its finalizer and a condition. The generation is unchanged.
 pub(crate) fn mark_deleted(definition: &Value, now: Timestamp) -> Value {
     let mut out = definition.clone();
     let meta = out.metadata_mut();
@@ -173,7 +173,7 @@ fn terminating(definition: &mut Value, status: &str, reason: &str, message: &str
     definition.set_at(&["status", "conditions"], Value::Array(conditions));
 }
 
-/// Reads all definitions at the start.
+/// Loads all CRDs at start-up.
 pub(crate) async fn start(controller: &Arc<Controller>) -> Result<(), ReadError> {
     let page = controller.registry.store.list(&Range::prefix(PREFIX), ListOptions::default()).await?;
     for entry in page.entries {
@@ -182,7 +182,7 @@ pub(crate) async fn start(controller: &Arc<Controller>) -> Result<(), ReadError>
     Ok(())
 }
 
-/// Whether a definition is known as it was written at a revision, or that it is gone.
+/// Returns whether a CRD's write at a revision, or its deletion, has been reconciled.
 pub(crate) async fn is_current(controller: &Controller, key: &str, written: Option<Revision>) -> bool {
     let name = key.strip_prefix(PREFIX).unwrap_or(key);
     let known = controller.known.lock().await;
@@ -193,14 +193,14 @@ pub(crate) async fn is_current(controller: &Controller, key: &str, written: Opti
     }
 }
 
-/// The keys of all definitions that are known.
+/// Returns the keys of all loaded CRDs.
 pub(crate) async fn known_keys(controller: &Controller) -> Vec<String> {
     let known = controller.known.lock().await;
     let names = known.groups.values().flat_map(|group| group.definitions.keys());
     names.map(|name| format!("{PREFIX}{name}")).collect()
 }
 
-/// A definition was written: works out its names and those of its group, and what is served.
+/// Reconciles a CRD after a write: assigns the names in its group and updates the catalogue.
 pub(crate) async fn changed(controller: &Arc<Controller>, key: &str) {
     let mut known = controller.known.lock().await;
     reconcile_or_log(controller, &mut known, key).await;
@@ -217,7 +217,7 @@ async fn reconcile(controller: &Arc<Controller>, known: &mut Groups, key: &str) 
     let group = group_of(name);
     let held = known.groups.entry(group.to_owned()).or_default();
     read(controller, held, name).await?;
-    // One definition's names may free those that another waits for.
+    // A change to one CRD may release names that another is waiting for.
     let mut open: Vec<String> = vec![name.to_owned()];
     open.extend(held.waiting.iter().filter(|n| *n != name).cloned());
     for name in open {
@@ -239,7 +239,7 @@ fn conditions(definition: &Value) -> &[Value] {
     definition.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default()
 }
 
-/// Reads one definition anew.
+/// Reloads one CRD.
 async fn read(controller: &Arc<Controller>, group: &mut GroupState, name: &str) -> Result<(), Failure> {
     let entry =
         controller.registry.store.get(&format!("{PREFIX}{name}"), None).await.map_err(registry::read_failure)?;
@@ -264,14 +264,14 @@ fn same_resources(a: &Value, b: &Value) -> bool {
         && definition::generation(a) == definition::generation(b)
 }
 
-/// Whether watches of a definition's objects can go on; its deletion alone does not end them.
+/// Returns whether watches of a CRD's resources can continue. Marking the CRD for deletion does not end them.
 fn keeps_watches(a: &Value, b: &Value) -> bool {
     a.meta_str("uid") == b.meta_str("uid")
         && definition::generation(a) == definition::generation(b)
         && a.at(&["status", "acceptedNames"]) == b.at(&["status", "acceptedNames"])
 }
 
-/// Works out the names of a definition and stores them.
+/// Computes the accepted names of a CRD and stores them.
 async fn assign_names(controller: &Arc<Controller>, group: &mut GroupState, name: &str) -> Result<(), Failure> {
     let Some(own) = group.definitions.get(name) else { return Ok(()) };
     if naming::status(&own.about, &group.taken, &time((controller.registry.clock)())).is_none() {
@@ -284,7 +284,7 @@ async fn assign_names(controller: &Arc<Controller>, group: &mut GroupState, name
     read(controller, group, name).await
 }
 
-/// Removes the instances of a definition that is going away, then the definition; in the background.
+/// Deletes the custom resources of a terminating CRD in the background, and then the CRD.
 pub(crate) fn start_cleanup(controller: &Arc<Controller>, name: &str) {
     if !controller.pending_cleanups.lock().insert(name.to_owned()) {
         return;
@@ -292,10 +292,10 @@ pub(crate) fn start_cleanup(controller: &Arc<Controller>, name: &str) {
     let (controller, name) = (controller.clone(), name.to_owned());
     tokio::spawn(async move {
         if controller.registry.shared {
-            // Until the others know, they still take new instances.
+            // Other servers accept new custom resources until they see the deletion.
             tokio::time::sleep(PROPAGATION_DELAY).await;
         }
-        // What is written while this runs is looked at again: the mark goes first.
+        // Cleared first, so that a write during the cleanup starts another one.
         controller.pending_cleanups.lock().remove(&name);
         if let Err(failure) = remove_instances(&controller, &name).await {
             tracing::error!(?failure, name, "failed to delete the custom resources of a CRD");

@@ -1,11 +1,10 @@
-//! Which names a definition gets: those that no other definition of its group has (upstream's naming and establishing
-//! controllers).
+//! Accepts the names of a CRD that no other CRD in its group has, like upstream's naming and establishing controllers.
 
 use crate::api::conditions::set_condition;
 use object::{Map, Value, go};
 use std::collections::HashMap;
 
-/// The names that the definitions of a group have, with how many times each is used.
+/// The accepted names in a group, with their use counts.
 #[derive(Debug, Default)]
 pub(super) struct ClaimedNames {
     resources: HashMap<String, usize>,
@@ -13,7 +12,7 @@ pub(super) struct ClaimedNames {
 }
 
 impl ClaimedNames {
-    /// Adds the accepted names of a definition.
+    /// Adds the accepted names of a CRD.
     pub fn add(&mut self, definition: &Value) {
         for_each_name(definition, |is_kind, name| {
             let used = if is_kind { &mut self.kinds } else { &mut self.resources };
@@ -21,7 +20,7 @@ impl ClaimedNames {
         });
     }
 
-    /// Takes away what [`ClaimedNames::add`] added for the same definition.
+    /// Reverses [`ClaimedNames::add`] for the same CRD.
     pub fn remove(&mut self, definition: &Value) {
         for_each_name(definition, |is_kind, name| {
             let used = if is_kind { &mut self.kinds } else { &mut self.resources };
@@ -33,7 +32,7 @@ impl ClaimedNames {
     }
 }
 
-/// Calls with each accepted name of a definition, and whether it is that of a kind.
+/// Visits each accepted name of a CRD, with whether it is a kind name.
 fn for_each_name(definition: &Value, mut each: impl FnMut(bool, &str)) {
     let Some(names) = definition.at(&["status", "acceptedNames"]) else { return };
     for (is_kind, key) in [(false, "plural"), (false, "singular"), (true, "kind"), (true, "listKind")] {
@@ -43,7 +42,7 @@ fn for_each_name(definition: &Value, mut each: impl FnMut(bool, &str)) {
     short.iter().filter_map(Value::as_str).for_each(|name| each(false, name));
 }
 
-/// The status of a definition, given the names that its group has; nothing if it stays as it is.
+/// Returns the new status of a CRD given the names in its group, or `None` if it is unchanged.
 pub(super) fn status(definition: &Value, taken: &ClaimedNames, now: &str) -> Option<Value> {
     let before = definition.get("status").cloned().unwrap_or_else(|| Value::Object(Map::new()));
     let mut status = before.clone();
@@ -74,7 +73,7 @@ pub(super) fn is_true(conditions: &[Value], ty: &str) -> bool {
     conditions.iter().any(|c| c.str_at(&["type"]) == Some(ty) && c.str_at(&["status"]) == Some("True"))
 }
 
-/// The names that a definition gets, and the last conflict: its reason and message.
+/// Returns the accepted names of a CRD, and the reason and message of the last conflict.
 fn names(definition: &Value, group: &ClaimedNames) -> (Value, Option<(&'static str, String)>) {
     let empty = Value::Object(Map::new());
     let wanted = definition.at(&["spec", "names"]).unwrap_or(&empty);

@@ -1,4 +1,4 @@
-//! Resources of definitions: what the catalogue says of an established one.
+//! The catalogue entries of an established CRD.
 
 use super::naming;
 use crate::registry::Stored;
@@ -15,8 +15,8 @@ const VERBS: &[&str] = &["delete", "deletecollection", "get", "list", "patch", "
 const TERMINATING_VERBS: &[&str] = &["delete", "deletecollection", "get", "list", "watch"];
 const SUBRESOURCE_VERBS: &[&str] = &["get", "patch", "update"];
 
-/// The resources of the served versions of a definition; none while it is not established. `about` is what is kept of
-/// it, `stored` its stored form; `converter` is asked where it wants a webhook to convert.
+/// Returns a resource for each served version of a CRD, or none until it is established. `about` is its retained
+/// summary and `stored` its stored form. `converter` is used if it specifies a conversion webhook.
 pub(super) fn resources(
     definition: &Value,
     about: &Arc<Value>,
@@ -90,7 +90,7 @@ fn subresources(version: &Value, group: &str, name: &str, kind: &str) -> Vec<Sub
     out
 }
 
-/// What a client of a deprecated version is told; empty for others.
+/// Returns the warning for a deprecated version, or an empty string.
 fn deprecation(definition: &Value, version: &Value) -> String {
     let flag = |v: &Value, key: &str| v.get(key).and_then(Value::as_bool) == Some(true);
     if !flag(version, "deprecated") {

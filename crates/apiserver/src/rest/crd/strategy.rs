@@ -17,7 +17,7 @@ pub struct Definitions {
 }
 
 impl Definitions {
-    /// On top of what the catalogue says of the kind.
+    /// Wraps the built-in strategy of the kind.
     pub fn new(base: Builtin) -> Self {
         Definitions { base }
     }
@@ -46,7 +46,7 @@ impl Strategy for Definitions {
 
     fn receive_unstructured(&self, object: &mut Value) -> Result<Vec<String>, String> {
         let issues = self.base.conform(object)?;
-        // What the types of schemas read themselves is left.
+        // Schema fields with custom decoders are still to be decoded.
         self.receive(object, false).map_err(|error| format!("error decoding from json: {error}"))?;
         Ok(issues)
     }
@@ -111,14 +111,14 @@ impl Strategy for Definitions {
     }
 }
 
-/// A decoded definition with its defaults.
+/// Sets the defaults of a decoded CRD.
 fn completed(mut definition: Value) -> Value {
     crd::default(&mut definition);
     default_stored_versions(&mut definition);
     definition
 }
 
-/// A definition without stored versions stores its storage version.
+/// Defaults `status.storedVersions` to the storage version.
 fn default_stored_versions(definition: &mut Value) {
     let held = definition.at(&["status", "storedVersions"]).and_then(Value::as_array);
     let storage = storage_version(definition).to_owned();

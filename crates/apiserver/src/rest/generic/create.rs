@@ -16,16 +16,16 @@ use futures_util::future::OptionFuture;
 use object::{Status, Value};
 use store::{Expect, WriteError};
 
-/// How often another name is generated when the one before is taken.
+/// The maximum number of attempts to generate an unused name.
 const TRIES: usize = 8;
-/// How long the given part of a generated name may be.
+/// The maximum length of the prefix of a generated name.
 const MAX_PREFIX: usize = 58;
 
 pub(crate) fn is_verdict_only(request: &Request<'_>, options: &WriteOptions) -> bool {
     options.dry_run && request.parts.extensions.get::<VerdictOnly>().is_some()
 }
 
-/// Stores an object that was sent to be created. `owns` is whether ownership is still to be worked out.
+/// Admits, validates and stores a new object. `owns` is whether its `managedFields` are still to be computed.
 pub(crate) async fn store_new(
     request: &mut Request<'_>,
     mut object: Value,
@@ -94,19 +94,19 @@ pub(crate) async fn store_new(
     outcome
 }
 
-/// How an object is created.
+/// The parameters of a create.
 struct Named<'o> {
     options: &'o WriteOptions,
     owns: bool,
     /// The version that the client sent.
     version: String,
-    /// How the name begins, where it is to be generated.
+    /// The `generateName` prefix, if the name is generated.
     prefix: Option<String>,
     /// The options as admission sees them.
     option_values: Value,
 }
 
-/// Judges and stores an object that is complete; under other names, if that is taken and was generated.
+/// Validates and stores a complete object. A generated name that is taken is generated again.
 async fn store_named(
     request: &mut Request<'_>,
     mut object: Value,
@@ -195,7 +195,7 @@ async fn store_named(
                 return Err(already_exists(request, &name, &entry).into());
             }
             Err(WriteError::Conflict { .. }) => {}
-            // The other server got on, so that this ends.
+            // The other server made progress, so the retries end eventually.
             Err(WriteError::Overtaken) => {
                 (reservation, allocates) = (Reservation::default(), true);
                 object = bare.clone().unwrap_or_default();
@@ -222,7 +222,7 @@ fn prepare(request: &mut Request<'_>, object: &mut Value) -> Outcome<()> {
     Ok(())
 }
 
-/// A name that begins as the client wants.
+/// Returns a random name with the given prefix.
 fn generate(prefix: &str) -> Outcome<String> {
     let mut end = prefix.len().min(MAX_PREFIX);
     while !prefix.is_char_boundary(end) {

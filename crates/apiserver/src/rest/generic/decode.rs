@@ -1,4 +1,4 @@
-//! Objects that a request brings: what they say they are, and their form.
+//! Decoding the object in a request body.
 
 use crate::api::request::body::{self, Language, Parsed, Text};
 use crate::api::request::options::FieldValidation;
@@ -8,7 +8,7 @@ use crate::rest::Request;
 use object::{Map, Status, Value, go};
 use std::sync::Arc;
 
-/// Reads the body as an object, in the form that is worked on. What can be let pass becomes a warning.
+/// Decodes the body into the working form. Unknown and duplicate fields are handled as `validation` specifies.
 pub(crate) fn read_body(request: &mut Request<'_>, validation: FieldValidation) -> Outcome<Value> {
     let language = body::language(&request.parts.headers)?;
     if language == Language::Protobuf && request.resource.is_custom() {
@@ -34,14 +34,14 @@ pub(crate) fn read_body(request: &mut Request<'_>, validation: FieldValidation) 
     };
     let expected = request.resource.api_version();
     let json = (language == Language::Json).then_some(Text { json: &text, repeats });
-    // What is of another type is not measured by this one's schema.
+    // An object of another type is not checked against this schema.
     let strategy = &request.resource.strategy;
     let (object, issues) = match other_version(request, &object) {
         Other::Same => receive(&**strategy, object, json, issues, strict).map_err(|e| cannot(&e))?,
         Other::Kind => receive(&**strategy, object, json, issues, false).map_err(|e| cannot(&e))?,
         Other::Version(other) => receive(&*other, object, json, issues, strict).map_err(|e| cannot(&e))?,
         Other::Unknown => {
-            // A version without a schema knows nothing.
+            // Every field is unknown to a version without a schema.
             let members = object.as_object().into_iter().flat_map(Map::keys);
             let members = members.filter(|k| strict && !matches!(*k, "apiVersion" | "kind" | "metadata"));
             let repeated = json.map(|text| text.repetitions()).unwrap_or_default();
@@ -65,9 +65,9 @@ pub(crate) fn read_body(request: &mut Request<'_>, validation: FieldValidation) 
 
 /// How the type of a body relates to that of the resource.
 enum Other {
-    /// It is the same.
+    /// The same type.
     Same,
-    /// The kind or the group is another one.
+    /// Another kind or group.
     Kind,
     /// Another version of the custom resource, with this strategy.
     Version(Arc<dyn Strategy>),
@@ -91,7 +91,7 @@ fn other_version(request: &Request<'_>, object: &Value) -> Other {
     }
 }
 
-/// Brings an object into the form that is worked on; adds what strict reading does not let pass to the issues.
+/// Converts an object to the working form, and appends the strict decoding errors to `issues`.
 pub(crate) fn receive(
     strategy: &dyn Strategy,
     mut object: Value,
@@ -111,7 +111,7 @@ fn type_of(object: &Value) -> (String, String) {
     (text("kind"), text("apiVersion"))
 }
 
-/// Checks what the object says it is. Built-in kinds may leave it out.
+/// Checks the `kind` and `apiVersion` of an object. Built-in kinds may omit them.
 fn identify(request: &Request<'_>, mut object: Value, text: &[u8], language: Language) -> Outcome<Value> {
     let resource = &request.resource;
     let (_, version) = type_of(&object);
@@ -141,7 +141,7 @@ fn identify(request: &Request<'_>, mut object: Value, text: &[u8], language: Lan
     Ok(object)
 }
 
-/// What upstream says of an object without a kind.
+/// Returns upstream's message for an object without a kind.
 pub(crate) fn missing_kind(object: &Value, text: &[u8], language: Language) -> String {
     let text = match language {
         Language::Json => String::from_utf8_lossy(text).into_owned(),
@@ -150,7 +150,7 @@ pub(crate) fn missing_kind(object: &Value, text: &[u8], language: Language) -> S
     format!("Object 'Kind' is missing in '{text}'")
 }
 
-/// 400 unless the object is of the resource's kind.
+/// Returns 400 unless the object has the resource's kind.
 fn check_registered(request: &Request<'_>, object: &Value) -> Outcome<()> {
     let Some(why) = other_kind(request, object) else { return Ok(()) };
     let (kind, api_version) = type_of(object);
@@ -159,7 +159,7 @@ fn check_registered(request: &Request<'_>, object: &Value) -> Outcome<()> {
     Err(Status::bad_request(format!("{kind} in version {version} cannot be handled as a {wanted}: {why}")).into())
 }
 
-/// Why an object cannot be read as one of a built-in resource's kind; nothing if it is of that kind.
+/// Returns why an object cannot be decoded as the kind of a built-in resource, or `None` if it has that kind.
 pub(crate) fn other_kind(request: &Request<'_>, object: &Value) -> Option<String> {
     let resource = &request.resource;
     let (kind, api_version) = type_of(object);

@@ -14,20 +14,20 @@ use crate::rest::hooks::Precondition;
 use object::{Status, Value};
 use store::{Entry, Expect, WriteError};
 
-/// What a delete came to.
+/// The result of a delete.
 pub(crate) enum Deleted {
-    /// The object is gone.
+    /// The object was removed.
     Removed(Value),
-    /// It stays until its finalizers are gone.
+    /// The object remains until its finalizers are removed and its grace period ends.
     Pending(Versioned),
 }
 
-/// Deletes an object, or marks it as going away, without a word from admission.
+/// Deletes an object or marks it for deletion, bypassing admission.
 pub(crate) async fn without_admission(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outcome<()> {
     remove(request, key, options, None).await.map(drop)
 }
 
-/// Deletes one object, or marks it as going away. Admission is asked if there is a place for its `warnings`.
+/// Deletes an object or marks it for deletion. Admission runs only if `warnings` is given.
 pub(crate) async fn remove(
     request: &Request<'_>,
     key: &str,
@@ -94,7 +94,7 @@ async fn admit(
         return Ok(());
     }
     let old = write::external(request, live);
-    // Of a collection no object is named.
+    // Admission sees no name when a collection is deleted.
     let name = if request.info.verb == Verb::DeleteCollection { "" } else { name };
     let mut given = options.object.clone();
     given.set_at(&["apiVersion"], "meta.k8s.io/v1".into());
@@ -114,15 +114,15 @@ async fn admit(
     request.admission.validate(attributes, None, warnings).await
 }
 
-/// When an object goes, and how it looks then.
+/// When an object is removed, and its state until then.
 pub(crate) enum Deletion {
-    /// At once; this is its last state.
+    /// Immediately, with this final state.
     Now(Value),
-    /// Later; until then it is this.
+    /// Later, with this state until then.
     Later(Value),
 }
 
-/// What a delete makes of an object.
+/// Returns the effect of a delete on an object.
 fn mark(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Deletion {
     if let Some(end) = request.hooks.mark_deleted(request, live, options) {
         return end;
@@ -147,7 +147,7 @@ fn mark(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Deletio
     if !is_terminating {
         let end = request.now.saturating_add(jiff::SignedDuration::from_secs(grace)).unwrap_or(request.now);
         meta.insert("deletionTimestamp", time(end));
-        // The object's content is about to change: its end is new.
+        // Starting the deletion counts as a new generation.
         if let Some(generation) = meta.get("generation").and_then(Value::as_int).filter(|g| *g > 0) {
             meta.insert("generation", generation + 1);
         }
@@ -157,8 +157,8 @@ fn mark(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Deletio
     if now { Deletion::Now(object) } else { Deletion::Later(object) }
 }
 
-/// What another delete makes of an object that is being stopped: its time can only get shorter, and while it runs nothing
-/// else changes.
+/// Returns the effect of another delete on a terminating object. Its grace period can only shrink, and nothing else
+/// changes while that period runs.
 fn shortened(live: &Value, requested: Option<i64>, finalizers: Vec<String>) -> Deletion {
     const GRACE: &str = "deletionGracePeriodSeconds";
     let held = normalize_grace(live.at(&["metadata", GRACE]).and_then(Value::as_int).unwrap_or(0));
@@ -187,7 +187,7 @@ fn shortened(live: &Value, requested: Option<i64>, finalizers: Vec<String>) -> D
     if is_last { Deletion::Now(object) } else { Deletion::Later(object) }
 }
 
-/// The finalizers after a delete: those of the garbage collector follow the policy.
+/// Returns the finalizers after a delete. Those of the garbage collector follow the propagation policy.
 pub(crate) fn finalizers(request: &Request<'_>, live: &Value, options: &DeleteOptions) -> Vec<String> {
     const ORPHAN: &str = "orphan";
     const FOREGROUND: &str = "foregroundDeletion";
@@ -215,7 +215,7 @@ pub(crate) fn finalizers(request: &Request<'_>, live: &Value, options: &DeleteOp
     out
 }
 
-/// Stores the object as it stays. `Err(None)` is to be tried again.
+/// Stores the object that is marked for deletion. `Err(None)` means retry.
 async fn change(
     request: &Request<'_>,
     entry: &Entry,
@@ -233,8 +233,8 @@ async fn change(
     Ok(Deleted::Pending(Versioned { stored, version }))
 }
 
-/// Ends an object without grace that could have some: it is marked as going away first, so that watches see both.
-/// `Err(None)` is to be tried again.
+/// Deletes an object whose grace period is zero. It is marked first, so that watches see both events. `Err(None)` means
+/// retry.
 async fn delete_immediately(
     request: &Request<'_>,
     entry: &Entry,
@@ -245,7 +245,7 @@ async fn delete_immediately(
         Deleted::Pending(Versioned { version, .. }) if !options.dry_run => {
             let marked = Entry { mod_revision: version, ..entry.clone() };
             match drop_entry(request, &marked, options).await {
-                // A kubelet, say, that sees the mark may be faster: the object is gone, as was asked for.
+                // Another client, such as a kubelet, may see the mark and delete the object first.
                 Err(None) => {
                     let left = request.registry.store.get(&entry.key, None).await;
                     let left = left.map_err(|error| Some(registry::read_failure(error)))?;
@@ -258,7 +258,7 @@ async fn delete_immediately(
     }
 }
 
-/// Takes the object out of the store. `Err(None)` is to be tried again.
+/// Removes the object from the store. `Err(None)` means retry.
 async fn drop_entry(request: &Request<'_>, entry: &Entry, options: &DeleteOptions) -> Result<(), Option<Failure>> {
     if !options.dry_run {
         let write = store::Write::delete(entry.key.clone(), Expect::Revision(entry.mod_revision));

@@ -1,4 +1,4 @@
-//! Objects as answers: in the form that the client asks for.
+//! Encoding objects in the format that the client requested.
 
 use super::indent::Indenter;
 use crate::api::codec;
@@ -12,7 +12,7 @@ use kinds::protobuf::Encoder;
 use object::{Map, Status, Value, json};
 use store::{Entry, Revision};
 
-/// An object to be shown: as it is stored, and its version (0 shows none).
+/// A stored object with its resource version, which is omitted if it is 0.
 #[derive(Clone, Debug)]
 pub(crate) struct Versioned {
     /// The object.
@@ -22,14 +22,14 @@ pub(crate) struct Versioned {
 }
 
 impl Versioned {
-    /// What an entry holds.
+    /// Reads a store entry.
     pub fn of(entry: Entry) -> Outcome<Self> {
         let Entry { key, value, mod_revision: version, .. } = entry;
         Ok(Versioned { stored: Stored::read(value).ok_or_else(|| registry::unreadable(&key))?, version })
     }
 }
 
-/// One object as an answer.
+/// Returns one object as a response.
 pub(crate) async fn object(request: &Request<'_>, code: u16, versioned: &Versioned) -> Outcome<Response> {
     let (form, resource) = (request.form, &request.resource);
     let mut out = Vec::with_capacity(versioned.stored.len_hint());
@@ -61,7 +61,7 @@ pub(crate) async fn object(request: &Request<'_>, code: u16, versioned: &Version
     })
 }
 
-/// What the parameter `includeObject` asks tables for.
+/// Parses the `includeObject` parameter of a table request.
 pub(crate) fn include(request: &Request<'_>) -> Outcome<Include> {
     let text = request.text("includeObject");
     Include::parse(text).ok_or_else(|| {
@@ -121,7 +121,7 @@ pub(crate) fn write_current(resource: &Resource, versioned: &Versioned, out: &mu
     }
 }
 
-/// The object as a client of the request's version sees it.
+/// Returns the object in the external form of the request's version.
 pub(crate) async fn external(request: &Request<'_>, versioned: &Versioned) -> Outcome<Value> {
     let mut object = request.registry.load(&request.resource, &versioned.stored, versioned.version).await?;
     request.resource.strategy.present(&mut object);
@@ -137,7 +137,7 @@ async fn row(request: &Request<'_>, versioned: &Versioned, include: Include) -> 
     Ok(rows::row(strategy, &worked, &sent, include, request.form.version, request.now))
 }
 
-/// JSON that is whole, in the encoding that the client asks for.
+/// Returns a JSON document as a response in the requested encoding.
 pub(crate) fn finish(form: Form, code: u16, json_text: Vec<u8>) -> Response {
     match form.encoding {
         Encoding::Yaml => {
@@ -150,14 +150,14 @@ pub(crate) fn finish(form: Form, code: u16, json_text: Vec<u8>) -> Response {
             let object = json::parse(&json_text).ok();
             match object.and_then(|object| kinds::protobuf::write(&object)) {
                 Some(bytes) => response::bytes_of_type(code, PROTOBUF, bytes),
-                // What has no such form is better told in another than not at all.
+                // A kind without a protobuf encoding falls back to JSON.
                 None => response::json_bytes(code, json_text),
             }
         }
     }
 }
 
-/// A `Status` in the encoding that the client asks for.
+/// Returns a `Status` as a response in the requested encoding.
 pub(crate) fn status(form: Form, status: &Status) -> Response {
     match form.encoding {
         Encoding::Json if !form.pretty => response::of_status(status),
@@ -170,9 +170,9 @@ pub(crate) fn status(form: Form, status: &Status) -> Response {
 pub(crate) struct ListMeta {
     /// The version of the list.
     pub version: Revision,
-    /// Where the next page goes on; empty when there is none.
+    /// The token of the next page. Empty on the last page.
     pub continues: String,
-    /// How many objects are on the pages after this one, where that is known.
+    /// The number of objects on later pages, if it is known.
     pub remaining: Option<u64>,
 }
 
@@ -195,7 +195,7 @@ impl ListMeta {
         out.extend_from_slice(b"\"}");
     }
 
-    /// It as a value.
+    /// Returns the metadata as a map.
     pub fn to_map(&self) -> Map {
         let mut out = Map::new();
         if !self.continues.is_empty() {

@@ -5,7 +5,7 @@ use crate::api::response::Outcome;
 use crate::registry;
 use crate::rest::Request;
 
-/// The object that the path names.
+/// Reads the object that the path names.
 pub(crate) async fn read(request: &Request<'_>) -> Outcome<Versioned> {
     if let Some(objects) = request.hooks.computed_objects(&request.resource) {
         let found = objects.into_iter().find(|(name, _)| *name == request.info.name);

@@ -32,31 +32,31 @@ pub(crate) struct Request<'a> {
     pub body: Bytes,
     /// The parameters.
     pub query: &'a Query,
-    /// What the path says.
+    /// The parsed path and verb.
     pub info: &'a RequestInfo,
-    /// Who asks.
+    /// The effective user.
     pub user: &'a UserInfo,
-    /// What is served.
+    /// The catalogue at the start of the request.
     pub catalogue: Arc<Catalogue>,
     /// The resource.
     pub resource: Arc<Resource>,
-    /// The form of the answer.
+    /// The negotiated format of the response.
     pub form: Form,
-    /// What the client is to be warned of.
+    /// The warnings for the client.
     pub warnings: Warnings,
     /// The time of the request.
     pub now: Timestamp,
-    /// What field ownership needs of the definition's webhook.
+    /// The webhook conversions that field ownership needs.
     pub conversions: Option<Arc<Conversions>>,
 }
 
 impl Request<'_> {
-    /// The key of the object that the path names.
+    /// Returns the key of the object that the path names.
     pub fn key(&self) -> String {
         crate::registry::key(&self.resource, &self.info.namespace, &self.info.name)
     }
 
-    /// Has the definition's webhook convert what field ownership missed; false if it missed nothing.
+    /// Calls the conversion webhook for the objects that field ownership lacked. Returns false if it lacked none.
     pub async fn convert_missing(&self) -> bool {
         self.registry.convert_missing(&self.resource, self.conversions.as_deref()).await
     }
@@ -85,23 +85,23 @@ impl Request<'_> {
         }
     }
 
-    /// 404 for the object that the path names.
+    /// Returns 404 for the object that the path names.
     pub fn not_found(&self) -> Failure {
         Status::not_found(self.resource.qualified(), &self.info.name).into()
     }
 
-    /// The name under which the writer owns fields.
+    /// Returns the field manager, which defaults to the user agent.
     pub fn manager(&self, option: &str) -> String {
         let agent = self.parts.headers.get(http::header::USER_AGENT).and_then(|v| v.to_str().ok()).unwrap_or_default();
         crate::registry::ownership::manager_name(option, agent)
     }
 
-    /// The kind that goes in and out: that of the object, or of a subresource.
+    /// Returns the kind of the request and response bodies, which a subresource may override.
     pub fn part_kind(&self) -> &str {
         self.resource.subresource(&self.info.subresource).map_or(&self.resource.kind, |s| &s.kind)
     }
 
-    /// A parameter's text.
+    /// Returns a query parameter, or an empty string.
     pub fn text(&self, key: &str) -> &str {
         self.query.get(key).unwrap_or_default()
     }

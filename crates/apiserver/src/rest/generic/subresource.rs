@@ -1,4 +1,4 @@
-//! Bodies of subresources that have a kind of their own: `token`, `eviction`, `binding`.
+//! Request bodies of subresources that have their own kind, such as `token`, `eviction` and `binding`.
 
 use crate::api::request::body::{self, Language};
 use crate::api::request::options::FieldValidation;
@@ -7,14 +7,14 @@ use crate::rest::Request;
 use object::status::Qualified;
 use object::{Map, Status, Value, go, json};
 
-/// A kind that a subresource takes.
+/// The kind of a subresource's body.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SubresourceKind {
     /// The group.
     pub group: &'static str,
     /// The kind.
     pub name: &'static str,
-    /// The versions that are accepted; what says none is of the first.
+    /// The accepted versions. The first one is the default.
     pub versions: &'static [&'static str],
 }
 
@@ -29,7 +29,8 @@ impl SubresourceKind {
     }
 }
 
-/// Reads the body as an object of that kind, in its first version. What can be let pass becomes a warning.
+/// Decodes the body as an object of that kind in its first version. Unknown and duplicate fields are handled as
+/// `validation` specifies.
 pub(crate) fn read(request: &mut Request<'_>, wanted: SubresourceKind, validation: FieldValidation) -> Outcome<Value> {
     let name = wanted.name;
     let language = body::language(&request.parts.headers)?;
@@ -80,7 +81,7 @@ pub(crate) fn read(request: &mut Request<'_>, wanted: SubresourceKind, validatio
     Ok(object)
 }
 
-/// 201 with `Success`: what answers where nothing is to be shown.
+/// Returns 201 with a `Success` status.
 pub(crate) fn success(request: &Request<'_>) -> Response {
     super::encode::finish(request.form, 201, json::to_vec(&Status::new(201, "", "").to_value()))
 }

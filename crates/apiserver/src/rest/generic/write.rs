@@ -1,4 +1,4 @@
-//! What all writes have in common: keeping the object's metadata in order, judging it, storing it.
+//! The steps that all writes share: metadata handling, admission, validation and storage.
 
 use super::encode::Versioned;
 use super::size;
@@ -19,32 +19,33 @@ use std::collections::HashSet;
 use std::time::{Duration, SystemTime};
 use store::{Claim, Entry, Expect, Revision, WriteError};
 
-/// How a warning says that a fault was found after mutating admission.
+/// The phrase in a warning about a fault that was found after mutating admission.
 pub(crate) const AFTER_ADMISSION: &str = " after mutating admission happens";
 
-/// A change of an object that is there, or is to be made if it is not.
+/// An update of an object, which may also create it.
 pub(crate) struct Change<'c> {
     /// The part that is written.
     pub part: Part,
     /// The options of the request.
     pub options: &'c WriteOptions,
-    /// Whether an object that is not there is created.
+    /// Whether a missing object is created.
     pub creates: bool,
-    /// The uid that the object has to have.
+    /// The UID that the object must have.
     pub uid: Option<String>,
+    /// Whether `managedFields` are still to be computed.
     pub owns: bool,
-    /// How admission sees a write of a scale.
+    /// The view that admission sees, for a write of the `scale` subresource.
     pub scale: Option<&'c dyn View>,
 }
 
 impl<'c> Change<'c> {
-    /// A change of a part.
+    /// Returns an update of a part.
     pub fn new(part: Part, options: &'c WriteOptions) -> Self {
         Change { part, options, creates: false, uid: None, owns: true, scale: None }
     }
 }
 
-/// Puts the object into the request's namespace; 400 if it says that it is in another.
+/// Sets the request's namespace in the object. Returns 400 if the object specifies another one.
 pub(crate) fn match_namespace(request: &Request<'_>, object: &mut Value) -> Outcome<()> {
     let wanted = if request.resource.namespaced { request.info.namespace.as_str() } else { "" };
     let given = object.namespace();
@@ -62,7 +63,7 @@ pub(crate) fn match_namespace(request: &Request<'_>, object: &mut Value) -> Outc
     Ok(())
 }
 
-/// 400 unless the object has the name of the path.
+/// Returns 400 unless the object has the name in the path.
 pub(crate) fn match_name(request: &Request<'_>, object: &Value) -> Outcome<()> {
     let wanted = &request.info.name;
     match object.name() {
@@ -79,7 +80,7 @@ pub(crate) fn match_name(request: &Request<'_>, object: &Value) -> Outcome<()> {
     }
 }
 
-/// Drops owner references that repeat another's uid, with a warning. A list without any is no list.
+/// Removes duplicate owner references with a warning, and removes an empty list.
 pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value, when: &str) {
     let Some(Value::Array(owners)) = object.get_mut("metadata").and_then(|m| m.get_mut("ownerReferences")) else {
         return;
@@ -94,7 +95,7 @@ pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value
     }
 }
 
-/// Takes what repeats an earlier item of a list of owners; gives the uids of that, each once.
+/// Removes duplicate owner references and returns their distinct UIDs.
 fn take_repeated(owners: &mut Vec<Value>) -> Vec<String> {
     let (mut seen, mut told, mut repeated) = (HashSet::new(), HashSet::new(), Vec::new());
     owners.retain(|owner| {
@@ -108,7 +109,7 @@ fn take_repeated(owners: &mut Vec<Value>) -> Vec<String> {
     repeated
 }
 
-/// The object as clients of the request's version see it.
+/// Returns an object in the external form of the request's version.
 pub(crate) fn external(request: &Request<'_>, worked: &Value) -> Value {
     as_external(request, worked).into_owned()
 }
@@ -136,7 +137,7 @@ pub(crate) fn copy_ownership(from: &mut Value, to: &mut Value) {
     }
 }
 
-/// What is invalid, as 422; warnings go to the client.
+/// Returns 422 if there are validation errors, and passes warnings to the client.
 pub(crate) fn reject_invalid(
     request: &mut Request<'_>,
     object: &Value,
@@ -153,7 +154,7 @@ pub(crate) fn reject_invalid(
     }
     let mut kind = request.resource.qualified_kind();
     if let Some(own) = object.str_at(&["kind"]).filter(|_| request.resource.is_custom()) {
-        // Upstream asks the object what it is.
+        // Upstream reports the kind that the object specifies.
         kind.name = own;
         match object.str_at(&["apiVersion"]).unwrap_or_default() {
             "" => {
@@ -167,15 +168,15 @@ pub(crate) fn reject_invalid(
     Err(Status::invalid(kind, name, &errors).into())
 }
 
-/// Changes the object that the path names: `make` turns it into what it is to be (both in the form that is worked on;
-/// none stands for an object that is not there). Gives the code of the answer and the object.
+/// Updates the object that the path names, and returns the status code and the result. `make` builds the new object
+/// from the live one, or from `None` if it is missing. Both are in the working form.
 pub(crate) async fn change<F>(request: &mut Request<'_>, change: Change<'_>, mut make: F) -> Outcome<(u16, Versioned)>
 where
     F: FnMut(&mut Request<'_>, Option<&Value>) -> Outcome<Value>,
 {
     let key = request.key();
     let registry = request.registry;
-    // Losing a race is no conflict of the client's. A stale `resourceVersion` is rejected in the next round.
+    // A lost race is retried. A stale `resourceVersion` is rejected in the next round.
     loop {
         deadline::check()?;
         let entry = registry.store.get(&key, None).await.map_err(registry::read_failure)?;
@@ -222,10 +223,11 @@ async fn exists(request: &Request<'_>, key: &str) -> bool {
     request.registry.store.get(key, None).await.is_ok_and(|entry| entry.is_some())
 }
 
-/// How often ownership is worked out again with what a webhook converted meanwhile: more than there are steps in it.
+/// The maximum number of times that ownership is recomputed with new webhook conversions. It exceeds the number of
+/// steps.
 const CONVERSIONS: usize = 16;
 
-/// What an object is to be, and who owns it then.
+/// Builds the new object and computes its `managedFields`.
 async fn build_with_ownership<F>(
     request: &mut Request<'_>,
     change: &Change<'_>,
@@ -271,9 +273,9 @@ pub(crate) async fn authorize_content(request: &Request<'_>, old: Option<&Value>
 }
 
 enum Replace {
-    /// Somebody else was faster.
+    /// Another write came first.
     Conflict,
-    /// Another server gave away addresses or ports meanwhile.
+    /// Another server allocated values in the meantime.
     Overtaken,
     Failed(Failure),
 }
@@ -291,7 +293,7 @@ fn uid_mismatch(request: &Request<'_>, key: &str, wanted: &str, found: &str) -> 
     Status::conflict(request.resource.qualified(), &request.info.name, &why).into()
 }
 
-/// Works out who owns what after the change.
+/// Computes the `managedFields` after the change.
 fn own(request: &Request<'_>, change: &Change<'_>, live: &Value, object: &mut Value) {
     if change.owns {
         // The entries are about to be replaced, so they are moved instead of copied.
@@ -348,7 +350,7 @@ async fn admit(request: &mut Request<'_>, change: &Change<'_>, live: &Value, obj
     Ok(())
 }
 
-/// What admission sees of an object.
+/// Returns an object as admission sees it.
 fn seen<'o>(request: &Request<'_>, change: &Change<'_>, object: &'o Value) -> Cow<'o, Value> {
     let sent = as_external(request, object);
     match change.scale {
@@ -357,7 +359,7 @@ fn seen<'o>(request: &Request<'_>, change: &Change<'_>, object: &'o Value) -> Co
     }
 }
 
-/// The options of a write as an object, for admission.
+/// Returns the options of a write as an object, for admission.
 pub(crate) fn options_object(kind: &str, options: &WriteOptions) -> Value {
     let mut out = object::map! { "kind" => kind, "apiVersion" => "meta.k8s.io/v1" };
     if options.dry_run {
@@ -372,7 +374,7 @@ pub(crate) fn options_object(kind: &str, options: &WriteOptions) -> Value {
     Value::Object(out)
 }
 
-/// What the built-in plugins are told of a write.
+/// Returns the attributes of a write for the built-in plugins.
 pub(crate) fn plugin_attributes<'a>(
     request: &'a Request<'_>,
     part: Part,
@@ -404,7 +406,7 @@ pub(crate) async fn allocate(
     }
 }
 
-/// What admission is told of a write.
+/// Returns the attributes of a write for the admission chain.
 pub(crate) fn attributes<'a>(
     request: &'a Request<'_>,
     operation: &'static str,
@@ -426,7 +428,7 @@ pub(crate) fn attributes<'a>(
     }
 }
 
-/// Stores what is to take the place of the current object.
+/// Validates and stores the replacement of the current object.
 async fn replace(
     request: &mut Request<'_>,
     change: &Change<'_>,
@@ -482,7 +484,7 @@ async fn replace(
     replaced
 }
 
-/// Stores a judged object in the place of the current one.
+/// Stores a validated object in place of the current one.
 async fn store_update(
     request: &mut Request<'_>,
     change: &Change<'_>,
@@ -497,7 +499,7 @@ async fn store_update(
     let stays = !object.meta_list("finalizers").is_empty() || resource.strategy.holds(&object);
     let saved = registry.save(&resource, object).await;
     if saved.is_err() {
-        // Upstream converts before it looks at what the client sent.
+        // Upstream converts before it validates, so a failed conversion has no warnings.
         request.warnings = Warnings::default();
     }
     let stored = saved?;
@@ -527,7 +529,7 @@ async fn store_update(
     }
 }
 
-/// A write of a stored object, with the kind's expiry.
+/// Returns the write of a stored object, with the kind's expiry.
 pub(crate) fn put(request: &Request<'_>, key: store::Key, expect: Expect, stored: &Stored) -> store::Write {
     let write = store::Write::put(key, expect, stored.raw().clone());
     match request.resource.strategy.expires() {
@@ -543,7 +545,7 @@ pub(crate) fn put(request: &Request<'_>, key: store::Key, expect: Expect, stored
     }
 }
 
-/// The last finalizer is gone: so is the object.
+/// Removes a terminating object whose last finalizer was removed.
 async fn remove(
     request: &Request<'_>,
     change: &Change<'_>,
@@ -565,7 +567,7 @@ async fn remove(
     }
 }
 
-/// The version that the client bases its write on must be the current one.
+/// Checks that the client's resource version is the current one.
 fn check_version(request: &Request<'_>, change: &Change<'_>, current: Revision, object: &mut Value) -> Outcome<()> {
     let given = object.meta_str("resourceVersion");
     let version = if given.is_empty() {
@@ -590,7 +592,7 @@ fn check_version(request: &Request<'_>, change: &Change<'_>, current: Revision, 
     Err(Status::invalid(request.resource.qualified(), &request.info.name, &[error]).into())
 }
 
-/// Metadata that no client changes: what it leaves out or may not touch is taken from the current object.
+/// Copies the metadata that clients cannot change, or have omitted, from the current object.
 fn keep_system_fields(object: &mut Value, live: &Value) {
     let meta = object.metadata_mut();
     meta.remove("selfLink");
@@ -613,7 +615,7 @@ fn keep_system_fields(object: &mut Value, live: &Value) {
     }
 }
 
-/// Namespaces' life: nothing new in one that is not there or going away.
+/// Rejects a new object in a namespace that is missing or terminating.
 pub(crate) async fn check_namespace_accepts(request: &Request<'_>, name: &str) -> Outcome<()> {
     admission::check_namespace(&request.rest.admission, &request.resource, &request.info.namespace, name).await
 }
@@ -630,7 +632,7 @@ pub(crate) trait View: Sync {
     fn set(&self, object: &mut Value, view: &Value);
 }
 
-/// What webhooks and policies make of an object that is not stored.
+/// Runs the admission chain on an object that is not stored, and returns the result.
 pub(crate) async fn admitted(
     request: &mut Request<'_>,
     part: Part,
@@ -658,7 +660,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn repeated_owners_go_however_many_there_are() {
+    fn duplicate_owners_are_removed_from_a_long_list() {
         let owner = |uid: usize, name: &str| {
             let mut owner = Value::Object(Map::new());
             owner.set_at(&["uid"], Value::from(uid.to_string()));

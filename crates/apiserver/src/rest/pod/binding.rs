@@ -85,7 +85,7 @@ fn unmet(binding: &Value, pod: &Value, key: &str) -> Option<String> {
     })
 }
 
-/// The pod with its node; the error says why it cannot have one.
+/// Returns the pod with its node set, or why it cannot be bound.
 fn bound(pod: &Value, binding: &Value, now: &str) -> Result<Value, String> {
     let name = pod.name();
     if !pod.meta_str("deletionTimestamp").is_empty() {

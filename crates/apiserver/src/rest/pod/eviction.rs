@@ -1,4 +1,4 @@
-//! The subresource `eviction` of pods: a deletion that disruption budgets can refuse.
+//! The `eviction` subresource of pods: a delete that a PodDisruptionBudget can reject.
 
 use crate::admission::Loopback;
 use crate::api::conditions::set_condition;
@@ -18,9 +18,9 @@ use object::{Map, Status, Value, map};
 use store::{ListOptions, Range};
 
 const KIND: SubresourceKind = SubresourceKind { group: "policy", name: "Eviction", versions: &["v1", "v1beta1"] };
-/// How often a budget or pod that somebody else writes at the same time is tried.
+/// The maximum number of attempts after conflicts on a PodDisruptionBudget or a pod.
 const TRIES: usize = 20;
-/// How many pods a budget may wait for to end.
+/// The maximum number of pending disruptions in a PodDisruptionBudget.
 const MAX_DISRUPTED: usize = 2000;
 /// Why a pod cannot be evicted now.
 const VIOLATION: &str = "Cannot evict pod as it would violate the pod's disruption budget.";
@@ -48,7 +48,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     Ok(subresource::success(request))
 }
 
-/// What the eviction says of the deletion; dry run may stand in the URL too.
+/// Returns the delete options of an Eviction. A dry run may also be specified in the URL.
 fn delete_options(eviction: &Value, options: &WriteOptions) -> Outcome<DeleteOptions> {
     let given = eviction.get("deleteOptions").filter(|o| !o.is_null());
     let mut object = given.cloned().unwrap_or_else(|| Value::Object(Map::new()));
@@ -79,7 +79,7 @@ async fn evict(request: &mut Request<'_>, wanted: &DeleteOptions) -> Outcome<()>
     let is_terminating = !pod.meta_str("deletionTimestamp").is_empty();
     let ended = matches!(phase, "Succeeded" | "Failed");
     if ended || is_terminating || phase == "Pending" {
-        // What does not run yet must not have become ready meanwhile.
+        // An unready pod must not have become ready in the meantime.
         let version = (!ended && !is_terminating).then_some(shown.version);
         return remove(request, wanted, version).await;
     }
@@ -109,7 +109,7 @@ async fn evict(request: &mut Request<'_>, wanted: &DeleteOptions) -> Outcome<()>
     }
 }
 
-/// 429 while a budget does not know yet what it allows.
+/// Returns 429 for a PodDisruptionBudget whose status is not up to date.
 fn later(budget: &str) -> Status {
     let why = format!("The disruption budget {budget} is still being processed by the server.");
     Status::new(429, "TooManyRequests", VIOLATION).with_cause("DisruptionBudget", "", why).retry_after(10)
@@ -135,7 +135,7 @@ fn number(object: &Value, path: &[&str]) -> i64 {
     object.at(path).and_then(Value::as_int).unwrap_or(0)
 }
 
-/// Whether a pod that is not ready may go without being counted.
+/// Returns whether an unready pod may be evicted without counting as a disruption.
 fn may_go_unready(budget: &Value, pod: &Value) -> bool {
     let conditions = pod.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
     let ready = |c: &Value| c.str_at(&["type"]) == Some("Ready") && c.str_at(&["status"]) == Some("True");
@@ -150,7 +150,7 @@ fn may_go_unready(budget: &Value, pod: &Value) -> bool {
     current >= wanted && wanted > 0
 }
 
-/// Takes one off the disruptions that a budget allows, or says why that cannot be.
+/// Decrements the allowed disruptions of a PodDisruptionBudget, or returns why it cannot.
 async fn count_off(
     loopback: &Loopback,
     mut budget: Value,
@@ -175,7 +175,7 @@ async fn count_off(
     Ok(())
 }
 
-/// The budget after the disruption of one more pod.
+/// Records the disruption of a pod in a PodDisruptionBudget.
 fn take(budget: &mut Value, pod: &str, now: jiff::Timestamp) -> Outcome<()> {
     let name = budget.name().to_owned();
     let qualified = Qualified { group: "policy", name: "poddisruptionbudget" };
@@ -215,7 +215,8 @@ fn take(budget: &mut Value, pod: &str, now: jiff::Timestamp) -> Outcome<()> {
     Ok(())
 }
 
-/// Says in the pod's status why it goes, and deletes it. Admission was asked about the eviction, and is not about this.
+/// Records the reason in the pod's status and deletes the pod. Admission has seen the eviction and does not see the
+/// delete.
 async fn remove(request: &mut Request<'_>, wanted: &DeleteOptions, version: Option<u64>) -> Outcome<()> {
     let mut options = wanted.clone();
     if let (None, Some(version)) = (&options.version, version) {
@@ -231,7 +232,7 @@ async fn remove(request: &mut Request<'_>, wanted: &DeleteOptions, version: Opti
     delete::without_admission(request, &key, &options).await
 }
 
-/// Sets the condition `DisruptionTarget`. Gives the pod's version then.
+/// Sets the `DisruptionTarget` condition and returns the pod's new resource version.
 async fn mark(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outcome<u64> {
     let registry = request.registry;
     let time = crate::api::generated::time(request.now);
@@ -308,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn a_budget_counts_down_and_refuses_at_zero() {
+    fn a_budget_counts_down_and_rejects_at_zero() {
         let budget = taken(r#"{"observedGeneration":2,"disruptionsAllowed":1}"#).unwrap();
         assert_eq!(number(&budget, &["status", "disruptionsAllowed"]), 0);
         assert_eq!(budget.str_at(&["status", "disruptedPods", "p"]), Some("1970-01-01T00:00:00Z"));
@@ -338,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_that_are_not_ready_go_by_policy() {
+    fn unready_pods_follow_the_eviction_policy() {
         let unready = value(r#"{"status":{}}"#);
         let ready = value(r#"{"status":{"conditions":[{"type":"Ready","status":"True"}]}}"#);
         let healthy = value(r#"{"status":{"currentHealthy":2,"desiredHealthy":2}}"#);

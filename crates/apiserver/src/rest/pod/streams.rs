@@ -1,5 +1,5 @@
-//! The subresources of pods that lead to the node where the pod runs: `log`, `exec`, `attach`, `portforward`. There are
-//! no nodes behind this server, so only what is answered without one is.
+//! The pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`. This server connects to no
+//! node, so it returns only the responses that need none.
 
 use crate::api::response::{Body, Outcome, Response};
 use crate::registry;
@@ -11,7 +11,7 @@ use object::field::{FieldError, Path};
 use object::status::Qualified;
 use object::{Status, Value, go};
 
-/// Answers for a pod that no node runs; for others says that their node is not to be reached.
+/// Responds for an unscheduled pod, and reports the node of any other pod as unreachable.
 pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let subresource = request.info.subresource.as_str();
     if subresource == "log" {
@@ -109,7 +109,7 @@ fn log_errors(tail: Option<i64>, limit: Option<i64>, seconds: Option<i64>, time:
     errors
 }
 
-/// 400 unless it is clear which container is meant.
+/// Returns 400 unless the request identifies one container.
 fn check_container(pod: &Value, name: &str) -> Outcome<()> {
     let of = |list: &str| pod.at(&["spec", list]).and_then(Value::as_array).unwrap_or_default();
     let lists = ["initContainers", "containers", "ephemeralContainers"];
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_is_named_where_there_are_several() {
+    fn a_container_name_is_required_among_several() {
         let one = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a"}]}}"#;
         let two = r#"{"metadata":{"name":"p"},"spec":{"initContainers":[{"name":"i"}],"containers":[{"name":"a"},{"name":"b"}]}}"#;
         assert_eq!(refusal(one, ""), "");

@@ -1,4 +1,4 @@
-//! Cluster roles that are made of others: their rules follow the rules of the roles that their selectors name.
+//! ClusterRole aggregation: the rules of an aggregated role follow those of the roles that it selects.
 
 use super::bootstrap::GROUP;
 use crate::api::response::Outcome;
@@ -11,16 +11,16 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::task::{Context, Poll, Waker};
 use store::{Expect, ListOptions, Range, Watch, Write, WriteError};
 
-/// Who owns the rules of such roles (upstream's controller).
+/// The field manager of aggregated rules, named after upstream's controller.
 const MANAGER: &str = "clusterrole-aggregation-controller";
 
-/// The cluster roles that others can be made of, in order of their names.
+/// The ClusterRoles that take part in aggregation, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Sources {
     roles: BTreeMap<String, Source>,
-    /// The names of those that are made of others.
+    /// The names of the aggregated roles.
     aggregated: BTreeSet<String>,
-    /// Whether anything changed that others are made of.
+    /// Whether a source of aggregation has changed.
     unsettled: bool,
 }
 
@@ -28,12 +28,12 @@ pub(crate) struct Sources {
 struct Source {
     labels: Map,
     rules: Vec<Value>,
-    /// What the role itself is made of; none for one with rules of its own.
+    /// The role's own selectors. `None` if it is not aggregated.
     selectors: Option<Vec<Labels>>,
 }
 
 impl Sources {
-    /// Adds a role, or puts it in its place.
+    /// Adds or replaces a role.
     pub(crate) fn put(&mut self, name: &str, role: &Value) {
         let labels = role.at(&["metadata", "labels"]).and_then(Value::as_object).cloned().unwrap_or_default();
         let rules = role.get("rules").and_then(Value::as_array).unwrap_or_default().to_vec();
@@ -62,7 +62,7 @@ impl Sources {
         self.aggregated.remove(name);
     }
 
-    /// Takes over a change in the store.
+    /// Applies a write from the store.
     fn take(&mut self, key: &str, value: Option<Bytes>) {
         let name = key.strip_prefix(Kind::ClusterRole.prefix()).unwrap_or(key);
         match value.and_then(Stored::read) {
@@ -71,14 +71,14 @@ impl Sources {
         }
     }
 
-    /// Whether a role is made of others, or others are made of it.
+    /// Returns whether a role is aggregated or is selected by one that is.
     fn matters(&self, source: &Source) -> bool {
         let made_of = |name: &String| self.roles.get(name).is_some_and(|other| other.selects(source));
         source.selectors.is_some() || self.aggregated.iter().any(made_of)
     }
 
-    /// Works out the rules of all roles that are made of others, which may be made of others themselves. Gives the names
-    /// of those whose rules change.
+    /// Computes the rules of all aggregated roles, which may select each other. Returns the names of those that
+    /// changed.
     pub(crate) fn settle(&mut self) -> Vec<String> {
         let mut changed = Vec::new();
         // In a chain each round settles at least one more; a circle only grows until all have all.
@@ -124,7 +124,7 @@ impl Sources {
 }
 
 impl Source {
-    /// Whether the role is made of another.
+    /// Returns whether the role selects another.
     fn selects(&self, other: &Source) -> bool {
         self.selectors.iter().flatten().any(|selector| selector.matches(Some(&other.labels)))
     }
@@ -136,11 +136,11 @@ fn selectors(role: &Value) -> Option<Vec<Labels>> {
     Some(selectors.iter().filter_map(|s| Labels::from_object(s).ok()).collect())
 }
 
-/// The cluster roles as the last write left them, and what was written since.
+/// The ClusterRoles as of the last run, and a watch for later writes.
 #[derive(Debug, Default)]
 pub(crate) struct Aggregator {
     sources: Sources,
-    /// None until the first write, and after the store could not tell all changes.
+    /// `None` before the first write, and after the watch has failed.
     changes: Option<Watch>,
 }
 
@@ -167,7 +167,7 @@ impl Aggregator {
         Ok(())
     }
 
-    /// Takes over what was written since the last time; false when the store cannot tell.
+    /// Applies the writes since the last run. Returns false if the watch has failed.
     fn catch_up(&mut self) -> bool {
         let Some(changes) = &mut self.changes else { return false };
         let mut context = Context::from_waker(Waker::noop());
@@ -184,7 +184,7 @@ impl Aggregator {
         }
     }
 
-    /// Reads all roles, and watches what follows.
+    /// Lists all ClusterRoles and starts a watch.
     async fn read(&mut self, registry: &Registry) -> Outcome<()> {
         let range = Range::prefix(Kind::ClusterRole.prefix());
         let page = registry.store.list(&range, ListOptions::default()).await.map_err(registry::read_failure)?;
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_made_of_roles_made_of_roles_settle() {
+    fn nested_aggregation_converges() {
         let mut sources = Sources::default();
         sources.put("admin", &role("x", "to-admin", ""));
         sources.put("edit", &role("to-admin", "to-edit", ""));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_goes_away_goes_from_all_it_was_in() {
+    fn deleted_roles_leave_every_aggregate() {
         let mut sources = Sources::default();
         sources.put("view", &role("x", "to-view", ""));
         sources.put("own", &role("to-view", "", "foos"));

@@ -1,4 +1,4 @@
-//! The roles and bindings that every cluster starts with: what `policy.txt` says, made when it is missing.
+//! The default roles and bindings, which `policy.txt` lists.
 
 use super::aggregation;
 use crate::api::response::Outcome;
@@ -14,9 +14,9 @@ const POLICY: &str = include_str!("policy.txt");
 /// The group of roles and bindings.
 pub(crate) const GROUP: &str = "rbac.authorization.k8s.io";
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
-/// Says whether the server may bring an object back to what it was.
+/// The annotation that allows the server to restore an object.
 const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
-/// Who owns the fields of what the server makes.
+/// The field manager of the default objects.
 const MANAGER: &str = "kube-apiserver";
 
 /// An object of the policy.
@@ -27,7 +27,7 @@ struct Wanted {
     object: Value,
 }
 
-/// Makes the roles and bindings that are missing and mends those that lost rights, in one trip.
+/// Creates the missing roles and bindings and restores lost permissions, in one round trip.
 pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()> {
     let wanted = policy().map_err(Status::internal)?;
     let mut there: HashMap<Arc<str>, store::Entry> = HashMap::new();
@@ -77,8 +77,8 @@ pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()>
     registry.write_bootstrap(writes).await
 }
 
-/// What is there with the rights, subjects, labels and annotations that it lacks; nothing when it lacks none, or when its
-/// owner forbids changes. A binding to another role is made anew.
+/// Returns the live object with its missing rules, subjects, labels and annotations added. Returns `None` if it lacks
+/// none or has opted out. A binding that refers to another role is recreated.
 fn reconciled(kind: Kind, live: &Value, wanted: &Value) -> Option<Value> {
     if live.str_at(&["metadata", "annotations", AUTOUPDATE]) == Some("false") {
         return None;
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_rights_come_back_and_others_stay() {
+    fn lost_permissions_are_restored_and_added_ones_retained() {
         let wanted = find(Kind::ClusterRole, "system:node-problem-detector");
         let mut live = wanted.clone();
         let own = json::parse(br#"[{"apiGroups":[""],"resources":["pods"],"verbs":["get"]}]"#).unwrap();
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_second_start_changes_nothing_but_what_was_lost() {
+    async fn a_restart_restores_only_missing_objects() {
         let store: Arc<dyn store::Store> = Arc::new(store::Embedded::in_memory(store::Options::default()));
         start(&store).await;
         let revision = store.revision();
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn admin_is_made_of_edit_which_is_made_of_view() {
+    async fn admin_aggregates_edit_and_edit_aggregates_view() {
         let store: Arc<dyn store::Store> = Arc::new(store::Embedded::in_memory(store::Options::default()));
         start(&store).await;
         let rules = |role: Value| rules_of(&role);

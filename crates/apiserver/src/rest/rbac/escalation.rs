@@ -1,4 +1,4 @@
-//! Nobody gives away what they do not have: checks on writes of roles and bindings.
+//! Privilege escalation prevention for writes of roles and bindings.
 
 use super::bootstrap::GROUP;
 use crate::api::response::{Failure, Outcome};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 /// A write of a role or binding.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Attempt<'a> {
-    /// Who writes.
+    /// The user.
     pub user: &'a UserInfo,
     /// The resource.
     pub resource: &'a Resource,
@@ -20,18 +20,18 @@ pub(crate) struct Attempt<'a> {
     pub namespace: &'a str,
     /// The name in the path; empty for a create.
     pub name: &'a str,
-    /// The object as it is; none for a create.
+    /// The current object. `None` for a create.
     pub old: Option<&'a Value>,
-    /// What it is to be.
+    /// The new object.
     pub new: &'a Value,
 }
 
-/// 403 if the write gives rights that its author has not. Other kinds pass.
+/// Returns 403 if the write grants permissions that the user does not have.
 pub(crate) async fn check(authorizer: &dyn Authorizer, attempt: Attempt<'_>) -> Outcome<()> {
     if attempt.user.in_group(MASTERS) {
         return Ok(());
     }
-    // Whoever only helps a deletion along gives nothing away.
+    // An update for garbage collection grants nothing.
     if attempt.old.is_some_and(|old| changes_only_owners(old, attempt.new)) {
         return Ok(());
     }
@@ -50,7 +50,7 @@ async fn role(authorizer: &dyn Authorizer, attempt: Attempt<'_>) -> Outcome<()> 
     }
     confirm(authorizer, attempt, namespace, &rules_of(new)).await?;
     if aggregates(new) || old.is_some_and(aggregates) {
-        // Such a role takes up whatever comes along.
+        // An aggregated role can gain any permission.
         if confirm(authorizer, attempt, namespace, &Rule::all()).await.is_err() {
             return Err(forbidden(attempt, "must have cluster-admin privileges to use the aggregationRule"));
         }
@@ -58,7 +58,7 @@ async fn role(authorizer: &dyn Authorizer, attempt: Attempt<'_>) -> Outcome<()> 
     Ok(())
 }
 
-/// Whether a role takes up the rules of others: it has at least one selector of them.
+/// Returns whether a role has at least one aggregation selector.
 fn aggregates(role: &Value) -> bool {
     let selectors = role.at(&["aggregationRule", "clusterRoleSelectors"]).and_then(Value::as_array);
     selectors.is_some_and(|s| !s.is_empty())
@@ -138,7 +138,7 @@ async fn confirm(authorizer: &dyn Authorizer, attempt: Attempt<'_>, namespace: &
         lines.into_iter().collect::<Vec<_>>().join("\n")
     );
     if !held.errors.is_empty() {
-        // Here upstream asks the storage, which names the resource, not the kind.
+        // Upstream reads from storage here, so the error names the resource instead of the kind.
         let errors: Vec<String> = held.errors.iter().map(|e| e.replacen("role.", "roles.", 1)).collect();
         why = format!("{why}; resolution errors: [{}]", object::field::aggregate(&errors));
     }
@@ -149,10 +149,10 @@ fn forbidden(attempt: Attempt<'_>, why: &str) -> Failure {
     Status::forbidden(attempt.resource.qualified(), attempt.new.name(), why).into()
 }
 
-/// Whether nothing changes but what garbage collection needs: finalizers and owners.
+/// Returns whether only finalizers and owner references change.
 fn changes_only_owners(old: &Value, new: &Value) -> bool {
     fn kept(map: &Map, skipped: &[&str]) -> Vec<(String, Value)> {
-        // What is empty is as good as absent.
+        // An empty value equals an absent one.
         let says = |v: &Value| match v {
             Value::Array(items) => !items.is_empty(),
             Value::Object(members) => !members.is_empty(),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn helping_a_deletion_along_is_told_from_changes() {
+    fn garbage_collection_updates_are_recognized() {
         let old = value(r#"{"metadata":{"name":"a","finalizers":["x"],"resourceVersion":"7"},"rules":[]}"#);
         for (new, helps) in [
             (r#"{"metadata":{"name":"a","resourceVersion":"7"},"rules":[]}"#, true),

@@ -1,4 +1,4 @@
-//! Questions that are asked by creating an object: who am I, may I, whose token is this.
+//! Token, access and self-subject reviews, which are evaluated on creation and never stored.
 
 mod validation;
 
@@ -17,10 +17,9 @@ use crate::registry::strategy::Part;
 use object::status::Qualified;
 use object::{Map, Status, Value, map};
 
-const AUTHENTICATION: &str = "authentication.k8s.io";
 const AUTHORIZATION: &str = "authorization.k8s.io";
 
-/// Answers a question.
+/// Evaluates a review.
 pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let options = WriteOptions::read(request.query, options::Write::Create)?;
     let mut object = decode::read_body(request, options.validation)?;
@@ -50,7 +49,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     respond(request, &review).await
 }
 
-/// An object that is not stored, as an answer.
+/// Returns an object that is not stored as a response.
 async fn respond(request: &Request<'_>, object: &Value) -> Outcome<Response> {
     let stored = Stored::new(object, request.resource.strategy.fingerprint());
     encode::object(request, 201, &Versioned { stored, version: 0 }).await
@@ -139,7 +138,7 @@ async fn rules(request: &Request<'_>, object: &Value) -> Outcome<Value> {
     }))
 }
 
-/// Asks the authoriser, and puts its answer into the question.
+/// Calls the authorizer and sets its decision in the review's status.
 async fn access(request: &Request<'_>, mut object: Value) -> Value {
     let asked = match request.resource.kind.as_str() {
         "SelfSubjectAccessReview" => request.user.clone(),
@@ -166,7 +165,7 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
             user: &asked,
             verb: of("verb"),
             group: of("group"),
-            // A resource without a version is one in any; the authoriser tells pages from resources by it.
+            // An empty version means any version. The authorizer would otherwise see a non-resource request.
             version: Some(of("version")).filter(|v| !v.is_empty()).unwrap_or("*"),
             resource: of("resource"),
             subresource: of("subresource"),
@@ -208,7 +207,7 @@ fn subject(object: &Value) -> UserInfo {
     }
 }
 
-/// The texts of a list.
+/// Returns the strings of a list.
 pub(super) fn texts(list: Option<&Value>) -> Vec<String> {
     let items = list.and_then(Value::as_array).unwrap_or_default();
     items.iter().filter_map(Value::as_str).map(str::to_owned).collect()

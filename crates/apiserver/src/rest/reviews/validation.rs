@@ -1,4 +1,4 @@
-//! What is checked of questions about access, before anybody is asked.
+//! Validation of access reviews.
 
 use super::texts;
 use object::field::{FieldError, Path, Shown};
@@ -8,7 +8,7 @@ use object::{Map, Value, go, names};
 /// The selectors of a question, and whether they are those of labels.
 const SELECTORS: [(&str, bool); 2] = [("fieldSelector", false), ("labelSelector", true)];
 
-/// What is wrong with a question about access.
+/// Returns the validation errors of an access review.
 pub(super) fn invalid(kind: &str, object: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let root = Path::ROOT;
@@ -66,7 +66,7 @@ pub(super) fn invalid(kind: &str, object: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// Metadata in Go's syntax, as far as questions carry any.
+/// Formats the metadata of a review in Go's syntax.
 fn object_meta(object: &Value) -> String {
     let text = |key: &str| go::quote(object.meta_str(key));
     let members = |key: &str| match object.at(&["metadata", key]).and_then(Value::as_object) {
@@ -97,7 +97,7 @@ format!("{{v1.ManagedFieldsEntry{{Manager:{manager}, Operation:\"Update\", APIVe
     )
 }
 
-/// What stands at a selector of a question.
+/// Returns a field or label selector of a review.
 fn selector<'o>(object: &'o Value, name: &str) -> Option<&'o Value> {
     object.at(&["spec", "resourceAttributes", name]).filter(|s| !s.is_null())
 }
@@ -106,7 +106,7 @@ fn requirements(selector: &Value) -> &[Value] {
     selector.get("requirements").and_then(Value::as_array).unwrap_or_default()
 }
 
-/// What is wrong with one of the selectors. Operators that nobody knows are for newer servers, and no error.
+/// Validates a selector. Unknown operators are allowed for compatibility with newer servers.
 fn selector_errors(object: &Value, name: &str, is_label: bool, out: &mut Vec<FieldError>) {
     let Some(selector) = selector(object, name) else { return };
     let spec = Path::ROOT.child("spec");
@@ -155,7 +155,7 @@ fn selector_errors(object: &Value, name: &str, is_label: bool, out: &mut Vec<Fie
     }
 }
 
-/// What the answer says of selectors that cannot be read, or only in part; empty where all can.
+/// Returns the evaluation error for selectors that were ignored in whole or in part, or an empty string.
 pub(super) fn ignored_selectors(object: &Value) -> String {
     let mut out: Vec<String> = Vec::new();
     for (name, is_label) in SELECTORS {

@@ -1,8 +1,7 @@
-//! The objects that say which addresses services have: the ServiceCIDR `kubernetes`, which is the first of the ranges
-//! that they are from, and an IPAddress for each that is given away.
+//! The default ServiceCIDR, and an IPAddress for each allocated cluster IP.
 //!
-//! What is free is known from the services themselves; these objects show it, and keep others from what they name. What
-//! does not fit together is mended from time to time.
+//! Allocation reads the Services themselves. These objects publish the result and reserve the addresses. A periodic
+//! repair corrects any mismatch.
 
 use super::Services;
 use super::allocation::{ADDRESSES, SERVICES, ranges};
@@ -17,14 +16,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use store::{Expect, ListOptions, Range, ReadError, Write};
 
-/// Who makes the objects, as upstream's allocator calls itself.
+/// The name of upstream's allocator.
 const MANAGED_BY: &str = "ipallocator.k8s.io";
 const MANAGED_BY_LABEL: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY_LABEL: &str = "ipaddress.kubernetes.io/ip-family";
 /// How often it is looked whether all is in order, as upstream.
 const INTERVAL: Duration = Duration::from_secs(180);
 
-/// Makes the range that is missing, brings addresses in order, and goes on doing so.
+/// Creates the default ServiceCIDR, repairs the IPAddresses, and starts the periodic repair.
 pub(super) async fn ensure(services: &Arc<Services>) -> Result<(), Failure> {
     ensure_range(services).await?;
     reconcile_range(services).await?;
@@ -62,7 +61,7 @@ async fn reconcile_range(services: &Services) -> Outcome<()> {
     services.registry.rewrite(&format!("{}{}", ranges::SERVICE_CIDRS, ranges::DEFAULT), upgrade).await.map(drop)
 }
 
-/// Makes the ServiceCIDR that every cluster has, unless it is there.
+/// Creates the default ServiceCIDR unless it exists.
 pub(super) async fn ensure_range(services: &Services) -> Outcome<()> {
     let key = format!("{}{}", ranges::SERVICE_CIDRS, ranges::DEFAULT);
     if services.registry.store.get(&key, None).await.map_err(registry::read_failure)?.is_some() {
@@ -89,8 +88,8 @@ pub(super) async fn ensure_range(services: &Services) -> Outcome<()> {
     services.registry.write_bootstrap(vec![Write::put(key, Expect::Absent, stored.raw().clone())]).await
 }
 
-/// Called after each write of a service. What the store's replica has is enough: it has that write, and what it lacks of
-/// others' is mended in time.
+/// Updates the IPAddresses after a write of a Service. The local replica suffices: it has that write, and the periodic
+/// repair covers those of other servers.
 pub(super) async fn follow(services: &Services, key: &str) {
     let Some((namespace, name)) = key.strip_prefix(SERVICES).and_then(|place| place.split_once('/')) else { return };
     let Some((before, given)) = before_and_now(services, key, name) else { return };
@@ -110,14 +109,14 @@ pub(super) async fn follow(services: &Services, key: &str) {
 fn before_and_now(services: &Services, key: &str, name: &str) -> Option<(Vec<String>, Vec<String>)> {
     let now = || Some(read_cached(services, key).ok()?.iter().flat_map(addresses).collect::<Vec<String>>());
     if !services.registry.shared {
-        // What is noted is never older than what was noted before.
+        // Read under the lock, so that an older state never replaces a newer one.
         let mut known = services.addresses.lock();
         let given = now()?;
         let before = if given.is_empty() { known.remove(key) } else { known.insert(key.into(), given.clone()) };
         return Some((before.unwrap_or_default(), given));
     }
-    // Others write services too: only the IPAddresses say which this one had. The service is read after them, so that no
-    // address that it got meanwhile is taken for one that it had.
+    // Other servers write Services too, so only the IPAddresses show the previous addresses. The Service is read after
+    // them, so that a new address is never mistaken for a released one.
     let page = services.registry.store.replica().list(&Range::prefix(ADDRESSES), &ListOptions::default()).ok()?;
     let name = format!("\"{name}\"");
     let mentions = page.entries.iter().filter(|e| memchr::memmem::find(&e.value, name.as_bytes()).is_some());
@@ -141,10 +140,9 @@ async fn all(services: &Services, prefix: &str) -> Outcome<Vec<Value>> {
     Ok(page.entries.into_iter().filter_map(|entry| Some(Stored::read(entry.value)?.value(0))).collect())
 }
 
-/// Brings IPAddresses in order with the services: makes those that are missing or wrong, and takes away those that no
-/// service has.
+/// Creates the IPAddresses that are missing or wrong, and deletes those that no Service has.
 async fn repair(services: &Services) -> Outcome<()> {
-    // In this order: what is read of services is never older.
+    // The Services are read last, so they are never older than the IPAddresses.
     let held = all(services, ADDRESSES).await?;
     let stored_services = all(services, SERVICES).await?;
     if !services.registry.shared {
@@ -161,7 +159,7 @@ async fn repair(services: &Services) -> Outcome<()> {
     Ok(())
 }
 
-/// Notes the addresses of services of which nothing is known: what is known was noted at a write, and is newer.
+/// Records the addresses of unknown Services. Known entries were recorded at a write and are newer.
 fn index_addresses(known: &mut HashMap<store::Key, Vec<String>>, stored_services: &[Value]) {
     for service in stored_services {
         let given: Vec<String> = addresses(service).collect();
@@ -175,12 +173,12 @@ fn index_addresses(known: &mut HashMap<store::Key, Vec<String>>, stored_services
 /// Namespace and name of a service.
 type Owner = (String, String);
 
-/// What brings IPAddresses in order.
+/// The changes that repair the IPAddresses.
 #[derive(Debug, Default)]
 struct Repair<'a> {
     /// To be removed.
     wrong: Vec<&'a Value>,
-    /// To be made then, each for a service.
+    /// The addresses to create afterwards, each with its Service.
     missing: BTreeMap<String, Owner>,
 }
 
@@ -227,7 +225,7 @@ fn parent(address: &Value) -> Owner {
     (text("namespace"), text("name"))
 }
 
-/// Whether an address says that it is a service's.
+/// Returns whether an IPAddress refers to a Service.
 fn is_of_service(address: &Value) -> bool {
     let text = |key: &str| address.str_at(&["spec", "parentRef", key]).unwrap_or_default();
     text("group").is_empty() && text("resource") == "services"
@@ -292,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_noted_at_a_write_stays() {
+    fn addresses_recorded_at_a_write_take_precedence() {
         let service = |name: &str| {
             let text =
                 format!(r#"{{"metadata":{{"namespace":"a","name":"{name}"}},"spec":{{"clusterIPs":["10.0.0.9"]}}}}"#);

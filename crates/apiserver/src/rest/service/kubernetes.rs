@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use store::{Expect, Write};
 
-/// Makes the service if it is not there, and lets its endpoints be the address by which clients reach the server. A
-/// server that nobody reaches by an address has none. Services have a range of addresses in any case.
+/// Creates the `kubernetes` Service and points its endpoints at the advertised address, unless there is none. The
+/// default ServiceCIDR is created in any case.
 pub(crate) async fn ensure(services: &Arc<Services>, advertised: &str) -> Result<(), Failure> {
     if let Ok(address) = advertised.parse::<SocketAddr>() {
         ensure_service(services, address).await?;
@@ -51,8 +51,8 @@ async fn ensure_service(services: &Services, address: SocketAddr) -> Result<(), 
     put(services, "discovery.k8s.io/v1", "EndpointSlice", "endpointslices", meta, slice, true).await
 }
 
-/// Stores an object called `kubernetes`; one that is there is left alone unless `replace` is true and it has something
-/// else. `own` is what its metadata has beside what every object's has.
+/// Stores an object named `kubernetes`. An existing one is replaced only if `replace` is true and it differs. `own` is
+/// its additional metadata.
 async fn put(
     services: &Services,
     api_version: &str,

@@ -1,4 +1,4 @@
-//! Compression of large answers, as upstream does it: gzip at its fastest level, for reads, from 128 KiB on.
+//! Response compression as upstream does it: gzip at the fastest level, for reads of 128 KiB or more.
 
 use super::WireResponse;
 use crate::api::response::Compressible;
@@ -14,10 +14,10 @@ use std::task::{Context, Poll, ready};
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Answers smaller than this are sent as they are.
+/// Smaller responses are not compressed.
 const THRESHOLD: u64 = 128 * 1024;
 
-/// Whether the client takes gzip for this request.
+/// Returns whether the client accepts gzip for this request.
 pub(super) fn wanted(method: &Method, headers: &HeaderMap) -> bool {
     method == Method::GET
         && headers.get_all(header::ACCEPT_ENCODING).iter().any(|value| {

@@ -1,14 +1,14 @@
-//! Work that goes on though nobody waits for it any more.
+//! Futures that complete even if their caller is dropped.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use tokio::runtime::Handle;
 
-/// What was begun is finished, though the client goes away: a write is more than its commit. The work is done where it
-/// is waited for, which wakes nobody; dropped before its end, it becomes a task of its own.
+/// A future that completes even if the client disconnects, because hooks follow the commit of a write. It runs inline,
+/// which wakes no other task, and moves to its own task if it is dropped early.
 ///
-/// Gives nothing where the work panicked.
+/// The output is `None` if the future panicked.
 pub(super) struct Finishing<T: Send + 'static>(Option<Pin<Box<dyn Future<Output = T> + Send>>>);
 
 impl<T: Send + 'static> Finishing<T> {
@@ -25,7 +25,7 @@ impl<T: Send + 'static> Future for Finishing<T> {
         let done = match catch_unwind(AssertUnwindSafe(|| work.as_mut().poll(context))) {
             Ok(Poll::Pending) => return Poll::Pending,
             Ok(Poll::Ready(done)) => Some(done),
-            // The panic itself was told by the hook.
+            // The panic hook has already logged it.
             Err(_) => {
                 tracing::error!("a request handler failed");
                 None
@@ -51,12 +51,12 @@ mod tests {
     use tokio::sync::oneshot;
 
     #[tokio::test]
-    async fn what_is_done_is_given() {
+    async fn the_output_is_returned() {
         assert_eq!(Finishing::new(async { 5 }).await, Some(5));
     }
 
     #[tokio::test]
-    async fn a_panic_gives_nothing() {
+    async fn a_panic_returns_none() {
         let broken = Finishing::new(async {
             if Handle::try_current().is_ok() {
                 panic!("as is tested")
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn dropped_work_goes_on() {
+    async fn a_dropped_future_completes() {
         let (go, wait) = oneshot::channel::<()>();
         let (done, seen) = oneshot::channel();
         let mut work = Finishing::new(async move {

@@ -1,5 +1,5 @@
-//! The listener: sockets, TLS, connections and their limits. It hands whole requests to a [`Handler`] and knows nothing
-//! of what they mean.
+//! The listener: sockets, TLS, connections and their limits. It passes complete requests to a [`Handler`] without
+//! interpreting them.
 
 mod compress;
 mod finishing;
@@ -39,36 +39,35 @@ use websocket::UpgradeRequest;
 pub const MAX_BODY: usize = 3 * 1024 * 1024;
 /// The largest body that is read from an unauthenticated client to keep its connection open, in bytes.
 const MAX_DISCARDED: usize = 256 * 1024;
-/// Writes with longer bodies, in bytes, may take the processor for so long that they get a thread of their own: others
-/// must not wait for them.
+/// A write with a longer body, in bytes, gets its own thread, so that it does not delay other requests.
 const LONG: usize = 128 * 1024;
 /// How long a client may take for the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a client may take for the head of its first or next request; longer than clients keep idle connections.
+/// The timeout for the head of a request. It is longer than clients keep idle connections.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a client may take to send a body.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a client that was turned away may still send.
+/// How long the input of a rejected client is drained.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// What answers requests.
+/// Handles the requests of a [`Listener`].
 pub trait Handler: Send + Sync + 'static {
-    /// The body of an answer: whole, or a stream for a watch.
+    /// The response body, which is a stream for a watch.
     type Body: Body<Data = Bytes, Error: Into<Box<dyn std::error::Error + Send + Sync>> + Send> + Send + 'static;
 
-    /// Answers a request whose body has arrived in full.
+    /// Handles a request whose body has been read.
     fn handle(
         self: &Arc<Self>,
         request: Request<Bytes>,
         user: UserInfo,
     ) -> impl Future<Output = Response<Self::Body>> + Send;
 
-    /// Told of a request that comes with a client certificate, and when that ends (seconds since 1970).
+    /// Called for a request with a client certificate. `end` is its expiry in seconds since 1970.
     fn certified(&self, end: i64) {
         let _ = end;
     }
 
-    /// Told of a request whose credentials were refused.
+    /// Called for a request whose credentials were rejected.
     fn refused(&self, parts: &http::request::Parts) -> impl Future<Output = ()> + Send {
         let _ = parts;
         std::future::ready(())
@@ -102,7 +101,7 @@ impl Listener {
         Ok(Self::over(TcpListener::bind(address).await?, tls, authenticator))
     }
 
-    /// Takes a socket that is bound already.
+    /// Uses a socket that is already bound.
     pub fn over(socket: TcpListener, tls: Option<Arc<Tls>>, authenticator: Authenticator) -> Self {
         Listener { socket, tls, authenticator: Arc::new(authenticator) }
     }
@@ -112,8 +111,8 @@ impl Listener {
         self.socket.local_addr()
     }
 
-    /// Serves until `stop` becomes true; then no connection is accepted any more, clients are told to take another one,
-    /// the requests there may be finished within `drain`, and all are closed. Gives whether all were finished.
+    /// Serves until `stop` becomes true. It then stops accepting connections, tells clients to reconnect, waits up to
+    /// `drain` for running requests, and closes all connections. Returns whether all requests completed.
     pub async fn serve<H: Handler>(self, handler: Arc<H>, mut stop: watch::Receiver<bool>, drain: Duration) -> bool {
         let graceful = GracefulShutdown::new();
         let mut builder = auto::Builder::new(TokioExecutor::new());
@@ -147,7 +146,7 @@ impl Listener {
                 let _ = stream.set_nodelay(true);
                 let accepted = tokio::select! {
                     accepted = accept(stream, acceptor) => accepted,
-                    // Who has not even shaken hands is not waited for.
+                    // A shutdown does not wait for an incomplete handshake.
                     () = stopped(&mut stop) => None,
                 };
                 drop(stop);
@@ -183,9 +182,9 @@ impl Listener {
     }
 }
 
-/// Ready when the server is to end.
+/// Completes when the server is to stop.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // An error means that nobody can say it any more, which is as good.
+    // A dropped sender also means stop.
     let _ = stop.wait_for(|stop| *stop).await;
 }
 
@@ -194,7 +193,7 @@ enum Stream {
     Tls(Box<tokio_rustls::server::TlsStream<Socket>>),
 }
 
-/// Does the TLS handshake; gives the user of the client's certificate with the stream.
+/// Performs the TLS handshake. Returns the stream and the user of the client certificate.
 async fn accept(stream: TcpStream, acceptor: Option<TlsAcceptor>) -> Option<(Stream, Option<Arc<Certified>>)> {
     let Some(acceptor) = acceptor else { return Some((Stream::Plain(Socket(stream)), None)) };
     let handshake = async {
@@ -215,7 +214,7 @@ async fn accept(stream: TcpStream, acceptor: Option<TlsAcceptor>) -> Option<(Str
     }
 }
 
-/// Tells a client that speaks HTTP without TLS what is wrong, in upstream's words, and gives back the stream of any other.
+/// Sends upstream's error to a client that speaks HTTP without TLS. Returns the stream of any other client.
 async fn reject_plaintext(mut stream: TcpStream) -> std::io::Result<TcpStream> {
     let mut start = [0; 5];
     let count = stream.peek(&mut start).await?;
@@ -229,7 +228,7 @@ async fn reject_plaintext(mut stream: TcpStream) -> std::io::Result<TcpStream> {
     Err(std::io::Error::other("the client did not start a TLS handshake"))
 }
 
-/// Reads what is still on its way for a moment: a socket closed with bytes unread takes the last answer with it.
+/// Drains the socket briefly, because closing it with unread bytes can discard the last response.
 async fn linger(stream: &mut TcpStream) {
     // On the heap, for else every connection had room for it.
     let mut rest = vec![0; 4096];
@@ -271,7 +270,7 @@ async fn respond<H: Handler>(
         Ok(body) => body,
         Err(status) => {
             let mut response = reject(status);
-            // What is left of the body is still in the connection: it must not be used for another request.
+            // The rest of the body is unread, so the connection cannot be reused.
             if parts.version < http::Version::HTTP_2 {
                 response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
@@ -292,7 +291,7 @@ async fn respond<H: Handler>(
     Ok(if compressible { compress::response(response, remote).await } else { compress::plain(response) })
 }
 
-/// Has a request handled. A panic costs its own request only: nothing is given then.
+/// Runs the handler. A panic affects only its own request, and returns `None`.
 async fn handle<H: Handler>(handler: Arc<H>, request: Request<Bytes>, user: UserInfo) -> Option<Response<H::Body>> {
     if request.method().is_safe() {
         return AssertUnwindSafe(handler.handle(request, user)).catch_unwind().await.ok();
@@ -318,7 +317,7 @@ async fn whole(mut body: Incoming, limit: usize) -> Result<Bytes, Status> {
         match tokio::time::timeout_at(end, body.frame()).await {
             Ok(None) => return Ok(collected.freeze()),
             Ok(Some(Ok(frame))) => {
-                // Trailers say nothing that anybody here asks for.
+                // Trailers are ignored.
                 let Ok(data) = frame.into_data() else { continue };
                 fits = collected.len() + data.len() <= limit;
                 if fits {
@@ -331,12 +330,12 @@ async fn whole(mut body: Incoming, limit: usize) -> Result<Bytes, Status> {
             Err(_) => return Err(Status::timeout("timed out reading the request body")),
         }
     }
-    // Clients that are still sending do not read; were the connection closed on them, they would lose the answer.
+    // A client that is still sending does not read, and would lose the response if the connection closed now.
     tokio::spawn(tokio::time::timeout(LINGER, async move { while let Some(Ok(_)) = body.frame().await {} }));
     Err(Status::too_large(format!("limit is {limit}")))
 }
 
-/// 400 in the words of Go's library.
+/// Returns Go's 400 response to a request without a host.
 fn no_host<B>() -> WireResponse<B> {
     let text = Bytes::from_static(b"400 Bad Request: missing required Host header");
     let mut response = Response::new(Either::Right(Full::from(text)));

@@ -6,8 +6,8 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// A TCP stream that sends what is in one piece by `send`, which costs the kernel less than `writev`. TLS hands over
-/// everything as a list of records, which for most answers and events is a single one.
+/// A TCP stream that writes a single buffer with `send`, which is cheaper than `writev`. TLS always passes a list of
+/// records, and most responses and events have only one.
 pub(super) struct Socket(pub TcpStream);
 
 impl Socket {

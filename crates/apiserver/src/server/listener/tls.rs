@@ -16,7 +16,7 @@ pub struct TlsFiles {
     pub certificate: PathBuf,
     /// The key of the certificate.
     pub key: PathBuf,
-    /// The authorities that sign clients' certificates; without them no client certificate is asked for.
+    /// The CAs for client certificates. Without any, no client certificate is requested.
     pub client_authorities: Vec<PathBuf>,
 }
 
@@ -34,7 +34,7 @@ impl Tls {
         self.0.store(Arc::new(config));
     }
 
-    /// What accepts a connection now.
+    /// Returns an acceptor with the current certificates.
     pub(super) fn acceptor(&self) -> TlsAcceptor {
         TlsAcceptor::from(self.0.load_full())
     }
@@ -48,7 +48,7 @@ pub enum TlsError {
     File {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The cause.
         source: rustls::pki_types::pem::Error,
     },
     /// A file has no certificate in it.
@@ -59,7 +59,7 @@ pub enum TlsError {
     Unusable {
         /// The file that they do not fit.
         path: PathBuf,
-        /// What does not fit.
+        /// The reason.
         why: String,
     },
 }

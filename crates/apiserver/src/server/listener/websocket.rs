@@ -1,5 +1,5 @@
-//! Watches over WebSockets (RFC 6455), for clients that cannot read an answer while it comes, such as browsers: each
-//! event is a message.
+//! Watches over WebSockets (RFC 6455), for clients such as browsers that cannot read a streamed response. Each event is
+//! one message.
 
 use crate::api::response::Messages;
 use base64::Engine as _;
@@ -19,15 +19,15 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{self, Message};
 
-/// What the protocol has both sides append to the client's key.
+/// The GUID that the protocol appends to the client's key.
 const SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// What the subprotocol begins with by which a browser, which can set no other header, tells its token.
+/// The prefix of the subprotocol in which a browser, which cannot set other headers, sends its token.
 const TOKEN: &str = "base64url.bearer.authorization.k8s.io.";
-/// The largest message that a client may send, in bytes: nobody listens to what it says.
+/// The maximum size of a client's message in bytes. The content is ignored.
 const LARGEST: usize = 64 * 1024;
 
 impl Messages {
-    /// Takes the first message out of what came, if it is there in full.
+    /// Removes the first message from the buffer, if it is complete.
     fn next(self, buffer: &mut BytesMut) -> Option<Bytes> {
         match self {
             Messages::Lines => {
@@ -46,7 +46,7 @@ impl Messages {
     }
 }
 
-/// A client's wish to go on with messages.
+/// A client's request to upgrade to a WebSocket.
 #[derive(Debug)]
 pub(super) struct UpgradeRequest {
     connection: OnUpgrade,
@@ -55,7 +55,7 @@ pub(super) struct UpgradeRequest {
 }
 
 impl UpgradeRequest {
-    /// What a request asks for, if it does.
+    /// Parses the upgrade headers of a request, if it has them.
     pub fn of(parts: &Parts) -> Option<Self> {
         let headers = &parts.headers;
         if !headers.get(header::UPGRADE)?.as_bytes().eq_ignore_ascii_case(b"websocket") || !upgrades(headers) {
@@ -70,7 +70,7 @@ impl UpgradeRequest {
         Some(UpgradeRequest { connection, accept, protocol: protocol.cloned() })
     }
 
-    /// Sends what an answer says as messages, and gives the head that has to go before them.
+    /// Sends the response body as messages, and returns the handshake response.
     pub fn grant<B>(self, response: Response<B>, messages: Messages) -> Response<Bytes>
     where
         B: Body<Data = Bytes, Error: Send> + Send + 'static,
@@ -99,8 +99,8 @@ impl UpgradeRequest {
     }
 }
 
-/// Moves a token that is among the subprotocols to where tokens are, so that it is neither kept nor sent back. One that
-/// cannot be read, or that no other subprotocol is beside (upstream wants one that it can choose), is good for nobody.
+/// Moves a token from the subprotocols to the `Authorization` header, so that it is not retained or echoed. The token
+/// is invalid if it cannot be decoded or, as upstream, if no other subprotocol is offered.
 pub(super) fn reveal_token(headers: &mut HeaderMap) {
     if !headers.contains_key(header::UPGRADE) || headers.contains_key(header::AUTHORIZATION) {
         return;
@@ -184,12 +184,12 @@ mod tests {
     const PING: u8 = 9;
 
     #[test]
-    fn the_key_is_answered_as_the_standard_has_it() {
+    fn the_accept_key_follows_the_standard() {
         assert_eq!(accept("dGhlIHNhbXBsZSBub25jZQ=="), "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
     }
 
     #[test]
-    fn a_token_among_the_subprotocols_is_moved_to_its_place() {
+    fn a_subprotocol_token_becomes_the_authorization_header() {
         let encoded = |token: &str| format!("{TOKEN}{}", URL_SAFE_NO_PAD.encode(token));
         let wrong = format!("Bearer {TOKEN}");
         for (protocols, authorization, rest) in [
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_taken_out_whole() {
+    fn only_complete_messages_are_extracted() {
         let mut buffer = BytesMut::from("a\nbb\nc");
         let lines: Vec<_> = std::iter::from_fn(|| Messages::Lines.next(&mut buffer)).collect();
         assert_eq!((lines, &buffer[..]), (vec![Bytes::from("a\n"), Bytes::from("bb\n")], &b"c"[..]));
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn clients_are_answered_and_may_end_it() {
+    async fn clients_get_replies_and_may_close() {
         let (mut client, server) = tokio::io::duplex(1024);
         let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>());
         let conversation = tokio::spawn(converse(server, body, Messages::Lines));

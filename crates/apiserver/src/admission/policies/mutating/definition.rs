@@ -1,4 +1,4 @@
-//! A mutating policy: which requests it is about, and what it makes of their objects.
+//! A MutatingAdmissionPolicy.
 
 use crate::admission::cel::{Expression, JSON_PATCH, Names, OBJECT, VariableTypes, Variables, environment};
 use crate::admission::policies::definition::{NAMESPACE, compile_first, expression, text};
@@ -15,7 +15,7 @@ pub(super) struct Definition {
     pub policy: Policy,
     /// Whether it sees an object again that was changed after it saw it.
     pub reinvoked: bool,
-    /// What there is to compile.
+    /// The spec, for compilation on first use.
     spec: Value,
     expressions: OnceLock<Expressions>,
 }
@@ -23,22 +23,22 @@ pub(super) struct Definition {
 /// The compiled expressions of a policy.
 #[derive(Debug)]
 pub(super) struct Expressions {
-    /// What has to be true for the policy to apply.
+    /// The match conditions.
     pub conditions: Vec<Expression>,
-    /// What others use.
+    /// The variables that other expressions use.
     pub variables: Variables,
-    /// What it makes, one after the other.
+    /// The mutations, in order.
     pub mutations: Vec<Mutation>,
-    /// Whether any may ask for the namespace of the request.
+    /// Whether any expression may use `namespaceObject`.
     pub namespace: bool,
 }
 
-/// An expression that makes a patch.
+/// An expression that returns a patch.
 #[derive(Debug)]
 pub(super) enum Mutation {
-    /// It makes an `Object` that is applied.
+    /// Returns an `Object` to apply.
     Apply(Expression),
-    /// It makes a list of `JSONPatch` operations.
+    /// Returns a list of `JSONPatch` operations.
     JsonPatch(Expression),
 }
 
@@ -65,7 +65,7 @@ impl Sort for Definition {
 }
 
 impl Definition {
-    /// Its expressions, compiled when first asked for.
+    /// Returns the expressions, which are compiled on first use.
     pub fn expressions(&self) -> &Expressions {
         self.expressions.get_or_init(|| Expressions::compile(&self.spec, self.policy.param_kind.is_some()))
     }

@@ -26,11 +26,11 @@ struct Invocation<'c> {
     param: Value,
 }
 
-/// What went wrong with policies: what each says, and whether it is the policy's set-up or its evaluation.
+/// The errors of policies, separated into configuration and evaluation errors.
 #[derive(Default)]
 struct Errors(Vec<(String, bool)>);
 
-/// Lets policies change the object; tells whether one did.
+/// Runs the matching policies and returns whether one changed the object.
 pub(super) async fn dispatch(
     context: &Context,
     configured: &Configured<Definition>,
@@ -113,7 +113,7 @@ async fn one(
     let seen = Seen::new(matching, place, &requester, &check);
     let old = current.old.as_ref();
     let (_, scope) = seen.scopes((current.object.as_ref(), old), &namespace, param);
-    match judged(expressions, scope) {
+    match check_conditions(expressions, scope) {
         ConditionsResult::Match => {}
         ConditionsResult::Other => return Ok(()),
         ConditionsResult::Errors(why) => {
@@ -146,12 +146,12 @@ async fn one(
 }
 
 /// Whether the conditions of a policy hold.
-fn judged(expressions: &Expressions, scope: Scope<'_>) -> ConditionsResult {
+fn check_conditions(expressions: &Expressions, scope: Scope<'_>) -> ConditionsResult {
     let run = Run::new(scope, &expressions.variables);
     evaluate_conditions(&expressions.conditions, &run)
 }
 
-/// What a mutation makes of an object; nothing if it leaves it alone.
+/// Returns the mutated object, or `None` if the mutation leaves it unchanged.
 fn mutated(
     matching: &Matching<'_>,
     place: &Place,
@@ -215,7 +215,7 @@ impl Errors {
         self.0.push((format!("{whose} denied request: {why}"), setup));
     }
 
-    /// The answer to the request, if there is anything wrong: in upstream's order, set-up first.
+    /// Returns the rejection if there are errors. As upstream, configuration errors come first.
     fn rejection(mut self, attributes: Attributes<'_>, object: Option<&Value>) -> Option<Status> {
         self.0.sort_by_key(|(_, setup)| !setup);
         let (first, setup) = self.0.first()?;

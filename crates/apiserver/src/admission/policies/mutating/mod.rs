@@ -1,4 +1,4 @@
-//! MutatingAdmissionPolicies: CEL expressions that make patches of requests' objects.
+//! MutatingAdmissionPolicies: CEL expressions that patch the object of a request.
 
 mod definition;
 mod dispatch;
@@ -12,7 +12,7 @@ use crate::admission::{Admit, Attributes, Context, Phase, Rounds, Step};
 use crate::registry::catalogue::Resource;
 use object::Value;
 
-/// Lets the mutating policies that are bound change objects.
+/// Applies the bound MutatingAdmissionPolicies.
 #[derive(Debug, Default)]
 pub struct MutatingPolicies(PolicyCache<Definition>);
 
@@ -26,7 +26,7 @@ impl Admit for MutatingPolicies {
         _warnings: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
         Box::pin(async move {
-            // Where an object is deleted there is nothing to change.
+            // A delete has no object to mutate.
             if object.is_none() || !self.0.concern(attributes.resource) {
                 return Ok(false);
             }

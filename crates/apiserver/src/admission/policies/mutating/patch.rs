@@ -1,4 +1,4 @@
-//! Patches that expressions make, laid over objects.
+//! Applying the patches that expressions return.
 
 use super::value::{Numbers, mismatches, to_json};
 use cel::value::{Map as CelMap, Value as Cel};
@@ -8,12 +8,12 @@ use fields::typed::{Duplicates, merge, validate};
 use object::{Map, Status, Value};
 use patch::json_patch::JsonPatch;
 
-/// Why a patch cannot be made.
+/// Why a patch cannot be applied.
 #[derive(Debug)]
 pub(super) enum Failed {
     /// A matter of the policy's failure policy; upstream's text.
     Policy(String),
-    /// The request fails whatever the policy says.
+    /// The request fails regardless of the failure policy.
     Request(Box<Status>),
 }
 
@@ -29,7 +29,7 @@ impl From<Status> for Failed {
     }
 }
 
-/// Lays an `Object` over an object as server-side apply would, but for what it owns.
+/// Merges an `Object` into an object like server-side apply, without tracking ownership.
 pub(super) fn apply(schema: &TypeSchema, made: &Cel<'_>, object: &Value) -> Result<Value, String> {
     let mismatches = mismatches(made)?;
     if !mismatches.is_empty() {
@@ -58,7 +58,7 @@ pub(super) fn apply(schema: &TypeSchema, made: &Cel<'_>, object: &Value) -> Resu
     Ok(merge(schema, object, &config))
 }
 
-/// The paths of what would be replaced as a whole, so that nobody loses by accident what he did not name.
+/// Finds the atomic values that a patch would replace, which could drop fields that it does not name.
 fn find_atomics(schema: &TypeSchema, ty: TypeId, value: &Value, path: &mut Vec<PathElement>, out: &mut Vec<String>) {
     let atom = schema.atom(ty);
     let shown = |path: &[PathElement]| path.iter().map(PathElement::to_string).collect::<String>();
@@ -89,7 +89,7 @@ fn find_atomics(schema: &TypeSchema, ty: TypeId, value: &Value, path: &mut Vec<P
     }
 }
 
-/// Patches an object with a list of `JSONPatch` operations; nothing if one of them tests for something else.
+/// Applies a list of `JSONPatch` operations. Returns `None` if a `test` operation fails.
 pub(super) fn json_patch(made: &Cel<'_>, object: &Value) -> Result<Option<Value>, Failed> {
     budget::scope(|| apply_operations(made, object))
 }

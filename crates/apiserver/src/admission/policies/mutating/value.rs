@@ -1,4 +1,4 @@
-//! What expressions make, as JSON.
+//! Conversion of expression results to JSON.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,7 +8,7 @@ use object::{Map, Value, go};
 /// How deep values may nest, and of how many parts they may consist: an expression may hold one list many times.
 const MAX_DEPTH: usize = 500;
 const MAX_PARTS: usize = 500_000;
-/// How many bytes the texts of a value may have together: more than a request may.
+/// The maximum total size of the strings in a value, in bytes. It exceeds the request size limit.
 const MAX_BYTES: usize = 4 << 20;
 
 /// How numbers become JSON.
@@ -23,7 +23,7 @@ pub(super) enum Numbers {
 /// Beyond this doubles do not hold every integer.
 const SAFE: u64 = (1 << 53) - 1;
 
-/// What was walked over.
+/// The work done so far.
 #[derive(Default)]
 struct Effort {
     depth: usize,
@@ -50,7 +50,7 @@ impl Effort {
     }
 }
 
-/// A value as JSON. The error says what has no form there.
+/// Converts a value to JSON. The error names a value that has no JSON form.
 pub(super) fn to_json(value: &Cel<'_>, numbers: Numbers) -> Result<Value, String> {
     json(value, numbers, &mut Effort::default())
 }
@@ -109,7 +109,7 @@ fn members(map: &CelMap<'_>, numbers: Numbers, effort: &mut Effort) -> Result<Va
     Ok(Value::Object(members))
 }
 
-/// Objects that are not of the type that the fields around them ask for: `Object.spec` below `spec`.
+/// Finds objects whose type does not match their field, which is `Object.spec` for `spec`.
 pub(super) fn mismatches(value: &Cel<'_>) -> Result<Vec<String>, String> {
     let mut out = Vec::new();
     let root = match value {
@@ -123,7 +123,7 @@ pub(super) fn mismatches(value: &Cel<'_>) -> Result<Vec<String>, String> {
 fn mismatch(value: &Cel<'_>, wanted: &mut String, out: &mut Vec<String>, effort: &mut Effort) -> Result<(), String> {
     effort.part()?;
     effort.within(|effort| match value {
-        // What the request holds has no types.
+        // Values from the request are untyped.
         Cel::List(list @ (cel::value::List::Owned(_) | cel::value::List::Joined(_))) => {
             list.iter().try_for_each(|item| mismatch(&item.map_err(|why| why.to_string())?, wanted, out, effort))
         }

@@ -1,9 +1,9 @@
-//! Addresses and node ports of services: those that are asked for are checked, the others chosen.
+//! Allocation of cluster IPs and node ports. Requested values are checked, and the others are chosen.
 //!
-//! Addresses are from the [`ranges`] that ServiceCIDRs say. What is in use is read from the services themselves
-//! ([`taken`]), so that nothing is ever lost or left over; an IPAddress of somebody else keeps an address from them too.
-//! While one is written that gets something, no other is on this server; where another server was faster, the store
-//! refuses the write ([`store::Claim`]), and it is chosen again.
+//! Addresses come from the [`ranges`] of the ServiceCIDRs. The values in use are read from the Services themselves
+//! ([`taken`]), so none can leak. An IPAddress that a user created also reserves its address. A lock serializes the
+//! allocations of this server. If another server allocates first, the store rejects the write ([`store::Claim`]) and
+//! the allocation is repeated.
 
 pub(crate) mod ranges;
 mod taken;
@@ -29,15 +29,15 @@ use taken::Used;
 use tokio::sync::OwnedMutexGuard;
 use wanted::Wanted;
 
-/// Where services are kept.
+/// The key prefix of Services.
 pub(crate) const SERVICES: &str = "/registry/services/";
-/// Where IPAddresses are kept.
+/// The key prefix of IPAddresses.
 pub(crate) const ADDRESSES: &str = "/registry/ipaddresses/";
 
 /// The first of the ports that a dry run reports. Upstream does not search for a free one.
 const DRY_PORT: u32 = 32768;
 
-/// What an object got; keep it until the object is stored.
+/// An allocation in progress, which holds the lock once it has read the values in use.
 #[derive(Debug, Default)]
 pub(crate) struct Allocation(Option<Lock>);
 
@@ -47,17 +47,17 @@ struct Lock {
     claim: Option<Claim>,
 }
 
-/// What is decided about, for the store.
+/// The name of the claim in the store.
 const CLAIM: &str = "services";
 
-/// What is about to be written, and by whom.
+/// The write for which values are allocated.
 pub(crate) struct AllocationRequest<'a> {
     pub services: &'a Services,
     /// The resource.
     pub resource: &'a Resource,
-    /// What is stored, if something is.
+    /// The stored object, if any.
     pub old: Option<&'a Value>,
-    /// Whether nothing is stored in the end, so that nothing is looked for.
+    /// Whether the request is a dry run, which searches for no free value.
     pub dry_run: bool,
 }
 
@@ -68,14 +68,14 @@ impl Allocation {
         if wanted.is_nothing() { Ok(()) } else { self.allocate(request, service, &wanted).await }
     }
 
-    /// Takes the turn, if it is not taken, and reads what services have.
+    /// Takes the lock unless it is held, and reads the values in use.
     async fn take(&mut self, request: &AllocationRequest<'_>) -> Outcome<&mut Lock> {
         let store = &*request.services.registry.store;
         let mut lock = match self.0.take() {
             Some(lock) => lock,
             None => {
                 let taken = request.services.taken.clone().lock_owned().await;
-                // A dry run decides nothing.
+                // A dry run needs no claim.
                 let claim =
                     if request.dry_run { None } else { store.claim(CLAIM).await.map_err(registry::read_failure)? };
                 Lock { taken, claim }
@@ -93,7 +93,7 @@ impl Allocation {
         let mut used = lock.taken.without(request.old.is_some().then_some(&*own));
         let mut ranges = Vec::new();
         if !wanted.addresses.is_empty() {
-            // Both are as new as the services that were read for the turn: the store need not be asked again.
+            // The replica is as new as the Services that were just listed, so the store is not read again.
             ranges = ranges::ready(store.replica())?;
             used.more = reserved_addresses(store.replica())?;
             used.more.insert(ranges::to_number(request.services.cidrs.api_server_ip()));
@@ -103,7 +103,7 @@ impl Allocation {
         Chooser { ports, ranges: &ranges, used: &used, dry_run: request.dry_run, updates }.complete(service, wanted)
     }
 
-    /// 409 for the IPAddress of a service that is about to be made by the server.
+    /// Returns 409 if a Service has the address, because the server is about to create its IPAddress.
     pub async fn check_unallocated(&mut self, request: &AllocationRequest<'_>, address: &Value) -> Outcome<()> {
         let Some(wanted) = number(address.name()) else { return Ok(()) };
         let lock = self.take(request).await?;
@@ -119,7 +119,7 @@ impl Allocation {
     }
 }
 
-/// The addresses that there are IPAddresses of, whoever made them.
+/// Returns the addresses of all IPAddresses.
 fn reserved_addresses(replica: &Replica) -> Outcome<HashSet<u128>> {
     let page = replica.list(&Range::prefix(ADDRESSES), &ListOptions::default()).map_err(registry::read_failure)?;
     Ok(page.entries.iter().filter_map(|entry| number(entry.key.strip_prefix(ADDRESSES)?)).collect())
@@ -137,13 +137,13 @@ fn number(address: &str) -> Option<u128> {
     service_ips::parse(address).map(ranges::to_number)
 }
 
-/// Decides what a service gets.
+/// Chooses the addresses and ports of a Service.
 struct Chooser<'a> {
     ports: &'a RangeInclusive<u32>,
     ranges: &'a [Span],
     used: &'a Used<'a>,
     dry_run: bool,
-    /// Whether the service is there already: its new ports share none with those that it has, as upstream's.
+    /// Whether the Service exists. As upstream, its new ports then share no node port with the existing ones.
     updates: bool,
 }
 
@@ -187,7 +187,7 @@ impl Chooser<'_> {
         }
     }
 
-    /// Why an address that is asked for cannot be given.
+    /// Returns why a requested address cannot be allocated.
     fn address_error(&self, address: &str) -> Option<String> {
         let number = number(address);
         let is_held = number.is_some_and(|n| self.ranges.iter().any(|range| range.holds(n)));
@@ -196,7 +196,7 @@ impl Chooser<'_> {
                 let taken = !self.dry_run && self.used.address(n);
                 taken.then(|| "provided IP is already allocated".to_owned())
             }
-            // Upstream asks one range alone then.
+            // Upstream then checks a single range.
             (_, Some(range)) if self.dry_run => Some(format!(
                 "the provided IP ({address}) is not in the valid range. The range of valid IPs is {range}"
             )),
@@ -204,7 +204,7 @@ impl Chooser<'_> {
         }
     }
 
-    /// An address for a service that asks for none. In a dry run upstream does not look for a free one.
+    /// Chooses a free address. As upstream, a dry run does not search for one.
     fn free_address(&self) -> Outcome<Option<u128>> {
         if self.dry_run {
             return Ok(self.ranges.first().map(|range| range.network()));
@@ -249,7 +249,7 @@ impl Chooser<'_> {
                     asked.ok()
                 }
             };
-            // What later ports ask for is not given away.
+            // Skip the node ports that later ports request.
             let number = taken.map(Some).map_or_else(|| free_port(&own), Ok)?.ok_or_else(full)?;
             given.insert(number);
             own.note(*index, i64::from(number));
@@ -274,7 +274,7 @@ impl Chooser<'_> {
     }
 }
 
-/// The ports of a service, with the node ports that they have or ask for.
+/// The ports of a Service, with the node ports that they have or request.
 #[derive(Debug, Default)]
 struct Own {
     /// Number and node port of each, which is 0 when it has none.
@@ -297,7 +297,7 @@ impl Own {
         own
     }
 
-    /// Gives the port at a place a node port.
+    /// Records the node port of the port at an index.
     fn note(&mut self, index: usize, held: i64) {
         let Some((port, before)) = self.ports.get_mut(index) else { return };
         *before = held;
@@ -342,7 +342,7 @@ mod tests {
         json::parse(text.as_bytes()).unwrap()
     }
 
-    /// A service with what it gets beside another, from some ranges.
+    /// Allocates for a Service from the given ranges, beside another Service.
     fn from_ranges(ranges: &[&str], service: &str, other: &str, dry_run: bool) -> Result<Value, String> {
         let mut service = value(service);
         let taken = Allocated::default().with("other", &value(other));
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_chosen() {
+    fn missing_values_are_allocated() {
         let service = r#"{"spec":{"type":"NodePort","ports":[{"port":53,"protocol":"TCP"},{"port":53,"protocol":"UDP"},{"port":80}]}}"#;
         let service = allocated(service, "{}").unwrap();
         let address = number(service.str_at(&["spec", "clusterIP"]).unwrap()).unwrap();
@@ -375,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_that_come_later_share_none() {
+    fn added_ports_share_no_node_port() {
         let mut service = value(
             r#"{"spec":{"type":"NodePort","clusterIP":"None","ports":[{"port":53,"nodePort":30002},{"port":53}]}}"#,
         );
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dry_run_is_told_of_something_without_a_search() {
+    fn a_dry_run_gets_values_without_a_search() {
         let service = r#"{"spec":{"type":"NodePort","ports":[{"port":1},{"port":2}]}}"#;
         let service = from_ranges(&["10.0.0.0/24"], service, "{}", true).unwrap();
         assert_eq!(service.str_at(&["spec", "clusterIP"]), Some("10.0.0.0"));
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_for_has_to_be_free_and_in_range() {
+    fn requested_values_must_be_free_and_in_range() {
         let used = r#"{"spec":{"clusterIPs":["10.0.0.9"],"ports":[{"nodePort":30001}]}}"#;
         let asks = |address: &str| {
             format!(r#"{{"spec":{{"type":"ClusterIP","clusterIP":"{address}","clusterIPs":["{address}"]}}}}"#)
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_share_with_the_first_of_their_number_and_no_more_are_given_than_there_are() {
+    fn equal_ports_share_a_node_port_and_ranges_run_out() {
         let service = r#"{"spec":{"type":"NodePort","clusterIP":"None","ports":[{"port":53},{"port":53,"nodePort":30002},
             {"port":53,"nodePort":30001},{"port":80,"nodePort":30001},{"port":80}]}}"#;
         let service = allocated(service, "{}").unwrap();

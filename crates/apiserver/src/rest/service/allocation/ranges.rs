@@ -1,4 +1,4 @@
-//! The ranges that addresses of services are from: what ServiceCIDRs say.
+//! The address ranges of the ServiceCIDRs.
 
 use crate::api::response::Outcome;
 use crate::registry::{self, Stored};
@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::ops::RangeInclusive;
 use store::{ListOptions, Range, Replica};
 
-/// Where ServiceCIDRs are kept.
+/// The key prefix of ServiceCIDRs.
 pub(crate) const SERVICE_CIDRS: &str = "/registry/servicecidrs/";
 /// The ServiceCIDR that every cluster has.
 pub(crate) const DEFAULT: &str = "kubernetes";
@@ -95,7 +95,7 @@ fn is_ready(range: &Value) -> bool {
     range.meta_str("deletionTimestamp").is_empty() && ready.is_none_or(|c| c.str_at(&["status"]) == Some("True"))
 }
 
-/// A number that is free, from `first` on if there is one.
+/// Chooses a free number, from `first` onwards if possible.
 pub(super) fn choose(range: RangeInclusive<u128>, first: u128, used: impl Fn(u128) -> bool) -> Outcome<Option<u128>> {
     let (start, end) = range.into_inner();
     let first = first.max(start);
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_ends_of_a_range_are_nobodys_and_its_beginning_is_kept() {
+    fn range_ends_and_the_static_band_are_reserved() {
         for (cidr, addresses, chosen) in [
             ("10.0.0.0/24", "10.0.0.1..10.0.0.254", "10.0.0.17"),
             ("10.0.0.0/28", "10.0.0.1..10.0.0.14", "10.0.0.1"),

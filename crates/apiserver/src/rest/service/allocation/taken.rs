@@ -1,4 +1,4 @@
-//! What services have, as it was last read.
+//! The addresses and node ports in use, as last read.
 
 use super::{node_port, number, ports};
 use crate::registry::Stored;
@@ -7,19 +7,19 @@ use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use store::{Entry, Key, Revision};
 
-/// The addresses and node ports of all services. Reading anew costs only what changed.
+/// The addresses and node ports of all Services. A refresh decodes only the changed ones.
 #[derive(Debug, Default)]
 pub(crate) struct Allocated {
     services: HashMap<Key, Held>,
     /// How many services have an address.
     addresses: HashMap<u128, u32>,
-    /// How often a port is somebody's.
+    /// The number of uses of each port.
     ports: HashMap<u32, u32>,
     /// Counts the readings.
     round: u64,
 }
 
-/// What one service has.
+/// The values of one Service.
 #[derive(Debug, Default)]
 struct Held {
     revision: Revision,
@@ -43,7 +43,7 @@ impl Held {
 }
 
 impl Allocated {
-    /// Takes over all services as they are now.
+    /// Updates from the current Services.
     pub fn refresh(&mut self, entries: Vec<Entry>) {
         self.round += 1;
         let count = entries.len();
@@ -82,7 +82,7 @@ impl Allocated {
         self.addresses.contains_key(&address)
     }
 
-    /// What others than a service have.
+    /// Returns the values that other Services use.
     pub fn without<'a>(&'a self, own: Option<&str>) -> Used<'a> {
         Used { taken: self, own: own.and_then(|key| self.services.get(key)), more: HashSet::new() }
     }
@@ -97,30 +97,30 @@ fn drop_one<N: Eq + Hash>(counts: &mut HashMap<N, u32>, number: N) {
     }
 }
 
-/// What a service may not have, because it is somebody's.
+/// The values that a Service cannot have.
 #[derive(Debug)]
 pub(crate) struct Used<'a> {
     taken: &'a Allocated,
-    /// What the service has already, which is no hindrance.
+    /// The Service's own values, which it may keep.
     own: Option<&'a Held>,
-    /// Addresses that nobody else gets for another reason.
+    /// Addresses that are reserved for another reason.
     pub more: HashSet<u128>,
 }
 
 impl Used<'_> {
-    /// Whether an address is somebody else's.
+    /// Returns whether another Service uses or reserves an address.
     pub fn address(&self, address: u128) -> bool {
         let own = self.own.map_or(&[][..], |held| &held.addresses);
         self.more.contains(&address) || is_others(&self.taken.addresses, own, address)
     }
 
-    /// Whether a port is somebody else's.
+    /// Returns whether another Service uses a port.
     pub fn port(&self, port: u32) -> bool {
         is_others(&self.taken.ports, self.own.map_or(&[][..], |held| &held.ports), port)
     }
 }
 
-/// Whether somebody has a number more often than oneself.
+/// Returns whether a value has more uses than the Service's own.
 fn is_others<N: Eq + Hash>(counts: &HashMap<N, u32>, own: &[N], number: N) -> bool {
     let own = own.iter().filter(|n| **n == number).count();
     counts.get(&number).is_some_and(|count| usize::try_from(*count).is_ok_and(|count| count > own))
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn what_services_have_follows_them() {
+    fn allocated_values_follow_the_services() {
         let a = r#"{"spec":{"clusterIPs":["10.0.0.9"],"ports":[{"nodePort":30001},{"nodePort":30001}]}}"#;
         let b = r#"{"spec":{"clusterIPs":["10.0.0.8"],"healthCheckNodePort":30002}}"#;
         let mut taken = Allocated::default();
@@ -155,7 +155,7 @@ mod tests {
         assert!(taken.without(None).address(nine) && taken.without(Some("b")).address(nine));
         assert!(!taken.without(Some("a")).address(nine) && !taken.without(Some("a")).port(30001));
         assert!(taken.without(None).port(30001) && taken.without(Some("a")).port(30002));
-        // Changed, and gone.
+        // Remove the changed and the deleted Services.
         taken.refresh(vec![entry("a", r#"{"spec":{"clusterIPs":["None"]}}"#, 3), entry("b", b, 2)]);
         assert!(!taken.has_address(nine) && !taken.without(None).port(30001) && taken.without(None).port(30002));
         taken.refresh(vec![entry("a", "{}", 4)]);

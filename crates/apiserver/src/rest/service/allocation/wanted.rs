@@ -1,22 +1,22 @@
-//! What a service needs.
+//! The values that a Service needs.
 
 use super::{node_port, ports};
 use kinds::read::Read;
 use object::Value;
 
-/// What a service lacks, or asks for anew.
+/// The values that a Service lacks or newly requests.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     /// The indexes of the cluster IPs that are missing or new.
     pub addresses: Vec<usize>,
     /// The places of the ports whose node ports are missing or new.
     pub ports: Vec<usize>,
-    /// The port for health checks: the one asked for, or 0 for any.
+    /// The requested health check node port, or 0 for any.
     pub health: Option<i64>,
 }
 
 impl Wanted {
-    /// What a service needs beside what it had.
+    /// Returns the values that a Service needs in addition to those that it had.
     pub fn of(service: &Value, old: Option<&Value>) -> Self {
         let text = |object: &Value, key: &str| object.str_at(&["spec", key]).unwrap_or_default().to_owned();
         let number = |object: &Value| object.at(&["spec", "healthCheckNodePort"]).and_then(Value::as_int).unwrap_or(0);
