@@ -93,6 +93,10 @@ impl Version {
             let metadata = object::map! { "name" => revision.name.as_str(), "labels" => labels };
             std::sync::Arc::new(object::map! { "kind" => "ApplicationRevision", "metadata" => metadata }.into())
         }));
+        if recorded.is_none() && !applied.is_empty() {
+            // A transformation may have added policies.
+            definitions.load_policies(catalogue, &shaped).await.map_err(&parsed)?;
+        }
         let outside = match recorded {
             Some(_) => definitions.policies().clone(),
             None => catalogue.policies_of(&shaped, workflow.as_ref()).await.map_err(&parsed)?,

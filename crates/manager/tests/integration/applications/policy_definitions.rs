@@ -41,7 +41,11 @@ async fn a_changed_definition_creates_a_version_without_a_resync() {
     let (named, global) = (|value: &str| transforming(false, value), |value: &str| transforming(true, value));
     let mut deleted = follows(AUTO_REVISION, "{components: []}", global);
     deleted.extend([Delete("policy/p"), Gone("map/a")]);
+    let adding = "{spec: {scope: Application, schematic: {cel: {output: {policies: [{type: p}]}}}}}";
+    let mut added = vec![Create("policy/adding", adding.into())];
+    added.extend(follows(AUTO_UPDATE, "{components: [], policies: [{type: adding}]}", outputting));
     let rows = vec![
+        ("a policy with outputs that a transformation adds", added),
         ("a named transformation with auto-revision", follows(AUTO_REVISION, NAMED, named)),
         ("a named transformation with both annotations", follows(BOTH, NAMED, named)),
         ("a global transformation with both annotations", follows(BOTH, "{components: []}", global)),
