@@ -109,3 +109,22 @@ fn list(items: impl Iterator<Item = u64>) -> u64 {
 fn record(name: &str, fields: &[(&str, u64)]) -> u64 {
     fields.iter().fold(text(name), |hash, (name, value)| fnv64(&(hash ^ pair(text(name), *value)).to_le_bytes()))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revisions_equal_those_that_vela_core_computed() {
+        let common = r#""type":"note","properties":{"k":"a && <b> \\u0026 é","m":{"x":1}}"#;
+        let giving = r#""name":"a","traits":[{"type":"mark","properties":{"z":"<"}}],"outputs":[{"name":"o","valueFrom":"output.data.rev"}]"#;
+        for (own, expected) in [
+            (giving, ["738a81826b7ce63f", "f8a109c9b3d0e14a"]),
+            (r#""name":"b","dependsOn":["a"]"#, ["84e40f80e0dcbd46", "758af2488cba43cb"]),
+        ] {
+            let component = Component::read(&json::parse(format!("{{{own},{common}}}").as_bytes()).unwrap());
+            let hashes = [HashInput::Applied, HashInput::Deployed].map(|input| component_revision(&component, input));
+            assert_eq!(hashes, expected, "{own}");
+        }
+    }
+}

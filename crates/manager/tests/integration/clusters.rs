@@ -261,6 +261,30 @@ const EVERYWHERE: &str = "{name: t, type: topology, properties: {clusters: [loca
 const PROD: &str = "{name: t, type: topology, properties: {clusterLabelSelector: {tier: prod}}}";
 
 #[tokio::test]
+async fn the_cluster_label_of_an_object_wins_over_the_topology() {
+    let f = Fixture::new().await;
+    let labeled = |name, cluster| {
+        format!(
+            "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}, labels: {{app.oam.dev/cluster: '{cluster}'}}}}}}"
+        )
+    };
+    let pod = "{apiVersion: v1, kind: Pod, metadata: {name: p, labels: {app.oam.dev/cluster: us}}, spec: {containers: [{name: c, image: c}]}}";
+    let account = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}}";
+    f.of("us").api(&client::resources::SERVICE_ACCOUNTS).create("default", &parse(account)).await.unwrap();
+    let objects = [labeled("a", ""), labeled("b", "local"), labeled("c", "us"), pod.to_owned()].join(", ");
+    let topology = "{type: topology, properties: {clusterLabelSelector: {tier: prod}, clusters: [eu]}}";
+    let component = format!("{{name: one, type: k8s-objects, properties: {{objects: [{objects}]}}}}");
+    f.apply(&format!("{{components: [{component}], policies: [{topology}]}}")).await;
+    let app = f.app_is("the Pod is reported", |app| app.str_at(&["status", "status"]) == Some("unhealthy")).await;
+    assert_eq!(services(&app), ["eu: pod is Pending"]);
+    for (name, home) in [("a", "eu"), ("b", ""), ("c", "us")] {
+        for cluster in ["", "eu", "us"] {
+            assert_eq!(f.map(cluster, name).await.is_some(), cluster == home, "{name} in {cluster:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn components_go_to_named_clusters_and_leave_those_that_are_named_no_more() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -289,14 +313,18 @@ async fn selectors_follow_the_labels_of_clusters() {
     f.ready().await;
     f.is("eu", "a", r#"{"k":"1"}"#).await;
     assert_eq!(f.map("us", "a").await, None);
-    // A cluster comes into the selection, and one leaves it: nobody has to touch the application.
+    // A new cluster gets the objects at once. One that leaves the selection keeps them until the next version.
     f.edit_secret("us", "{metadata: {labels: {tier: prod}}}").await;
     f.is("us", "a", r#"{"k":"1"}"#).await;
     f.edit_secret("eu", "{metadata: {labels: {tier: test}}}").await;
-    f.is("eu", "a", "").await;
-    let app = f.app_is("only us is left", |app| services(app) == ["us: "]).await;
+    let app = f
+        .app_is("only us is selected", |app| app.at(&["status", "selectedClusters"]) == Some(&vec!["us"].into()))
+        .await;
     assert_eq!(app.str_at(&["status", "latestRevision", "name"]), Some("app-v1"));
-    f.is("us", "a", r#"{"k":"1"}"#).await;
+    assert!(f.map("eu", "a").await.is_some());
+    f.apply(&spec("a", "2", PROD)).await;
+    f.is("eu", "a", "").await;
+    f.app_is("only us is left", |app| services(app) == ["us: "]).await;
 }
 
 #[tokio::test]
@@ -306,7 +334,6 @@ async fn what_topologies_cannot_mean_is_told() {
         ("{clusterLabelSelector: eu}", "must be an object"),
         ("{clusterLabelSelector: {tier: none}}", "failed to find any cluster matches given labels"),
         ("{clusters: [asia]}", "failed to get cluster asia: no such cluster"),
-        ("{clusters: [eu], clusterLabelSelector: {tier: prod}}", "are mutually exclusive"),
     ] {
         f.apply(&spec("a", "1", &format!("{{name: t, type: topology, properties: {policy}}}"))).await;
         f.app_is(message, |app| json::to_string(app).contains(message)).await;
@@ -554,11 +581,6 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     let held = records::held(&f.hub, "us").await.unwrap();
     assert_eq!(held.iter().map(|(owner, all)| (owner.as_str(), all.len())).collect::<Vec<_>>(), [("default/app", 1)]);
     assert_eq!(records::rewrite(&f.hub, "us", None).await.unwrap(), 1);
-    // Somebody looks at the application again, as detaching does by removing the Secret.
-    let patch = Patch::Merge(parse("{metadata: {labels: {look: again}}}"));
-    // A reconciliation that was already queued may have finalized it.
-    let patched = f.hub.api(&kinds::APPLICATIONS).patch("default", "app", &patch, &PatchParams::default()).await;
-    assert!(patched.err().is_none_or(|error| error.is_not_found()));
     f.app_is_gone().await;
     assert!(f.map("us", "a").await.is_some());
 }

@@ -165,7 +165,7 @@ async fn an_older_version_is_brought_back_from_its_tracker() {
 #[tokio::test]
 async fn a_workflow_waits_for_health_and_for_people() {
     let f = Fixture::new().await;
-    let deployment = "{name: web, type: k8s-objects, properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}]}}".to_owned();
+    let deployment = "{name: web, type: k8s-objects, properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, annotations: {app.stanchion.dev/wait-for-health: 'true'}}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}]}}".to_owned();
     let workflow = "workflow: {steps: [{name: first, type: apply-component, properties: {component: web}}, {name: stop, type: suspend}, {name: second, type: apply-component, properties: {component: one}}]}";
     f.apply("app", "{}", &with(&[deployment, component("one", "a", "{k: '1'}")], workflow)).await;
     let app = f.phase("app", "runningWorkflow").await;

@@ -2,6 +2,7 @@
 
 mod cue;
 mod definitions;
+mod deletion;
 mod election;
 mod fixture;
 mod keeping;
@@ -9,7 +10,10 @@ mod library;
 mod life;
 mod migration;
 mod model;
+mod placement;
+mod policy_definitions;
 mod referring;
+mod rendering;
 mod reported;
 mod running;
 mod safety;

@@ -98,14 +98,11 @@ async fn a_revision_keeps_the_pod_label_of_an_earlier_release() {
         let text = json::to_string(&f.get(resource, name).await.unwrap()).replace(&current, &released);
         f.client.api(resource).update(&json::parse(text.as_bytes()).unwrap()).await.unwrap();
     }
-    let generation = f.get(&DEPLOYMENTS, "web").await.unwrap().at(&["metadata", "generation"]).cloned().unwrap();
-    let ready = format!(
-        "observedGeneration: {}, replicas: 1, readyReplicas: 1, updatedReplicas: 1",
-        json::to_string(&generation)
-    );
-    f.edit_part(&DEPLOYMENTS, "web", &format!("{{status: {{{ready}}}}}"), "status").await;
+    // The waiting step renders the component again, which corrects the digest that the replacement left behind.
+    let digest = async |f: &Fixture| f.get(&DEPLOYMENTS, "web").await?.label("oam.dev/render-hash").map(str::to_owned);
+    let before = digest(&f).await;
     f.running = Fixture::run(&f.client, options);
-    f.phase("app", "running").await;
+    f.until("the step has run", async |f: &Fixture| (digest(f).await != before).then_some(())).await;
     assert_eq!(pod_revision(&f).await, released);
 
     f.apply("app", "{}", &spec(&[LABELED.into(), component("a", "a", "{}")])).await;

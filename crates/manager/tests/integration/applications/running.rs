@@ -14,7 +14,7 @@ fn map(name: &str, data: &str, more: &str) -> String {
     )
 }
 
-const DEPLOYMENT: &str = "{name: web, type: k8s-objects, outputs: [{name: image, valueFrom: 'output.spec.template.spec.containers[0].image'}], properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: one}]}}}}]}}";
+const DEPLOYMENT: &str = "{name: web, type: k8s-objects, outputs: [{name: image, valueFrom: 'output.spec.template.spec.containers[0].image'}], properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, annotations: {app.stanchion.dev/wait-for-health: 'true'}}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: one}]}}}}]}}";
 const HEALTHY: &str = "{status: {observedGeneration: 1, replicas: 1, readyReplicas: 1, updatedReplicas: 1}}";
 const HERE: &str = "policies: [{name: here, type: topology, properties: {clusters: [local]}}]";
 

@@ -20,7 +20,12 @@ fn objects(name: &str, objects: &str) -> String {
 pub fn job(name: &str) -> String {
     let spec =
         "{ttlSecondsAfterFinished: 0, template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}";
-    objects("job", &format!("{{apiVersion: batch/v1, kind: Job, metadata: {{name: {name}}}, spec: {spec}}}"))
+    objects(
+        "job",
+        &format!(
+            "{{apiVersion: batch/v1, kind: Job, metadata: {{name: {name}, annotations: {{app.stanchion.dev/wait-for-health: 'true'}}}}, spec: {spec}}}"
+        ),
+    )
 }
 
 /// Does what the Job and TTL controllers do.
@@ -41,7 +46,7 @@ fn deployment(container: &str) -> String {
     objects(
         "web",
         &format!(
-            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web}}, spec: {{selector: {{matchLabels: {{a: b}}}}, template: {template}}}}}"
+            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: web, annotations: {{app.stanchion.dev/wait-for-health: 'true'}}}}, spec: {{selector: {{matchLabels: {{a: b}}}}, template: {template}}}}}"
         ),
     )
 }

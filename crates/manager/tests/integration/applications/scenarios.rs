@@ -21,7 +21,7 @@ fn objects(name: &str, objects: &str) -> String {
     format!("{{name: {name}, type: k8s-objects, properties: {{objects: [{objects}]}}}}")
 }
 
-const DEPLOYMENT: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, revisionHistoryLimit: 3, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: one}]}}}}";
+const DEPLOYMENT: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, annotations: {app.stanchion.dev/wait-for-health: 'true'}}, spec: {replicas: 1, revisionHistoryLimit: 3, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: one}]}}}}";
 
 fn k(value: &str) -> String {
     format!("{{data: {{k: '{value}'}}}}")
@@ -182,12 +182,12 @@ fn dispatch_and_keep() -> Vec<Row> {
             ],
         ),
         (
-            "12 e2e multi: a bad object leaves no entry in the tracker (issue 4700)",
+            "12 e2e multi: a bad object leaves no tracker (issue 4700)",
             vec![
                 Up(spec(&[objects("a", &format!("{DEPLOYMENT}, {{apiVersion: v1, kind: ConfigMap, metadata: {{name: Not_A_Name}}}}"))])),
                 Says("Not_A_Name"),
                 Gone("deployment/web"),
-                Has("tracker/v1", "{spec: {managedResources: []}}".into()),
+                Trackers(&[]),
             ],
         ),
         (

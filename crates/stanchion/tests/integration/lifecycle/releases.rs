@@ -232,10 +232,8 @@ fn an_upgrade_rewrites_no_managed_object_and_can_roll_back() {
         for path in strings(expected.get("managed").unwrap()) {
             assert_eq!(json::to_string(&cluster.get(path)), json::to_string(objects.get(path).unwrap()), "{path}");
         }
-        for name in ["site", "cart"] {
-            cluster.cli(&format!("app rollback {name} -n shop"));
-        }
         for (path, spec) in entries(expected.get("v1").unwrap()) {
+            cluster.cli(&format!("app rollback {} -n shop", path.rsplit('/').next().unwrap()));
             eventually(path, || cluster.get(path).get("spec") == Some(spec));
         }
     }
