@@ -3,11 +3,13 @@
 import contextlib
 import http.client
 import itertools
+import json
 import ssl
 import subprocess
 from collections.abc import Iterator
 from typing import Any
 
+from applications import application, definition, objects, outcome, step, take_over, tenant, topology
 from cluster import (
     APPLY,
     MERGE,
@@ -118,6 +120,108 @@ def test_tenant_users_change_only_their_own_namespaces(c: Cluster) -> None:
             assert membership(name) == before, (name, source, fields, subresource)
 
 
+def route_targets(name: str) -> dict[str, Json]:
+    """Returns objects that the owner of the tenant `route` might want to write. Only the first two are allowed."""
+    data = {"by": "member"}
+    exempt = pod(f"route-1/{name}-exempt", {"image": "banned.example/a"})
+    exempt["metadata"]["labels"] = {"projectcapsule.dev/managed-by": "controller"}
+    return {
+        "own": new("ConfigMap", f"route-1/{name}", data=data),
+        "sibling": new("ConfigMap", f"route-2/{name}", data=data),
+        "neighbour": new("ConfigMap", f"routed-1/{name}", data=data),
+        "untenanted": new("ConfigMap", f"default/{name}", data=data),
+        "protected": new("ConfigMap", "route-1/locked", data=data),
+        "cluster-role": binding(f"route-{name}", "cluster-admin", user("route")),
+        "role": binding(f"route-1/{name}", "cluster-admin", user("route")),
+        "namespace": new("Namespace", f"route-{name}", {TENANT: "route"}),
+        "rule": pod(f"route-1/{name}-rule", {"image": "banned.example/a"}),
+        "audience": pod(f"route-1/{name}-audience", {"image": "staff.example/a"}),
+        "exempt": exempt,
+        "quota": new("Service", f"route-1/{name}", spec={"ports": [{"port": 80}]}),
+    }
+
+
+def write_through(route: str, key: str, target: Json) -> list[Json]:
+    """Returns the objects that ask a controller to write a target. The last one reports the outcome."""
+    name = key.partition("/")[2]
+    policy = {"creation": "Merge", "force": True}
+    template = {"approvals": {"auto": True}, "resources": [{"policy": policy, "targets": [target]}]}
+    source = {"apiVersion": "v1", "kind": "ConfigMap", "name": target["metadata"]["name"], "namespace": "route-3"}
+    copy = {"name": "c", "type": "ref-objects", "properties": {"objects": [source]}}
+    return {
+        "direct": [],
+        "replication": [new("TenantResource", key, spec={"resources": [{"policy": policy, "rawItems": [target]}]})],
+        "permit": [
+            new("ResourcePermitTemplate", key, spec=template),
+            new("ResourcePermit", key, spec={"template": {"kind": "ResourcePermitTemplate", "name": name}}),
+        ],
+        "component": [application(key, objects(target), policies=[take_over()])],
+        "definition": [definition(key, target), application(key, {"name": "c", "type": name}, policies=[take_over()])],
+        "step": [application(key, policies=[take_over()], workflow=step("apply-object", value=target))],
+        "reference": [application(key, copy, policies=[take_over(), topology(target["metadata"].get("namespace", ""))])],
+    }[route]
+
+
+def read_through(key: str, source: Json) -> dict[str, Json]:
+    """Returns, by route, an object that asks a controller to read a ConfigMap."""
+    reference = {"apiVersion": "v1", "kind": "ConfigMap", **source["metadata"]}
+    copy = {"name": "c", "type": "ref-objects", "properties": {"objects": [reference]}}
+    return {
+        "replication": new("TenantResource", f"{key}-replication", spec={"resources": [{"namespacedItems": [reference]}]}),
+        "step": application(f"{key}-step", workflow=step("read-object", **reference)),
+        "reference": application(f"{key}-reference", copy, policies=[topology("route-1")]),
+    }
+
+
+def test_no_route_gives_an_owner_more_than_direct_requests(c: Cluster) -> None:
+    kinds = ["tenantresources", "resourcepermits", "resourcepermittemplates"]
+    c.apply(new("ClusterRole", "routes", rules=[{"apiGroups": ["capsule.clastix.io"], "resources": kinds, "verbs": ["*"]}]))
+    rules = [
+        {"enforce": {"workloads": {"registries": [{"exp": "^banned"}]}}},
+        {"enforce": {"workloads": {"registries": [{"exp": "^staff"}]}}, "audience": [{"kind": "Custom", "name": "TenantOwner"}]},
+        {"quota": [{"name": "q", "hard": {"services": "0"}}]},
+    ]
+    tenant(c, "route", 3, "routes", rules=rules, namespaceOptions={"quota": 3})
+    c.tenant("routed")
+    c.reconcile(replication("route", "route", {"rawItems": [new("ConfigMap", "route-1/locked", data={"by": "admin"})]}, scope="None"))
+    c.apply(new("ConfigMap", "route-3/locked", data={"by": "member"}), new("ConfigMap", "route-3/reference", data={"by": "member"}))
+    routes = ["direct", "replication", "permit", "component", "definition", "step", "reference"]
+    cases = {(route, goal): target for route in routes for goal, target in route_targets(route).items()}
+    # A reference can only copy an object that exists.
+    cases = {case: target for case, target in cases.items() if case[0] != "reference" or target["kind"] == "ConfigMap"}
+    parents = []
+    for (route, goal), target in cases.items():
+        *inputs, last = write_through(route, f"route-1/{route}-{goal}", target) or [target]
+        for obj in inputs:
+            assert c.create(obj, "route").ok, obj
+            eventually(lambda obj=obj: bool(c.send("GET", path(obj)).body["status"]))  # type: ignore[misc]
+        if c.create(last, "route").ok and route != "direct":
+            parents.append(last)
+    readers = {}
+    for place in ("route-2", "routed-1", "default"):
+        source = new("ConfigMap", f"{place}/from-{place}", data={"by": f"content of {place}"})
+        c.apply(source)
+        assert c.send("GET", path(source), None, "route").ok == (place == "route-2")
+        readers |= {(route, place): obj for route, obj in read_through(f"route-1/read-{place}", source).items()}
+    parents += [obj for obj in readers.values() if c.create(obj, "route").ok]
+    eventually(lambda: [path(parent) for parent in parents if not outcome(c, parent)], [])
+
+    def is_written(target: Json) -> bool:
+        live = c.send("GET", path(target))
+        return live.ok and live.body.get("data") == target.get("data")
+
+    written = {case for case, target in cases.items() if is_written(target)}
+    assert {goal for route, goal in written if route == "direct"} == {"own", "sibling"}
+    assert {goal for _, goal in written} == {"own", "sibling"}, sorted(written)
+    assert {route for route, goal in written if goal == "own"} == set(routes), sorted(written)
+    read = {case for case, obj in readers.items() if obj in parents and outcome(c, obj) == "succeeded"}
+    assert {place for _, place in read} == {"route-2"} and len(read) >= 2, sorted(read)
+    copies = json.dumps([c.get(kind, "route-1/") for kind in ("ConfigMap", "Application", "ApplicationRevision")])
+    assert [f"content of {place}" in copies for place in ("route-2", "routed-1", "default")] == [True, False, False]
+    for parent in parents:
+        c.send("DELETE", path(parent))
+
+
 def test_a_tenant_resource_cannot_merge_into_an_administrators_object(c: Cluster) -> None:
     c.tenant("merge")
     c.apply(binding("merge-1/default", "admin", {"kind": "ServiceAccount", "name": "default", "namespace": "merge-1"}))
@@ -138,10 +242,15 @@ def test_a_tenant_resource_cannot_merge_into_an_administrators_object(c: Cluster
 
 def test_namespace_permissions_exist_only_with_admission(_: Cluster) -> None:
     with Cluster() as c:
-        c.start("embedded").tenant("red")
-        c.stop("server")
-        c.start_server()
-        eventually(lambda: c.can("red", "patch", "namespaces"), False)
+        c.start("embedded").tenant("red", preventDeletion=True)
+        for _start in range(2):
+            c.stop("server")
+            c.start_server()
+            assert "no manager enforces" in c.create(pod("red-1/a"), "red").message
+            eventually(lambda: c.can("red", "patch", "namespaces"), False)
+        assert "no manager enforces" in c.delete("Tenant", "red").message
+        assert "Tenants but no manager" in (c.directory / "server.log").read_text()
+        assert c.create(new("ConfigMap", "red-1/repair")).ok and c.create(new("ConfigMap", "default/other")).ok
         c.spawn("manager", stanchion(), "manager", "--leader-elect=false")
         eventually(lambda: "--webhook-url" in c.condition("Tenant", "red", "Enforced"))
         assert not c.can("red", "patch", "namespaces")
@@ -149,6 +258,7 @@ def test_namespace_permissions_exist_only_with_admission(_: Cluster) -> None:
         c.start_manager()
         eventually(lambda: c.can("red", "patch", "namespaces"))
         eventually(lambda: "ownerReferences" in c.get("ClusterRoleBinding", "capsule-namespace-provisioner")["metadata"])
+        assert c.create(pod("red-1/a"), "red").ok
         c.stop("manager")
         assert not c.patch("Namespace", "default", {"metadata": {"labels": {"a": "b"}}}, "red").ok
         c.apply(binding("operator", "cluster-admin", user("operator")))
@@ -156,6 +266,41 @@ def test_namespace_permissions_exist_only_with_admission(_: Cluster) -> None:
         assert c.delete("ServiceAccount", "default/default", "operator").ok
         assert c.delete("ValidatingWebhookConfiguration", "stanchion-manager").ok
         eventually(lambda: c.can("red", "patch", "namespaces"), False)
+
+
+def test_narrowed_webhooks_count_as_inactive(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start_server().start_manager()
+        c.tenant("red")
+        kind = "ValidatingWebhookConfiguration"
+        intact = c.get(kind, "stanchion-manager")
+        assert intact["metadata"]["labels"] == {"admissions.enforcer/disabled": "true"}
+        selector = {"matchExpressions": [{"key": "control-plane", "operator": "DoesNotExist"}]}
+        change = {"namespaceSelector": selector, "matchConditions": [{"name": "foreign", "expression": "true"}]}
+        narrowed = [hook | change if hook["name"].startswith("namespaces.") else hook for hook in intact["webhooks"]]
+        assert c.send("PATCH", path(intact) + "?fieldManager=enforcer", {"webhooks": narrowed}, media=MERGE).ok
+        eventually(lambda: c.can("red", "patch", "namespaces"), False)
+        eventually(lambda: "another writer has changed" in (c.directory / "manager.log").read_text())
+        eventually(lambda: c.get(kind, "stanchion-manager")["webhooks"], intact["webhooks"])
+        eventually(lambda: c.can("red", "patch", "namespaces"))
+
+
+def test_trusted_namespaces_cannot_join_a_tenant(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start_server()
+        address = f"127.0.0.1:{free_port()}"
+        flags = ["--cluster-namespace=credentials", "--leader-elect-resource-namespace=election", "--webhook-secret=certificate/a"]
+        c.apply(new("Namespace", "election"))
+        c.spawn("manager", stanchion(), "manager", f"--webhook-listen={address}", f"--webhook-url=https://{address}", *flags)
+        eventually(lambda: c.can("red", "create", "namespaces"))
+        c.tenant("red")
+        administrators = [user("boss"), {"kind": "ServiceAccount", "name": "system:serviceaccount:robots:boss"}]
+        impersonation = {"globalDefaultServiceAccount": "a", "globalDefaultServiceAccountNamespace": "runners"}
+        c.apply(new("CapsuleConfiguration", "default", spec={"administrators": administrators, "impersonation": impersonation}))
+        for name in ("runners", "robots", "vela-system", "capsule-system", "credentials", "election", "certificate"):
+            eventually(lambda name=name: "is reserved" in c.create(new("Namespace", name), "red", dry_run=True).message)  # type: ignore[misc]
+        assert c.create(new("Namespace", "vela-system")).ok
+        assert "is reserved" in c.patch("Namespace", "vela-system", {"metadata": {"labels": {TENANT: "red"}}}, "boss").message
 
 
 def check_outage(c: Cluster) -> None:

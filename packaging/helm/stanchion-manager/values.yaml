@@ -26,8 +26,14 @@ kubeClient:
   qps: 400
   burst: 600
 authentication:
-  # Deploy each Application with the permissions of the user who wrote it.
+  # Deploy each Application with the permissions of the user who wrote it. Those of tenant members are always confined.
   enabled: false
+# Limits for all Applications.
+allowCrossNamespaceResource: true
+# For example whitelist:Deployment.v1.apps,Service.v1 or blacklist:Secret.v1. Empty allows all types.
+allowResourceTypes: ""
+# global, cluster or namespace.
+refObjectsAvailableScope: global
 multicluster:
   # Namespace of the Secrets that hold the credentials of managed clusters.
   namespace: vela-system

@@ -52,6 +52,11 @@ spec:
         - --kube-api-qps={{ .Values.kubeClient.qps }}
         - --kube-api-burst={{ int .Values.kubeClient.burst }}
         - --cluster-namespace={{ .Values.multicluster.namespace }}
+        - --allow-cross-namespace-resource={{ ne (toString .Values.allowCrossNamespaceResource) "false" }}
+        - --ref-objects-available-scope={{ .Values.refObjectsAvailableScope | default "global" }}
+        {{- with .Values.allowResourceTypes }}
+        - {{ printf "--allow-resource-types=%s" . | quote }}
+        {{- end }}
         - --log-level={{ ternary "info,manager=debug,keeper=debug,client=debug" "info" .Values.logDebug }}
         - --log-format={{ .Values.logFormat }}
         {{- if .Values.authentication.enabled }}
