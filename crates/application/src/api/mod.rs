@@ -1,11 +1,14 @@
 //! The kinds of `core.oam.dev`: CRDs, well-known names, and typed views of specs and statuses.
 
 pub mod compression;
+pub(crate) mod confinement;
 pub(crate) mod digest;
 pub(crate) mod expression;
 pub(crate) mod field;
 pub mod kinds;
+mod long_window;
 pub mod names;
 pub mod revision;
+pub(crate) mod roles;
 pub mod spec;
 pub mod status;
