@@ -30,6 +30,8 @@ ELSEWHERE = [
     ("etcd_request_duration_seconds", "histogram", "`operation`, `type`", "Latency of etcd requests (with `--storage etcd://…`)."),
     ("controller_runtime_reconcile_errors_total", "counter", "`controller`", "Failed reconciles; absent until one fails."),
     ("stanchion_watch_errors_total", "counter", "`resource`", "Failed lists and watches; absent until one fails."),
+    ("stanchion_application_held_objects", "gauge", "`namespace`, `name`", "Objects whose deletion awaits a decision; absent without any."),
+    ("stanchion_replication_held_objects", "gauge", "`namespace`, `name`", "The same for TenantResources and GlobalTenantResources."),
     ("stanchion_flag_enabled", "gauge", "`name`", "0 for each kube-apiserver flag that is set but has no effect."),
 ]
 

@@ -34,3 +34,26 @@ mod version;
 pub mod workflow;
 
 pub use controller::{Controller, Options};
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::ops::diff::forecast;
+    pub use crate::ops::forecast::Forecast;
+
+    /// Objects that the deletion guard holds.
+    pub mod held {
+        pub use crate::ops::held::{decide, list};
+        pub use crate::tracker::held::Hold;
+    }
+
+    pub use crate::admission::confinement::Author;
+    pub use crate::api::roles::apply as apply_roles;
+    pub use crate::multicluster::boundary::{ALLOWED_CLUSTERS, Boundary, Limits, Tenant};
+    pub use crate::multicluster::restrictions::{ReferenceScope, ResourceTypes, Restrictions};
+
+    /// Admission for the record that confines an Application.
+    pub mod confinement {
+        pub use crate::admission::confinement::{concerns, ignored_identity, mutate, validate};
+    }
+}

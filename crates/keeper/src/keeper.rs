@@ -22,6 +22,7 @@ use crate::matching::{Matched, match_items};
 use crate::parent::Parent;
 use crate::plan;
 use crate::policy::{Deletion, Policy};
+use crate::prune::{Guard, Rules};
 use crate::tracking;
 use crate::turns::in_turns;
 
@@ -136,6 +137,9 @@ pub(crate) struct Shared {
     /// Something drifted.
     pub drifted: Notify,
     pub options: Options,
+    prune_rules: Mutex<Rules>,
+    /// The number of held objects of each parent that has any.
+    held: Mutex<HashMap<String, usize>>,
 }
 
 impl Shared {
@@ -147,7 +151,14 @@ impl Shared {
 impl Keeper {
     /// A keeper that knows of nothing yet.
     pub fn new(options: Options) -> Self {
-        let shared = Shared { index: Mutex::default(), watching: Notify::new(), drifted: Notify::new(), options };
+        let shared = Shared {
+            index: Mutex::default(),
+            watching: Notify::new(),
+            drifted: Notify::new(),
+            options,
+            prune_rules: Mutex::default(),
+            held: Mutex::default(),
+        };
         Keeper { shared: Arc::new(shared) }
     }
 
@@ -171,9 +182,28 @@ impl Keeper {
         self.shared.index.lock().restricted.contains(parent)
     }
 
+    /// Sets the rules of the deletion guard.
+    #[doc(hidden)]
+    pub fn set_prune_rules(&self, rules: Rules) {
+        *self.shared.prune_rules.lock() = rules;
+    }
+
+    /// Returns the deletion guard of a parent object.
+    #[doc(hidden)]
+    pub fn guard(&self, parent: &Value) -> Guard {
+        Guard::of(&self.shared.prune_rules.lock(), parent)
+    }
+
+    /// Returns the number of held objects, by the key of their parent.
+    #[doc(hidden)]
+    pub fn held(&self) -> HashMap<String, usize> {
+        self.shared.held.lock().clone()
+    }
+
     /// Forgets a parent that is gone, with what it claimed.
     pub fn forget(&self, parent: &str) {
         self.set_restricted(parent, false);
+        self.shared.held.lock().remove(parent);
         self.shared.index.lock().claim(&Arc::from(parent), Vec::new());
         self.shared.watching.notify_one();
     }
@@ -221,11 +251,25 @@ impl Keeper {
         run: Run<'_>,
         journal: &dyn Journal,
     ) -> Result<Outcome, Error> {
+        self.reconcile_except(cluster, run, journal, &|_| false, None).await
+    }
+
+    /// Runs [`Keeper::reconcile`], but does not release the items that `is_retained` selects or that `guard`
+    /// holds. They stay in the inventory.
+    #[doc(hidden)]
+    pub async fn reconcile_except(
+        &self,
+        cluster: &dyn Cluster,
+        run: Run<'_>,
+        journal: &dyn Journal,
+        is_retained: &(dyn Fn(&Item) -> bool + Sync),
+        guard: Option<&Guard>,
+    ) -> Result<Outcome, Error> {
         let before = run.inventory.clone();
         let Prepared { mut matched, desired } = prepare(cluster, run.inventory, run.desired).await;
         let dry_run = run.extent == Extent::DryRun;
         let kept = match run.extent {
-            Extent::Whole => Vec::new(),
+            Extent::Whole => matched.unwanted.extract_if(.., |item| is_retained(item)).collect(),
             Extent::Part | Extent::DryRun => std::mem::take(&mut matched.unwanted),
         };
         if !dry_run {
@@ -272,6 +316,15 @@ impl Keeper {
             // Whoever hands an object over lets go of it when this is recorded, and not before.
             journal.record(&sorted([&outcome.items[..], &matched.unwanted, &kept].concat())).await?;
             self.shared.index.lock().recorded(&run.parent.key);
+        }
+        if let Some(guard) = guard.filter(|_| run.extent == Extent::Whole) {
+            let held;
+            (matched.unwanted, held) = work.screen(guard, matched.unwanted, before.len()).await;
+            match held.len() {
+                0 => self.shared.held.lock().remove(run.parent.key.as_str()),
+                count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
+            };
+            outcome.items.extend(held);
         }
         let unwanted = matched.unwanted.into_iter().map(|item| (item.tenant.clone(), item));
         in_turns(

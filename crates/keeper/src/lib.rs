@@ -29,6 +29,7 @@ mod apply;
 mod cluster;
 mod fight;
 pub mod guard;
+mod hold;
 mod identity;
 mod index;
 mod item;
@@ -41,6 +42,8 @@ mod names;
 mod parent;
 pub mod plan;
 mod policy;
+#[doc(hidden)]
+pub mod prune;
 mod release;
 mod resync;
 mod seen;
@@ -56,3 +59,9 @@ pub use names::{Family, LIFECYCLE_MANAGER, MANAGER_LENGTH, Naming};
 pub use parent::Parent;
 pub use policy::{Creation, Deletion, Policy};
 pub use resync::jittered;
+
+/// Items that other crates of this workspace need. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::prune;
+}

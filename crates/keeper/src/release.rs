@@ -2,14 +2,23 @@
 
 use crate::apply::SOON;
 use client::Error;
+use object::Value;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
 use crate::item::Item;
 use crate::keeper::{Done, Work, manager};
-use crate::plan::{self, Heirs, Release, Target};
+use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
+
+/// What releasing a target takes, and the state on which that is based.
+pub(crate) struct Planned {
+    pub release: Release,
+    pub live: Option<Value>,
+    heirs: Heirs,
+    rivals: Rivals,
+}
 
 impl Work<'_> {
     /// Lets go of one target: the entry goes when nothing is left to be done.
@@ -46,11 +55,11 @@ impl Work<'_> {
         Done { writes, ..failed }
     }
 
-    /// Nothing when the target is released, what is waited for when it cannot be yet.
-    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<&'static str>, Error> {
+    /// Reads the object of an item, and decides how to release it.
+    pub async fn plan_release(&self, item: &Item, manager: &str) -> Result<Planned, Error> {
         let id = &item.identity;
         if self.cluster.scope(&id.kind).await?.is_none() {
-            return Ok(None);
+            return Ok(Planned { release: Release::Forget, live: None, heirs: Heirs::None, rivals: Rivals::default() });
         }
         let live = self.cluster.get(id).await?;
         let live = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live);
@@ -71,8 +80,20 @@ impl Work<'_> {
         if heirs == Heirs::Waiting {
             self.keeper.shared.drifted.notify_one();
         }
-        let plan = plan::release(live.as_ref(), target, heirs, rivals, family_protects);
-        match (plan, &live) {
+        Ok(Planned {
+            release: plan::release(live.as_ref(), target, heirs, rivals, family_protects),
+            live,
+            heirs,
+            rivals,
+        })
+    }
+
+    /// Releases a target. Returns what it waits for if that cannot be completed yet.
+    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<&'static str>, Error> {
+        let Planned { release, live, heirs, rivals } = self.plan_release(item, manager).await?;
+        let (id, target) = (&item.identity, Target { item, manager, parent: self.parent });
+        let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
+        match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
             (Release::Wait(why), _) => Ok(Some(why)),
             (Release::Delete { uid, resource_version }, _) => match self.delete(id, &uid, &resource_version).await {
@@ -96,7 +117,7 @@ impl Work<'_> {
                     self.take_fields(target, live).await?;
                 }
                 if heirs == Heirs::Holding && !is_orphaned && plan::is_created(live, target, rivals) {
-                    self.keeper.shared.index.lock().hand_over(&key);
+                    self.keeper.shared.index.lock().hand_over(&id.object());
                 }
                 Ok(None)
             }

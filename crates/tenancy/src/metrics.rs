@@ -78,6 +78,13 @@ fn inventory(out: &mut Families, shared: &Shared) {
         let size = |parent: &Arc<Value>| parent.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
         items.sample(&[("kind", &kind)], all.iter().map(size).sum());
     }
+    let help = "Objects whose deletion awaits a decision, by replication.";
+    let mut held = Gauge::new(out, "stanchion_replication_held_objects", help);
+    for (key, number) in shared.keeper.held() {
+        let key = key.strip_prefix(crate::shared::REPLICATION_PREFIX).unwrap_or(&key);
+        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
+        held.sample(&[("namespace", namespace), ("name", name)], count(number));
+    }
     let mut objects = Gauge::new(out, "stanchion_manager_objects", "Number of managed objects.");
     objects.sample(&[], count(shared.keeper.objects()));
     let mut watched = Gauge::new(out, "stanchion_manager_watched_kinds", "Number of kinds watched for drift.");

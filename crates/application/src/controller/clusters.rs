@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use client::events::EventType;
 use compact_str::CompactString;
 use object::Value;
 
@@ -9,10 +10,10 @@ use super::Controller;
 use crate::api::names;
 use crate::api::spec::text;
 use crate::api::status::Status;
-use crate::dispatch::Dispatcher;
+use crate::dispatch::record::Slot;
+use crate::dispatch::{Dispatcher, Error};
 use crate::policy::placement;
 use crate::tracker::Trackers;
-use crate::version::Version;
 
 /// The field of the status with the clusters that selectors found.
 const SELECTED: &str = "selectedClusters";
@@ -32,44 +33,46 @@ impl Controller {
         }
     }
 
-    /// Returns the clusters that a version deploys to, including those that only an external Workflow names.
-    pub(super) fn reach(&self, version: &Version) -> Vec<String> {
-        let mut application = version.application.clone();
-        if let Some(steps) = version.definitions.workflow().and_then(|workflow| workflow.get("steps")) {
-            application.set_at(&["spec", "workflow", "steps"], steps.clone());
-        }
-        placement::reach(&application, self.fleet.as_ref())
+    /// Returns the clusters that the label selectors of an Application match, if it has any.
+    pub(super) fn selection(&self, application: &Value) -> Option<Vec<String>> {
+        placement::selection(application, self.fleet.as_ref())
     }
 
-    /// Returns the clusters that the label selectors of an Application match, if it has any.
-    pub(super) fn selection(&self, application: &Value) -> Option<Value> {
-        placement::selection(application, self.fleet.as_ref()).map(Value::from)
+    /// Emits an Event for each cluster that has left the selection but still has objects of the current version.
+    pub(super) fn report_deselected(&self, application: &Value, clusters: &[String], trackers: &Trackers) {
+        for cluster in clusters {
+            let name = self.fleet.name_now(cluster);
+            let mut entries = trackers.current.iter().flat_map(|current| &current.entries);
+            if name == cluster && entries.any(|entry| entry.cluster == name) {
+                let message =
+                    format!("cluster {cluster} is no longer selected; its objects stay until the next version");
+                self.record_event(application, EventType::Warning, "ClusterDeselected", &message);
+            }
+        }
     }
 }
 
 /// Returns the selection for which the workflow last started. KubeVela's CRD prunes it from the status.
-pub(super) fn last_selection(status: &Status, trackers: &Trackers) -> Option<Value> {
-    status
-        .fields
-        .get(SELECTED)
-        .cloned()
-        .or_else(|| trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS))
+pub(super) fn last_selection(status: &Status, trackers: &Trackers) -> Option<Vec<String>> {
+    let recorded = || trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS);
+    let selection = status.fields.get(SELECTED).cloned().or_else(recorded)?;
+    Some(selection.as_array()?.iter().filter_map(Value::as_str).map(str::to_owned).collect())
 }
 
-/// Records a selection in the status and in the current tracker.
+/// Records a selection in the status, and in the current tracker if that is stored.
 pub(super) async fn record_selection(
-    selection: Option<Value>,
+    selection: Option<Vec<String>>,
     status: &mut Status,
     dispatcher: &mut Dispatcher<'_>,
-) -> Result<(), String> {
-    let Some(selection) = selection else {
+) -> Result<(), Error> {
+    let Some(selection) = selection.map(Value::from) else {
         status.fields.remove(SELECTED);
         return Ok(());
     };
     status.fields.insert(SELECTED, selection.clone());
-    let current = dispatcher.trackers.current.as_mut();
-    if current.is_some_and(|current| current.set_json_annotation(names::SELECTED_CLUSTERS, &selection)) {
-        dispatcher.save(true).await?;
+    let current = dispatcher.trackers.current.as_ref().filter(|current| current.is_stored());
+    if current.is_some_and(|current| current.json_annotation(names::SELECTED_CLUSTERS).as_ref() != Some(&selection)) {
+        dispatcher.update(Slot::Current, |it| it.set_json_annotation(names::SELECTED_CLUSTERS, &selection)).await?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The end of things: revisions that are too many, and applications that are deleted.
+//! Deletes surplus revisions, and everything that belongs to a deleted Application.
 
 use std::time::Duration;
 
@@ -14,14 +14,14 @@ use crate::api::spec::depends;
 use crate::api::status::{AppPhase, DELETION_ON_HOLD, Status};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
-use crate::gc::sweep::SOON;
+use crate::gc::garbage::Garbage;
+use crate::gc::sweep::{SOON, Waiting};
 use crate::gc::{self, Occasion};
-use crate::multicluster::actor::Actor;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 
 impl Controller {
-    /// Takes away revisions that are too many, with the records that only served them.
+    /// Deletes the revisions above the limit, and their archived trackers.
     pub(super) async fn collect_revisions(
         &self,
         application: &Value,
@@ -35,7 +35,10 @@ impl Controller {
             // It was made a moment ago.
             names.push(current.name.clone());
         }
-        let surplus = gc::surplus(&names, limit, &[current.name.as_str()].into());
+        // The deletion guard needs the revisions of the trackers that are still being collected.
+        let pending = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !policy.keep_legacy);
+        let in_use = pending.map(|tracker| tracker.label(names::APP_REVISION)).chain([current.name.as_str()]);
+        let surplus = gc::surplus(&names, limit, &in_use.collect());
         for name in surplus {
             let params = client::DeleteParams::default();
             match self.client.api(&REVISIONS).delete(application.namespace(), name, &params).await {
@@ -53,17 +56,18 @@ impl Controller {
         Ok(())
     }
 
-    /// Collects everything that a deleted application has, and then lets it go.
+    /// Deletes the objects, trackers and revisions of a deleted Application, and then removes its finalizers.
     pub(super) async fn finalize(&self, application: &Value) -> Result<Option<Duration>, Error> {
         let finalizers = application.meta_list("finalizers");
-        let orphans = finalizers.contains(&names::ORPHAN_FINALIZER);
-        if !orphans && !finalizers.contains(&names::FINALIZER) {
+        if !finalizers.contains(&names::ORPHAN_FINALIZER) && !finalizers.contains(&names::FINALIZER) {
             return Ok(None);
         }
+        let revisions = Revision::list(&self.client, application).await?;
+        let orphans = gc::leaves_objects(application, &revisions);
         let key = client::cache::key(application);
         let mut status = Status::of(application, self.now());
         status.phase(AppPhase::Deleting);
-        let actor = Actor::of(application);
+        let actor = self.fleet.actor_of(application);
         let loaded = self.trackers(application, "", "").await?.and_then(|trackers| {
             let deletes_nothing = orphans || trackers.iter().all(|tracker| tracker.entries.is_empty());
             match Policies::for_deletion(application) {
@@ -80,20 +84,16 @@ impl Controller {
                 let writer =
                     Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };
                 let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete: true };
-                dispatcher.collect(Occasion::Deleting, &depends(application)).await
+                self.delete_objects(application, &mut dispatcher).await
             }
+        };
+        let outcome = match outcome {
+            Ok(None) => Ok(self.delete_revisions(application, &revisions).await?),
+            unfinished => unfinished,
         };
         match outcome {
             Ok(None) => {
                 self.fleet.forget(&key);
-                // One that was made a moment ago goes by its owner.
-                let api = self.client.api(&REVISIONS);
-                for revision in self.revisions(application) {
-                    match api.delete(application.namespace(), &revision.name, &client::DeleteParams::default()).await {
-                        Err(error) if !error.is_not_found() => return Err(error),
-                        _ => {}
-                    }
-                }
                 let kept: Vec<&str> = finalizers
                     .into_iter()
                     .filter(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer))
@@ -113,5 +113,30 @@ impl Controller {
                 Ok(Some(self.backoff(application, 60)))
             }
         }
+    }
+
+    async fn delete_objects(
+        &self,
+        application: &Value,
+        dispatcher: &mut Dispatcher<'_>,
+    ) -> Result<Option<Waiting>, String> {
+        let garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
+        dispatcher.sweep(&garbage, &garbage.decide(&self.guard(application)), &depends(application)).await
+    }
+
+    /// Deletes revisions. Returns one that a finalizer keeps, if there is any.
+    async fn delete_revisions(&self, application: &Value, revisions: &[Revision]) -> Result<Option<Waiting>, Error> {
+        let mut waiting = None;
+        for Revision { name, .. } in revisions {
+            match self.client.api(&REVISIONS).delete(application.namespace(), name, &Default::default()).await {
+                Ok(revision) if runtime::status::is_deleted(&revision) => {
+                    let message = format!("Waiting for ApplicationRevision {name} to delete.");
+                    waiting = Some(Waiting { message, is_away: false });
+                }
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(waiting)
     }
 }

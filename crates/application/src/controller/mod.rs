@@ -1,8 +1,11 @@
 //! The controller of Applications: who is looked at, when.
 
 mod clusters;
+mod confinement;
+mod decision;
 mod definition_history;
 mod finalize;
+mod garbage;
 mod health;
 mod metadata;
 mod pipeline;
@@ -31,7 +34,7 @@ use crate::api::names;
 use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
 use crate::api::spec::bare;
-use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
+use crate::definition::catalog::Catalogue;
 use crate::definition::kind::DefinitionKind;
 use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
@@ -102,6 +105,7 @@ pub struct Controller {
     trackers: Arc<Cache>,
     revisions: Arc<Cache>,
     memory: Mutex<Memory>,
+    prune_rules: Mutex<keeper::internal::prune::Rules>,
 }
 
 /// What is not stored, because losing it costs no more than another look.
@@ -121,6 +125,8 @@ struct Memory {
     dependents: BTreeSet<String>,
     /// The versions of each definition that were replaced since it was last reconciled.
     replaced: HashMap<String, Vec<Arc<Value>>>,
+    /// The number of held objects of each Application that has any.
+    held: HashMap<String, usize>,
     rounds: u64,
 }
 
@@ -160,6 +166,7 @@ impl Controller {
             trackers,
             revisions,
             memory: Mutex::default(),
+            prune_rules: Mutex::default(),
             options,
             client,
         })
@@ -182,6 +189,7 @@ impl Controller {
         self.revisions.synced().await;
         self.fleet.synced().await;
         self.catalogue.synced().await;
+        self.measure_held();
         let queue = Queue::fair(|key: &String| runner::namespace_lane(key));
         let changed = queue.clone();
         _ = self.fleet.listener.set(Arc::new(move |key: &str| changed.after(key.to_owned(), HEALTH_DELAY)));
@@ -207,7 +215,12 @@ impl Controller {
             };
             // One that came from elsewhere has something to do as well; of those made here there is nothing to tell.
             let is_made = || own.upgrade().is_some_and(|own| own.has_made(&owner, tracker.name()));
-            if (goes && !was) || (change.old.is_none() && !is_made()) {
+            // Detaching a cluster rewrites the trackers that wait for it.
+            let is_waiting = || {
+                let application = own.upgrade().and_then(|own| own.applications.get_key(&owner));
+                was || application.is_some_and(|it| crate::api::status::condition(&it, "ClustersReachable").is_some())
+            };
+            if (goes && !was) || (change.old.is_none() && !is_made()) || (change.new.is_some() && is_waiting()) {
                 of_trackers.add(owner);
             }
         });
@@ -258,16 +271,11 @@ impl Controller {
                 let of_old = change.old.as_deref().map(generation);
                 let edited =
                     change.new.as_deref().filter(|new| of_old.as_ref().is_some_and(|old| *old != generation(new)));
-                let global =
-                    change.new.as_deref().filter(|new| new.at(&["spec", "global"]) == Some(&Value::Bool(true)));
-                let is_in_scope = |app: &Value| {
-                    global.is_some_and(|it| [app.namespace(), SYSTEM_NAMESPACE].contains(&it.namespace()))
-                };
                 let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
                 all.iter()
                     .filter(|app| {
                         follows(app)
-                            || is_in_scope(app)
+                            || of == DefinitionKind::Policy && definition_history::concerns(app, change)
                             || edited.is_some_and(|definition| uses(app, of, definition.name()))
                     })
                     .for_each(|app| told.add(client::cache::key(app)));
@@ -433,6 +441,7 @@ impl Reconciler for Controller {
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let Some(application) = self.application(key).await? else {
             self.fleet.forget(key);
+            self.release_ownerless(key).await?;
             let mut memory = self.memory.lock();
             memory.written.remove(key);
             memory.made.remove(key);
@@ -440,6 +449,7 @@ impl Reconciler for Controller {
             memory.dependents.remove(key);
             memory.waits.remove(key);
             memory.steady.remove(key);
+            memory.held.remove(key);
             return Ok(None);
         };
         let application = application.as_ref();
@@ -464,6 +474,7 @@ impl Reconciler for Controller {
         if self.is_steady(key, application) {
             return Ok(Some(self.next_look(application)));
         }
+        self.grant(application).await?;
         self.reconcile(application).await
     }
 }

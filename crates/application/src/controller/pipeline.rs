@@ -4,24 +4,22 @@ use std::time::Duration;
 
 use client::events::EventType;
 use client::{Error, Patch, PatchParams};
-use jiff::Timestamp;
 use object::{Value, map};
 
 use super::Controller;
 use super::clusters::{last_selection, record_selection};
-use super::resolve::{Declared, run_key};
+use super::decision::{Decision, Observed, Rollout, decide};
+use super::resolve::Declared;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::depends;
 use crate::api::status::{AppPhase, Status};
 use crate::dispatch::{self, Dispatcher};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
-
-use crate::tracker::{Owner, Tracker, Trackers};
+use crate::health::observe::Service;
+use crate::tracker::{Owner, Tracker};
 use crate::version::Stopped;
-use crate::version::preview::AnyCluster;
 use crate::workflow::{self, Plan, Run, RunPhase};
 
 /// The reason why the pipeline ended early. The dispatched objects are healed in either case.
@@ -64,100 +62,129 @@ impl Controller {
         status: &mut Status,
         objects: &mut Option<u64>,
     ) -> Result<Duration, Interrupted> {
-        let (now, key) = (self.now(), client::cache::key(application));
+        let now = self.now();
         let Some(restart) = self.restart(application, status, now).await? else { return Ok(Duration::ZERO) };
         announce(&declared, status);
         self.store_policy_metadata(application, &declared).await;
-        let mut selection = self.selection(&declared.version.application);
-        let last = last_selection(status, &dispatcher.trackers);
-        let is_moved = selection.is_some() && last.is_some() && last != selection;
-        let (start, mut run) = match start(application, &declared.revision, &dispatcher.trackers, now) {
-            (_, run) if restart.is_due(now) || is_moved && run.is_over() => (Start::New, Run::new(&run.key, now)),
-            found => found,
-        };
-        if start == Start::Continue && is_moved {
-            // Finished steps have missed the change, so the workflow runs again when it is over.
-            selection = last;
-        }
-        let was_over = run.is_over();
-        if !was_over && !declared.is_runnable {
+        let Decision { rollout, mut run, selected, deselected, runs_again } = decide(Observed {
+            application,
+            revision: &declared.revision,
+            trackers: &dispatcher.trackers,
+            is_restart_due: restart.is_due(now),
+            selected: self.selection(&declared.version.application),
+            last_selected: last_selection(status, &dispatcher.trackers),
+            now,
+        });
+        if matches!(rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
             let loaded = self.make_runnable(application, &mut declared.version, false).await;
             loaded.map_err(|why| Interrupted::Stopped(Stopped { stage: "Parsed", why }))?;
         }
-        let Declared { version, revision, .. } = &declared;
-        self.open_trackers(application, revision, dispatcher).await?;
-        dispatcher.is_complete = start == Start::Continue && run.phase == RunPhase::Succeeded;
+        let declared = &declared;
+        self.open_trackers(application, &declared.revision, dispatcher).await?;
+        dispatcher.is_complete = rollout == Rollout::Finished && run.phase == RunPhase::Succeeded;
         if dispatcher.is_hindered() {
             status.phase(AppPhase::RunningWorkflow);
-            dispatcher.collect(Occasion::Running, &depends(&version.application)).await?;
+            self.prune(application, declared, Occasion::Running, dispatcher).await?;
             return Ok(SOON);
-        }
-        if start != Start::Continue {
-            status.begin();
-            self.rest(&key);
         }
         if restart.is_due(now) {
             dispatcher.reset_runs().await?;
         }
-        let mut fresh = Vec::new();
-        if start == Start::Restore {
-            dispatcher.sync_runs().await?;
-            dispatcher.restore().await?;
-            status.fields.insert("workflow", run.to_value(&version.plan));
-        } else if !was_over {
-            dispatcher.sync_runs().await?;
-            let outputs = version.policy_outputs(&declared.context())?;
-            if !outputs.is_empty() {
-                dispatcher.dispatch(outputs).await?;
-            }
-            fresh = self.advance(application, &declared, &mut run, dispatcher, status).await?;
-        }
+
+        let fresh = self.roll_out(application, declared, rollout, &mut run, dispatcher, status).await?;
         restart.note(status, run.ended, now);
-        let has_ended = run.is_over() && (!was_over || start == Start::Restore);
+        let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended {
-            self.close_revision(application, revision, &run, status).await?;
+            self.close_revision(application, &declared.revision, &run, status).await?;
         }
-        // A version without objects has a tracker, too.
-        dispatcher.ensure_current().await?;
+        // The status may report a result or applied objects only if the version has a tracker.
+        if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
+            dispatcher.ensure_current().await?;
+        }
         dispatcher.is_complete = run.phase == RunPhase::Succeeded;
-        // Only a run that has just succeeded shows that a cluster is no longer selected.
-        if has_ended && dispatcher.is_complete && selection.is_some() {
-            dispatcher.retire(&self.reach(version)).await?;
-        }
-        record_selection(selection, status, dispatcher).await?;
-        self.keep(application, dispatcher, status).await;
-        *objects = self.fleet.versions(&key);
-        if dispatcher.is_complete {
-            // They were assessed before the digest was taken.
-            fresh.clear();
-            if let Err(why) = Box::pin(self.refresh_traits(&declared, dispatcher, status)).await {
-                self.record_event(application, EventType::Warning, "FailedApply", &why);
-                *objects = None;
-            }
-        }
-        let is_healthy = self.assess(status, &declared, dispatcher, &fresh).await;
+        record_selection(selected, status, dispatcher).await?;
+        self.report_deselected(application, &deselected, &dispatcher.trackers);
+
+        let is_healthy = self.maintain(application, declared, &fresh, dispatcher, status, objects).await;
         if has_ended || dispatcher.is_complete && is_healthy && !status.has_condition("StateKeep") {
-            self.rest(&key);
+            self.rest(&client::cache::key(application));
         }
-        status.fields.insert("appliedResources", dispatcher.applied());
         status.phase(app_phase(run.phase, is_healthy));
-        self.report_run(application, &version.plan, &run, has_ended, status);
-        let garbage = self.collect_garbage(application, &declared, &run, dispatcher, status).await;
-        if dispatcher.is_complete && has_ended {
-            self.collect_revisions(application, revision, dispatcher).await?;
+        self.report_run(application, &declared.version.plan, &run, has_ended, status);
+
+        let history = dispatcher.trackers.history.len();
+        let garbage = self.collect_garbage(application, declared, &run, dispatcher, status).await;
+        if dispatcher.is_complete && (has_ended || dispatcher.trackers.history.len() < history) {
+            self.collect_revisions(application, &declared.revision, dispatcher).await?;
+        }
+        if has_ended && runs_again {
+            *objects = None;
         }
         let waits = [
             garbage,
-            self.workflow_wait(application, &version.plan, &run),
+            self.workflow_wait(application, &declared.version.plan, &run),
             restart.wait(now).filter(|wait| !wait.is_zero()),
             // Read-only objects are not watched.
             (dispatcher.is_complete && !is_healthy).then(|| self.backoff(application, 60)),
-            (has_ended && (is_moved || application.annotation(names::ROLLBACK_TO).is_some())).then_some(Duration::ZERO),
+            (has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()))
+                .then_some(Duration::ZERO),
         ];
-        if has_ended && is_moved {
+        Ok(waits.into_iter().flatten().fold(self.interval(application), Duration::min))
+    }
+
+    /// Executes a rollout decision. Returns the services that the steps have assessed.
+    async fn roll_out(
+        &self,
+        application: &Value,
+        declared: &Declared,
+        rollout: Rollout,
+        run: &mut Run,
+        dispatcher: &mut Dispatcher<'_>,
+        status: &mut Status,
+    ) -> Result<Vec<Service>, Interrupted> {
+        if matches!(rollout, Rollout::Start | Rollout::Restore) {
+            status.begin();
+            self.rest(&client::cache::key(application));
+        }
+        match rollout {
+            Rollout::Finished => Ok(Vec::new()),
+            Rollout::Restore => {
+                dispatcher.sync_runs().await?;
+                dispatcher.restore().await?;
+                status.fields.insert("workflow", run.to_value(&declared.version.plan));
+                Ok(Vec::new())
+            }
+            Rollout::Start | Rollout::Continue => {
+                dispatcher.sync_runs().await?;
+                dispatcher.dispatch(declared.version.policy_outputs(&declared.context())?).await?;
+                Ok(self.advance(application, declared, run, dispatcher, status).await?)
+            }
+        }
+    }
+
+    /// Corrects drift, refreshes traits and assesses health. Returns whether all services are healthy.
+    async fn maintain(
+        &self,
+        application: &Value,
+        declared: &Declared,
+        fresh: &[Service],
+        dispatcher: &mut Dispatcher<'_>,
+        status: &mut Status,
+        objects: &mut Option<u64>,
+    ) -> bool {
+        self.keep(application, dispatcher, status).await;
+        *objects = self.fleet.versions(&client::cache::key(application));
+        if dispatcher.is_complete
+            && let Err(why) = Box::pin(self.refresh_traits(declared, dispatcher, status)).await
+        {
+            self.record_event(application, EventType::Warning, "FailedApply", &why);
             *objects = None;
         }
-        Ok(waits.into_iter().flatten().fold(self.interval(application), Duration::min))
+        // The steps assessed their services before the digest was taken.
+        let is_healthy =
+            self.assess(status, declared, dispatcher, if dispatcher.is_complete { &[] } else { fresh }).await;
+        status.fields.insert("appliedResources", dispatcher.applied());
+        is_healthy
     }
 
     /// Prepares the root tracker and the tracker of this version. New ones are stored with their first entry.
@@ -177,9 +204,14 @@ impl Controller {
         }
         let mut tracker = Tracker::versioned(owner, generation, &revision.name, &revision.publish_version, compression);
         tracker.set_json_annotation(names::POLICIES, &dispatcher.writer.policies.to_list());
-        let is_taken = trackers.history.iter().any(|old| old.name() == tracker.name() && !old.is_deleting());
-        trackers.current = Some(if is_taken { tracker.renamed(owner, revision.number) } else { tracker });
-        trackers.activate(generation);
+        // An adopted tracker may have any name.
+        let is_taken = |name: &str| trackers.history.iter().any(|old| old.name() == name && !old.is_deleting());
+        let mut number = revision.number;
+        while is_taken(tracker.name()) {
+            (tracker, number) = (tracker.renamed(owner, number), number.wrapping_add(1));
+        }
+        tracker.activate(generation, trackers.next_sequence());
+        trackers.current = Some(tracker);
         Ok(())
     }
 
@@ -197,64 +229,20 @@ impl Controller {
     }
 
     fn report_run(&self, application: &Value, plan: &Plan, run: &Run, has_ended: bool, status: &mut Status) {
-        let (kind, reason, message) = match occasion(run.phase) {
-            Occasion::Succeeded => {
+        let (kind, reason, message) = match run.phase {
+            RunPhase::Succeeded => {
                 status.done("Workflow");
                 (EventType::Normal, "Deployed", "Deployed successfully".to_owned())
             }
-            Occasion::Failed => {
+            RunPhase::Failed | RunPhase::Terminated => {
                 let message = failures(plan, run);
                 status.failed("Workflow", &message);
                 (EventType::Warning, "FailedWorkflow", message)
             }
-            Occasion::Running | Occasion::Deleting => return status.drop_conditions(&["Workflow"]),
+            RunPhase::Executing | RunPhase::Suspending => return status.drop_conditions(&["Workflow"]),
         };
         if has_ended {
             self.record_event(application, kind, reason, &message);
-        }
-    }
-
-    /// Collects garbage and sets the `Ready` condition. Returns when to continue if it has not finished.
-    async fn collect_garbage(
-        &self,
-        application: &Value,
-        declared: &Declared,
-        run: &Run,
-        dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-    ) -> Option<Duration> {
-        let occasion = match occasion(run.phase) {
-            // `continueOnFailure` does not extend to a version that cannot be rendered.
-            Occasion::Failed
-                if dispatcher.writer.policies.collect.continue_on_failure
-                    && !is_renderable(declared, &dispatcher.trackers) =>
-            {
-                Occasion::Running
-            }
-            occasion => occasion,
-        };
-        let mut collected = dispatcher.collect(occasion, &depends(&declared.version.application)).await;
-        if occasion == Occasion::Succeeded {
-            collected = dispatcher.prune_component_revisions().await.and(collected);
-        }
-        match collected {
-            Ok(None) => {
-                if occasion == Occasion::Succeeded {
-                    status.condition("Ready", true, "ReconcileSuccess", "");
-                } else if !run.is_over() {
-                    status.drop_conditions(&["Ready"]);
-                }
-                None
-            }
-            Ok(Some(waiting)) => {
-                status.condition("Ready", false, "Deleting", &waiting.message);
-                (!waiting.is_away).then_some(SOON)
-            }
-            Err(why) => {
-                self.record_event(application, EventType::Warning, "FailedGC", &why);
-                status.condition("Ready", false, "ReconcileError", &why);
-                Some(self.backoff(application, 60).max(SOON))
-            }
         }
     }
 
@@ -297,49 +285,7 @@ fn announce(declared: &Declared, status: &mut Status) {
     status.done("Render");
 }
 
-/// How a reconciliation begins to work on a version.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Start {
-    /// The run in the status continues, or is over.
-    Continue,
-    /// The workflow runs from its first step.
-    New,
-    /// The manifests of an earlier rollout are applied from its tracker.
-    Restore,
-}
-
-fn start(application: &Value, revision: &Revision, trackers: &Trackers, now: Timestamp) -> (Start, Run) {
-    let read = |object: &Value| object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
-    let (key, run) = (run_key(revision), read(application));
-    // KubeVela creates no tracker for a version that has applied nothing.
-    let has_applied = !crate::api::spec::list(application, &["status", "appliedResources"]).is_empty();
-    let is_lost =
-        trackers.current.is_none() && (has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
-    if run.key == key && !is_lost && !trackers.is_superseded() {
-        return (Start::Continue, run);
-    }
-    // The root tracker holds only the latest manifests, and `apply-once` records none.
-    let is_whole = |tracker: &Tracker| {
-        tracker.entries.iter().all(|entry| entry.raw.is_some() || entry.deleted)
-            && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
-            && trackers.root.as_ref().is_none_or(|root| root.entries.is_empty())
-    };
-    if revision.succeeded && !revision.publish_version.is_empty() && trackers.current.as_ref().is_some_and(is_whole) {
-        return (Start::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..read(&revision.object) });
-    }
-    (Start::New, Run::new(key, now))
-}
-
-/// What garbage is collected for, where a run has come to this.
-fn occasion(phase: RunPhase) -> Occasion {
-    match phase {
-        RunPhase::Succeeded => Occasion::Succeeded,
-        RunPhase::Failed | RunPhase::Terminated => Occasion::Failed,
-        RunPhase::Executing | RunPhase::Suspending => Occasion::Running,
-    }
-}
-
-/// What an application is in, whose run has come to this.
+/// Returns the phase of an Application whose run is in `phase`.
 fn app_phase(phase: RunPhase, healthy: bool) -> AppPhase {
     match phase {
         RunPhase::Executing => AppPhase::RunningWorkflow,
@@ -351,20 +297,11 @@ fn app_phase(phase: RunPhase, healthy: bool) -> AppPhase {
     }
 }
 
-/// What went wrong in a run, for people.
+/// Returns the messages of the failed steps.
 fn failures(plan: &Plan, run: &Run) -> String {
     let failed = plan.all().filter_map(|step| {
         let state = run.steps.get(&step.name)?;
         (state.phase == workflow::Phase::Failed).then(|| format!("step {}: {}", step.name, state.message))
     });
     failed.collect::<Vec<String>>().join("; ")
-}
-
-/// Returns whether every component of a version renders now, or has been rendered by its step.
-fn is_renderable(declared: &Declared, trackers: &Trackers) -> bool {
-    let dispatched = trackers.kept(true);
-    declared.version.preview(&declared.context(), &AnyCluster).is_ok_and(|preview| {
-        let mut omitted = preview.omissions.iter().filter_map(|omission| omission.component.as_ref());
-        omitted.all(|name| dispatched.values().any(|(_, entry)| entry.component == *name))
-    })
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::Error;
 use client::events::EventType;
+use keeper::internal::prune::DELETION_HELD;
 use object::Value;
 
 use super::Controller;
@@ -14,7 +15,6 @@ use crate::api::revision::Revision;
 use crate::api::status::{AppPhase, DRIFT_CORRECTED, Status};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
-use crate::multicluster::actor::Actor;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 use crate::version::{Stopped, Version, publish_version};
@@ -49,7 +49,7 @@ impl Controller {
                 (recorded.unwrap_or_else(|| Policies::read(application)), Err(stopped))
             }
         };
-        let (actor, unknown) = (Actor::of(application), Policies::default());
+        let (actor, unknown) = (self.fleet.actor_of(application), Policies::default());
         let writer = Writer {
             fleet: &self.fleet,
             owner: &key,
@@ -71,6 +71,7 @@ impl Controller {
         }
         self.remember(&key, &dispatcher.trackers);
         self.report_drift(application, &mut status);
+        self.report_held(application, &dispatcher.trackers, &mut status);
         let mut again = match outcome {
             Ok(again) => again,
             Err(Interrupted::Request(error)) => return Err(error),
@@ -141,6 +142,7 @@ fn is_steady(status: &Status) -> bool {
     let is_ready = |condition: &Value| {
         condition.str_at(&["type"]) == Some("Ready") && condition.str_at(&["status"]) == Some("True")
     };
-    let is_kept = conditions.iter().all(|condition| condition.str_at(&["type"]) != Some("StateKeep"));
+    // Held objects are not watched.
+    let is_kept = conditions.iter().all(|it| !matches!(it.str_at(&["type"]), Some("StateKeep" | DELETION_HELD)));
     is_kept && conditions.iter().any(is_ready)
 }

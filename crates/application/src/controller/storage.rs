@@ -1,12 +1,14 @@
 //! What the controller reads and writes of applications themselves.
 
+use client::events::EventType;
 use client::{Error, Patch, PatchParams};
-use object::Value;
+use object::{Value, map};
 
 use super::Controller;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::status::Status;
-use crate::tracker::{Trackers, load};
+use crate::dispatch::record::store;
+use crate::tracker::{Tracker, Trackers, load};
 
 impl Controller {
     /// Changes the application's metadata.
@@ -59,10 +61,52 @@ impl Controller {
             Err(Error::Content(why)) => return Ok(Err(why)),
             decoded => decoded?,
         };
-        // Clusters may have been renamed since.
-        for entry in all.iter_mut().flat_map(|tracker| &mut tracker.entries) {
-            entry.cluster = self.fleet.name_now(&entry.cluster);
+        for tracker in &mut all {
+            tracker.rename_clusters(|name| self.fleet.name_now(name));
+        }
+        if let Err(why) = self.adopt(application, &mut all).await? {
+            return Ok(Err(why));
         }
         Ok(Trackers::classify(all, application.meta_str("uid"), revision, publish_version))
+    }
+
+    /// Adopts the trackers that an earlier Application of the same name has left, as after a restore from a backup.
+    async fn adopt(&self, application: &Value, trackers: &mut [Tracker]) -> Result<Result<(), String>, Error> {
+        let uid = application.meta_str("uid");
+        if !trackers.iter().any(|tracker| tracker.is_foreign(uid)) {
+            return Ok(Ok(()));
+        }
+        let live = self.client.api(&APPLICATIONS).find(application.namespace(), application.name()).await?;
+        if live.is_none_or(|live| live.meta_str("uid") != uid) {
+            return Err(Error::Content("the Application has been replaced".to_owned()));
+        }
+        trackers.sort_by_key(Tracker::position);
+        for (tracker, sequence) in trackers.iter_mut().zip(1..).filter(|(tracker, _)| tracker.is_foreign(uid)) {
+            tracker.adopt(uid, sequence);
+            if let Err(error) = store(&self.client.api(&TRACKERS), tracker).await {
+                return Ok(Err(error.to_string()));
+            }
+            let message = format!("adopted ResourceTracker {} of an earlier Application of this name", tracker.name());
+            self.record_event(application, EventType::Normal, "TrackerAdopted", &message);
+        }
+        Ok(Ok(()))
+    }
+
+    /// Lets the deleted trackers of an Application that no longer exists disappear. Their objects stay.
+    pub(super) async fn release_ownerless(&self, key: &str) -> Result<(), Error> {
+        let (namespace, name) = key.split_once('/').unwrap_or_default();
+        for tracker in self.trackers.indexed("application", key).iter().filter(|it| runtime::status::is_deleted(it)) {
+            if self.client.api(&APPLICATIONS).find(namespace, name).await?.is_some() {
+                break;
+            }
+            let metadata =
+                map! { "finalizers" => Value::Null, "resourceVersion" => tracker.meta_str("resourceVersion") };
+            let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+            match self.client.api(&TRACKERS).patch("", tracker.name(), &patch, &PatchParams::default()).await {
+                Err(error) if !error.is_not_found() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 }

@@ -107,6 +107,8 @@ impl Controller {
             state.is_over()
                 || state.phase == Phase::Pending
                 || state.reason == Reason::Wait && matches!(bare(&step.kind), "apply-component" | "deploy")
+                    // No watch reports that a request which timed out would now succeed.
+                    && !state.message.contains(crate::health::UNKNOWN)
         };
         let is_watched = || self.fleet.versions(&client::cache::key(application)).is_some();
         let poll = match run.phase {

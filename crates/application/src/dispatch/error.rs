@@ -21,6 +21,9 @@ pub(crate) enum Error {
     /// The object's owner or a resource policy does not permit the write.
     #[error("{0}")]
     Denied(String),
+    /// A manifest has no identity, or its kind is not served.
+    #[error("{0}")]
+    Manifest(String),
     #[error("{}: {reason}", described(object))]
     Merge { object: Box<Identity>, reason: String },
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
@@ -31,6 +34,24 @@ impl Error {
     /// Returns the error of a request for an object.
     pub fn request(object: &Identity, source: client::Error) -> Self {
         Error::Request { object: Box::new(object.clone()), source }
+    }
+
+    /// Returns whether the same write may succeed later without any change, as after a timeout.
+    pub fn is_transient(&self) -> bool {
+        let is_overload = |error: &client::Error| {
+            // A webhook or etcd that does not respond in time is reported as an internal error.
+            let timeouts = ["deadline exceeded", "timed out", "timeout"];
+            matches!(error, client::Error::Transport(_))
+                || matches!(error.code(), 429 | 502..=504)
+                || error.reason() == "ServerTimeout"
+                || error.code() == 500 && timeouts.iter().any(|text| error.to_string().contains(text))
+        };
+        match self {
+            Error::Request { source, .. } => is_overload(source),
+            Error::Tracker { source, .. } => is_overload(source) || source.is_conflict() || source.is_already_exists(),
+            Error::Several(errors) => errors.iter().all(Error::is_transient),
+            _ => false,
+        }
     }
 
     /// Fails with all of `errors`, if there are any.

@@ -1,7 +1,10 @@
 //! Records rendered objects in trackers, applies them, and corrects their drift.
 
+pub(crate) mod autoscaling;
+mod confinement;
 mod drift;
 mod error;
+pub(crate) mod record;
 pub(crate) mod run_once;
 pub mod write;
 
@@ -20,8 +23,9 @@ use tokio::sync::Mutex;
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::merge::normalize;
-use crate::policy::{Collect, Policies, Stage};
-use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
+use crate::policy::{Policies, Stage};
+use crate::tracker::{Entry, ResourceKey, Trackers};
+use record::Slot;
 use write::{Applied, Attempt, Writer};
 
 pub(crate) use error::{Error, described};
@@ -52,10 +56,48 @@ pub async fn dispatch(
     dispatcher: &Mutex<&mut Dispatcher<'_>>,
     manifests: Vec<Value>,
 ) -> Result<(), String> {
+    Ok(try_dispatch(writer, dispatcher, manifests).await?)
+}
+
+/// [`dispatch`] with a typed error. Namespaces and CRDs that other manifests need are dispatched before those.
+pub(crate) async fn try_dispatch(
+    writer: Writer<'_>,
+    dispatcher: &Mutex<&mut Dispatcher<'_>>,
+    manifests: Vec<Value>,
+) -> Result<(), Error> {
+    let is_needed: Vec<bool> = manifests.iter().map(|manifest| is_prerequisite(manifest, &manifests)).collect();
+    let mut batches = [Vec::new(), Vec::new()];
+    for (manifest, is_needed) in manifests.into_iter().zip(is_needed) {
+        batches[usize::from(!is_needed)].push(manifest);
+    }
+    for batch in batches.into_iter().filter(|batch| !batch.is_empty()) {
+        dispatch_batch(writer, dispatcher, batch).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether a manifest is the Namespace or the CRD of one of `all`.
+fn is_prerequisite(manifest: &Value, all: &[Value]) -> bool {
+    match manifest.str_at(&["kind"]) {
+        Some("Namespace") => all.iter().any(|other| other != manifest && other.namespace() == manifest.name()),
+        Some("CustomResourceDefinition") => {
+            all.iter().any(|other| other.get("kind") == manifest.at(&["spec", "names", "kind"]))
+        }
+        _ => false,
+    }
+}
+
+/// Validates manifests with a dry run, records them, and then applies them.
+async fn dispatch_batch(
+    writer: Writer<'_>,
+    dispatcher: &Mutex<&mut Dispatcher<'_>>,
+    manifests: Vec<Value>,
+) -> Result<(), Error> {
     let mut entries = Vec::with_capacity(manifests.len());
     for manifest in manifests {
-        entries.push(writer.entry(manifest).await?);
+        entries.push(writer.scoped_entry(manifest).await?);
     }
+    entries.iter().try_for_each(|entry| writer.check_restrictions(&entry.identity)).map_err(Error::Denied)?;
     let new: Vec<&Entry> = {
         let dispatcher = dispatcher.lock().await;
         let recorded = dispatcher.recorded();
@@ -70,6 +112,7 @@ pub async fn dispatch(
         entries.iter().filter(is_new).collect()
     };
     let tried = apply_all(writer, new, &|_| Attempt::Trial).await?;
+    confinement::prove(writer, dispatcher, &mut entries, &tried).await?;
     let missing: HashSet<ResourceKey> =
         tried.into_iter().filter(|(_, applied)| *applied == Applied::Made).map(|(key, _)| key).collect();
     {
@@ -149,10 +192,8 @@ impl Dispatcher<'_> {
         let policies = policies.as_ref().map_err(String::clone)?.as_ref().unwrap_or(self.writer.policies);
         let writer = Writer { policies, ..self.writer };
         match (&entry.raw, entry.deleted) {
-            (_, true) => match writer.owned(entry).await? {
-                None => Ok(true),
-                Some(live) => writer.remove(entry, &live).await,
-            },
+            // If the object still exists, garbage collection decides about it.
+            (_, true) => Ok(writer.owned(entry).await?.is_none()),
             (Some(raw), false) if !policies.apply_once => {
                 Ok(writer.converge(entry, raw, Stage::Keep, Attempt::Real { is_new: false }).await? == Applied::Stale)
             }
@@ -166,74 +207,10 @@ impl Dispatcher<'_> {
         known.flat_map(|tracker| &tracker.entries).map(|entry| (entry.key(), entry.raw.as_ref())).collect()
     }
 
-    /// Records entries in the trackers that keep them, and takes them out of those that do not.
-    async fn record(&mut self, entries: &[Entry]) -> Result<(), Error> {
-        let policies = self.writer.policies;
-        let mut of_version = Vec::new();
-        let mut of_root = Vec::new();
-        for entry in entries {
-            let collects = entry.raw.as_ref().map(|raw| policies.collects(raw)).unwrap_or_default();
-            let mut entry = entry.clone();
-            if policies.apply_once {
-                entry.raw = None;
-            }
-            entry.skip_gc = collects == Collect::Never;
-            let list = if collects == Collect::OnUpdate { &mut of_version } else { &mut of_root };
-            list.push(entry);
-        }
-        let Trackers { current, root, .. } = &mut self.trackers;
-        let mut changed = [false; 2];
-        for (index, (keeps, other, list)) in
-            [(current, &of_root, &of_version), (root, &of_version, &of_root)].into_iter().enumerate()
-        {
-            let Some(keeps) = keeps else {
-                if list.is_empty() {
-                    continue;
-                }
-                return Err(Error::NoTracker);
-            };
-            let elsewhere: HashSet<ResourceKey> = other.iter().map(Entry::key).collect();
-            let before = keeps.entries.len();
-            keeps.entries.retain(|known| !elsewhere.contains(&known.key()));
-            changed[index] = keeps.entries.len() != before;
-            changed[index] |= keeps.record(list.iter().cloned());
-            if !list.is_empty() {
-                changed[index] |= keeps.set_json_annotation(names::POLICIES, &policies.to_list());
-                changed[index] |= keeps.expect_runs(entries);
-            }
-        }
-        for (is_changed, current) in [(changed[0], true), (changed[1], false)] {
-            if is_changed {
-                self.save(current).await?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Stores the current or the root tracker.
-    pub(crate) async fn save(&mut self, current: bool) -> Result<(), Error> {
-        let api = self.api();
-        let tracker = if current { &mut self.trackers.current } else { &mut self.trackers.root };
-        let Some(tracker) = tracker else { return Ok(()) };
-        store(&api, tracker).await
-    }
-
     /// Whether a tracker that was told to go has the name of the current one.
     pub fn is_hindered(&self) -> bool {
         let current = self.trackers.current.as_ref();
         current.is_some_and(|current| self.trackers.history.iter().any(|old| old.name() == current.name()))
-    }
-
-    /// Stores the current tracker even if nothing is recorded in it yet.
-    ///
-    /// # Errors
-    ///
-    /// The server's.
-    pub async fn ensure_current(&mut self) -> Result<(), String> {
-        if self.trackers.current.as_ref().is_some_and(|current| !current.is_stored()) {
-            self.save(true).await?;
-        }
-        Ok(())
     }
 
     /// Makes the watches follow everything that is to be kept.
@@ -262,7 +239,7 @@ impl Dispatcher<'_> {
         apply_all(self.writer, entries, &|_| Attempt::Real { is_new: false }).await.map(drop)
     }
 
-    /// Puts back what others changed or deleted, from the record alone, and completes deletions.
+    /// Corrects drift from the record alone, and drops the entries of completed deletions.
     ///
     /// # Errors
     ///
@@ -279,11 +256,11 @@ impl Dispatcher<'_> {
             }
         }
         let done: Vec<(ResourceKey, Result<bool, String>)> = side_by_side(work).await;
-        let mut stale = Vec::new();
+        let mut stale = HashSet::new();
         let mut errors = Vec::new();
         for (key, outcome) in done {
             match outcome {
-                Ok(true) => stale.push(key),
+                Ok(true) => _ = stale.insert(key),
                 Ok(false) => {}
                 // What is in a cluster that cannot be asked is told once, for all of it.
                 Err(error) => match self.writer.fleet.trouble(&key.cluster) {
@@ -293,66 +270,9 @@ impl Dispatcher<'_> {
                 },
             }
         }
-        if !stale.is_empty() {
-            for current in [true, false] {
-                let tracker = if current { &mut self.trackers.current } else { &mut self.trackers.root };
-                let Some(tracker) = tracker else { continue };
-                let before = tracker.entries.len();
-                tracker.entries.retain(|entry| !stale.contains(&entry.key()));
-                if tracker.entries.len() != before {
-                    self.save(current).await?;
-                }
-            }
-        }
+        self.forget(Slot::Current, &stale).await?;
+        self.forget(Slot::Root, &stale).await?;
         joined(errors)
-    }
-
-    /// Gives up what the current tracker has in clusters other than these: it is deleted when objects are kept next, or
-    /// as soon as its cluster can be asked.
-    ///
-    /// # Errors
-    ///
-    /// The server's.
-    pub async fn retire(&mut self, clusters: &[String]) -> Result<(), String> {
-        let Some(current) = &mut self.trackers.current else { return Ok(()) };
-        let is_left = |entry: &&Entry| !entry.deleted && !clusters.iter().any(|cluster| *cluster == entry.cluster);
-        let left: Vec<Entry> = current.entries.iter().filter(is_left).cloned().collect();
-        if left.is_empty() {
-            return Ok(());
-        }
-        for entry in &left {
-            current.record_deletion(entry);
-        }
-        Ok(self.save(true).await?)
-    }
-
-    /// Records that a workflow step has deleted an object, if it is tracked.
-    pub(crate) async fn record_deletion(&mut self, entry: &Entry) -> Result<(), Error> {
-        let key = entry.key();
-        if !self.kept().contains_key(&key) {
-            return Ok(());
-        }
-        let is_in_root = self.trackers.root.iter().flat_map(|root| &root.entries).any(|known| known.key() == key);
-        let tracker = if is_in_root { &mut self.trackers.root } else { &mut self.trackers.current };
-        if tracker.as_mut().is_some_and(|tracker| tracker.record_deletion(entry)) {
-            self.save(!is_in_root).await?;
-        }
-        Ok(())
-    }
-
-    /// Brings a tracker that was archived, or of another version, back as the current one.
-    ///
-    /// # Errors
-    ///
-    /// The server's.
-    pub async fn reactivate(&mut self, generation: i64) -> Result<(), String> {
-        let Some(current) = self.trackers.current.as_ref().filter(|current| current.is_stored()) else { return Ok(()) };
-        // KubeVela finds the current tracker by its generation, and would collect one that is behind.
-        if current.generation == generation && !self.trackers.is_superseded() {
-            return Ok(());
-        }
-        self.trackers.activate(generation);
-        Ok(self.save(true).await?)
     }
 
     /// Every object that is to be kept, as `status.appliedResources` has it.
@@ -376,14 +296,6 @@ impl Dispatcher<'_> {
     }
 }
 
-pub(crate) async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), Error> {
-    let object = tracker.to_value();
-    let stored = if tracker.is_stored() { api.update(&object).await } else { api.create("", &object).await };
-    let stored = stored.map_err(|error| Error::Tracker { name: tracker.name().to_owned(), source: error })?;
-    tracker.metadata = stored.get("metadata").cloned().unwrap_or_default();
-    Ok(())
-}
-
 pub(crate) fn joined(errors: Vec<String>) -> Result<(), String> {
     if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
 }
@@ -391,4 +303,9 @@ pub(crate) fn joined(errors: Vec<String>) -> Result<(), String> {
 /// An object for texts.
 pub(crate) fn named(entry: &Entry) -> String {
     described(&entry.identity)
+}
+
+/// Returns the description of an object, with its cluster unless that is the local one.
+pub(crate) fn located(entry: &Entry) -> String {
+    if entry.cluster.is_empty() { named(entry) } else { format!("{} in {}", named(entry), entry.cluster) }
 }

@@ -10,8 +10,9 @@ use client::{Patch, PatchParams};
 use object::{Map, Value, map};
 use runtime::status::is_deleted;
 
+use super::record::store;
 use super::write::{MANAGER, Writer};
-use super::{Dispatcher, Error, store};
+use super::{Dispatcher, Error};
 use crate::api::names;
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, Tracker};
@@ -125,7 +126,12 @@ impl Writer<'_> {
         let metadata = map! { "$deleteFromPrimitiveList/finalizers" => vec![names::RUN_FINALIZER] };
         let patch = Patch::Strategic(map! { "metadata" => metadata }.into());
         let params = PatchParams { field_manager: MANAGER.into(), ..PatchParams::default() };
-        match self.site(&entry.cluster).map_err(Error::Cluster)?.cluster.patch(&entry.identity, &patch, &params).await {
+        match self
+            .cleanup_cluster(&entry.cluster)
+            .map_err(Error::Cluster)?
+            .patch(&entry.identity, &patch, &params)
+            .await
+        {
             Ok(released) => Ok(Some(released)),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(Error::request(&entry.identity, error)),

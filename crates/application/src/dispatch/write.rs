@@ -1,6 +1,7 @@
 //! Writing and deleting one object of an application.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use super::error::{Error, described};
 use super::{drift, run_once};
@@ -12,11 +13,13 @@ use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
 use client::{DeleteParams, Patch, PatchParams, WriteParams};
 use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
-use keeper::{Cluster, Deleted, Scope};
+use keeper::{Cluster, Deleted, Identity, Kind, Scope};
 use object::{Value, map};
 use runtime::status::is_deleted;
 
 pub use crate::api::names::MANAGER;
+
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What applying came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,20 +77,27 @@ impl Writer<'_> {
     /// # Errors
     ///
     /// If it has no identity, or its cluster does not serve its kind, or cannot tell.
-    pub async fn entry(&self, mut manifest: Value) -> Result<Entry, String> {
-        let entry = Entry::of(&manifest).ok_or("an object has no apiVersion, kind or name")?;
-        let cluster = self.site(&entry.cluster)?.cluster;
-        let scope = cluster.scope(&entry.identity.kind).await.map_err(|error| error.to_string())?;
+    pub async fn entry(&self, manifest: Value) -> Result<Entry, String> {
+        Ok(self.scoped_entry(manifest).await?)
+    }
+
+    /// Returns the entry of a manifest, without a namespace if its kind is cluster-scoped.
+    pub(super) async fn scoped_entry(&self, mut manifest: Value) -> Result<Entry, Error> {
+        let nameless = || Error::Manifest("an object has no apiVersion, kind or name".to_owned());
+        let entry = Entry::of(&manifest).ok_or_else(nameless)?;
+        let cluster = self.site(&entry.cluster).map_err(Error::Cluster)?.cluster;
+        let scope =
+            cluster.scope(&entry.identity.kind).await.map_err(|error| Error::request(&entry.identity, error))?;
         match scope {
-            None => Err(format!(
+            None => Err(Error::Manifest(format!(
                 "no matches for kind {:?} in version {:?}",
                 entry.identity.kind.kind,
                 entry.identity.kind.api_version()
-            )),
+            ))),
             Some(Scope::Namespaced) => Ok(entry),
             Some(Scope::Cluster) => {
                 manifest.remove_at(&["metadata", "namespace"]);
-                Entry::of(&manifest).ok_or_else(|| "an object has no name".to_owned())
+                Entry::of(&manifest).ok_or_else(nameless)
             }
         }
     }
@@ -222,6 +232,10 @@ impl Writer<'_> {
                 if live.as_ref() == Some(&*wanted) || is_applied && self.policies.apply_once {
                     return Ok((Applied::Done { written: false }, live));
                 }
+                if stage == Stage::Keep {
+                    let kept = super::autoscaling::keep_replicas(self.fleet, entry, live.as_ref(), &mut wanted).await;
+                    kept.map_err(|error| Error::request(id, error))?;
+                }
                 let mut declared = Cow::Borrowed(desired);
                 if let Some(sharers) = sharers {
                     for object in [&mut wanted, &mut declared] {
@@ -275,16 +289,41 @@ impl Writer<'_> {
     ///
     /// If it cannot be known.
     pub async fn owned(&self, entry: &Entry) -> Result<Option<Value>, String> {
-        let cluster = self.site(&entry.cluster)?.cluster;
+        let cluster = self.cleanup_cluster(&entry.cluster)?;
         let failed = |error| Error::request(&entry.identity, error);
-        if cluster.scope(&entry.identity.kind).await.map_err(failed)?.is_none() {
-            return Ok(None);
+        let get = async |id: Identity| match cluster.scope(&id.kind).await? {
+            Some(_) => cluster.get(&id).await,
+            None => Ok(None),
+        };
+        let mut live = get(entry.identity.clone()).await.map_err(failed)?;
+        if live.is_none() {
+            // The recorded version may no longer be served, while the object still exists.
+            for kind in self.other_versions(entry).await? {
+                if live.is_none() {
+                    live = get(Identity { kind, ..entry.identity.clone() }).await.map_err(failed)?;
+                }
+            }
         }
-        let live = cluster.get(&entry.identity).await.map_err(failed)?;
-        Ok(live.filter(|live| {
+        Ok(live.filter(|live| !self.is_off_limits(live)).filter(|live| {
             three_way::owner_of(live).is_some_and(|owner| owner == self.owner)
                 || live.annotation(names::SHARED_BY).is_some_and(|all| all.split(',').any(|one| one == self.owner))
         }))
+    }
+
+    /// Returns the kind of an entry in the other served versions of its API group.
+    async fn other_versions(&self, entry: &Entry) -> Result<Vec<Kind>, Error> {
+        let own = &entry.identity.kind;
+        if own.group.is_empty() {
+            return Ok(Vec::new());
+        }
+        let (client, path) = (self.fleet.client_as(&entry.cluster, None), format!("/apis/{}", own.group));
+        let group = tokio::time::timeout(DISCOVERY_TIMEOUT, client.map_err(Error::Cluster)?.get_path(&path)).await;
+        let group = match group.unwrap_or_else(|_| Err(client::Error::Transport("discovery timed out".to_owned()))) {
+            Err(error) if error.is_not_found() => return Ok(Vec::new()),
+            group => group.map_err(|error| Error::request(&entry.identity, error))?,
+        };
+        let versions = crate::api::spec::list(&group, &["versions"]).iter().filter_map(|it| it.str_at(&["version"]));
+        Ok(versions.filter(|it| *it != own.version).map(|it| Kind { version: it.into(), ..own.clone() }).collect())
     }
 
     /// Lets go of an object that the application owns or shares: others who share it take it over, policies may leave it
@@ -294,8 +333,10 @@ impl Writer<'_> {
     ///
     /// Why it cannot be.
     pub async fn remove(&self, entry: &Entry, live: &Value) -> Result<bool, String> {
-        let id = &entry.identity;
-        let cluster = self.site(&entry.cluster)?.cluster;
+        // The object may have been found in another version than the recorded one.
+        let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
+        let id = &Identity { kind, ..entry.identity.clone() };
+        let cluster = self.cleanup_cluster(&entry.cluster)?;
         let released = self.release(entry, live).await?;
         let live = released.as_ref().unwrap_or(live);
         let propagation = self.policies.propagation(live);

@@ -1,11 +1,20 @@
-//! What is garbage: which trackers have served their time, and what of their objects goes.
+//! Garbage collection: which trackers are obsolete, and which of their objects are removed.
 
+pub(crate) mod garbage;
 pub mod sweep;
 
 use std::collections::{HashMap, HashSet};
 
+use object::Value;
+
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::list;
 use crate::policy::GarbageCollect;
 use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
+
+/// The finalizer that `kubectl delete --cascade=orphan` adds.
+const CASCADE_ORPHAN: &str = "orphan";
 
 /// What an application has come to, as far as collecting goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,10 +115,19 @@ pub fn surplus<'a>(revisions: &'a [String], limit: usize, in_use: &HashSet<&str>
     spare.into_iter().take(excess).collect()
 }
 
+/// Returns whether the user has asked to orphan the objects of a deleted Application.
+///
+/// Kubernetes removes its own finalizer as soon as it has removed the owner references of the revisions, which may be
+/// before the manager sees it. Revisions without an owner therefore count as the same request.
+pub(crate) fn leaves_objects(application: &Value, revisions: &[Revision]) -> bool {
+    let is_ownerless = |revision: &Revision| list(&revision.object, &["metadata", "ownerReferences"]).is_empty();
+    application.meta_list("finalizers").iter().any(|it| [names::ORPHAN_FINALIZER, CASCADE_ORPHAN].contains(it))
+        || !revisions.is_empty() && revisions.iter().all(is_ownerless)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::names;
     use crate::tracker::Owner;
     use crate::tracker::compression::Compression;
     use object::json;

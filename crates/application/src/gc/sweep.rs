@@ -1,112 +1,197 @@
-//! Collecting what is garbage, in each cluster by itself.
+//! Removes garbage. An unreachable cluster delays only the trackers that have objects in it.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
 use client::{Api, DeleteParams, Patch, PatchParams};
 use compact_str::CompactString;
 use futures_util::FutureExt;
+use keeper::internal::prune::{Cause, Guard, Verdict};
 use object::{Value, map};
+use runtime::status::is_deleted;
 
+use super::garbage::{Found, Garbage, Item};
 use super::{GcDecision, Occasion};
 use crate::api::names;
+use crate::dispatch::record::{Slot, store};
 use crate::dispatch::write::Writer;
-use crate::dispatch::{Dispatcher, joined, side_by_side, store};
+use crate::dispatch::{Dispatcher, Error, joined, side_by_side};
 use crate::gc;
-use crate::policy::Policies;
-use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
+use crate::tracker::held::Hold;
+use crate::tracker::{Entry, Owner, ResourceKey, Tracker};
 
-/// When garbage that waits for others is looked at again, should nobody tell that it is gone.
+/// The interval at which objects that are being deleted are polled.
 pub(crate) const SOON: Duration = Duration::from_secs(3);
 
-/// What has to be waited for before all garbage is gone.
+/// The garbage that has not disappeared yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
-    /// What it is, for people.
+    /// A human-readable description.
     pub message: String,
-    /// Whether all of it is in clusters that cannot be asked now: then there is no use in asking before they come back.
+    /// Whether all of it is in unreachable clusters, so that polling is useless.
     pub is_away: bool,
 }
 
-/// What is known of an entry's object.
-enum Found {
-    /// It is there.
-    Present(Value),
-    /// It is gone, or never was the application's.
-    Gone,
-    /// Its cluster cannot be asked.
-    Away(String),
-}
+/// The components that each component depends on.
+type Dependencies = HashMap<String, Vec<String>>;
 
 impl Dispatcher<'_> {
-    /// Collects what is garbage: marks trackers that have served their time, deletes the objects that are theirs alone,
-    /// and lets go of trackers whose objects are gone. What there still is to wait for; `None` when all is done. What is
-    /// in a cluster that cannot be asked holds up nothing but its own tracker.
+    /// Deletes the objects that only obsolete trackers list, and then those trackers. Returns `None` when all are gone.
+    /// Unless the Application is being deleted, data-bearing objects are held: only the controller can tell whether an
+    /// edit removed them.
     ///
     /// # Errors
     ///
-    /// If it cannot be known whether something is gone, although its cluster answers; everything else is done.
-    pub async fn collect(
+    /// If an object in a reachable cluster cannot be read or deleted. The other objects are still collected.
+    pub async fn collect(&mut self, occasion: Occasion, depends: &Dependencies) -> Result<Option<Waiting>, String> {
+        let garbage = Garbage::find(self.writer, &self.trackers, occasion).await?;
+        self.sweep(&garbage, &garbage.decide(&Guard::default()), depends).await
+    }
+
+    /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects are recorded.
+    pub(crate) async fn sweep(
         &mut self,
-        occasion: Occasion,
-        depends: &HashMap<String, Vec<String>>,
+        garbage: &Garbage,
+        verdicts: &[Verdict],
+        depends: &Dependencies,
     ) -> Result<Option<Waiting>, String> {
-        let policy = &self.writer.policies.collect;
-        let mut all: Vec<(Tracker, GcDecision)> = self
-            .trackers
-            .history
-            .iter()
-            .map(|tracker| (tracker.clone(), gc::fate(tracker, &self.trackers, occasion, policy)))
-            .collect();
-        let Trackers { current, root, component_revisions, .. } = &self.trackers;
-        let others = [current, root, component_revisions].into_iter().flatten();
-        let others = others.filter(|tracker| occasion == Occasion::Deleting || tracker.is_deleting());
-        all.extend(others.map(|tracker| (tracker.clone(), GcDecision::Collected)));
+        let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
+        self.record_holds(garbage, &decided).await?;
         let api = self.api();
-        for (tracker, _) in
-            all.iter_mut().filter(|(tracker, fate)| *fate == GcDecision::Collected && !tracker.is_deleting())
-        {
-            if tracker.is_stored() {
-                match api.delete("", tracker.name(), &DeleteParams::default()).await {
-                    Err(error) if !error.is_not_found() => return Err(error.to_string()),
-                    _ => tracker.metadata.set_at(&["deletionTimestamp"], "now".into()),
+        for (tracker, fate) in &garbage.trackers {
+            if *fate == GcDecision::Collected && tracker.is_stored() && !tracker.is_deleting() {
+                ignore_not_found(api.delete("", tracker.name(), &DeleteParams::default()).await)?;
+            }
+        }
+        let mut rest = Rest::default();
+        // A Namespace is released before its contents are. Afterwards nothing would show that it has to stay.
+        let (spared, mut decided): (Vec<_>, Vec<_>) = decided.into_iter().partition(|(item, verdict)| {
+            (item.cause, *verdict) == (Cause::Requested, Verdict::Release)
+                && item.is_candidate()
+                && matches!(item.found, Found::Present(_))
+        });
+        if self.remove_all(&spared, None, &mut rest).await.len() < spared.len() {
+            return rest.into_result();
+        }
+        decided.retain(|(_, verdict)| !matches!(verdict, Verdict::Hold(_)));
+        let depends = self.writer.policies.collect.by_dependency.then_some(depends);
+        for (index, (tracker, fate)) in garbage.trackers.iter().enumerate() {
+            let own: Vec<_> = decided.iter().filter(|(item, _)| item.tracker == Some(index)).copied().collect();
+            if self.remove_all(&own, depends, &mut rest).await.len() == own.len() {
+                self.finish(&api, tracker, *fate).await?;
+            }
+        }
+        decided.retain(|(item, _)| item.tracker.is_none() && !is_deleted(item.object()));
+        let gone = self.remove_all(&decided, None, &mut rest).await;
+        self.forget(Slot::Root, &gone).await?;
+        // A held object that is no longer garbage may be one that the current version has again.
+        let deletions = decided.iter().filter(|(item, _)| item.entry.deleted).map(|(item, _)| item.entry.key());
+        self.forget(Slot::Current, &deletions.filter(|key| gone.contains(key)).collect()).await?;
+        if garbage.is_partial && rest.left.is_empty() {
+            rest.left.push("the root ResourceTracker".to_owned());
+            rest.reachable += 1;
+        }
+        rest.into_result()
+    }
+
+    /// Moves the held objects into the root tracker. One that is being deleted is no longer held.
+    async fn record_holds(&mut self, garbage: &Garbage, decided: &[(&Item, Verdict)]) -> Result<(), Error> {
+        let is_affected = |(item, verdict): &&(&Item, Verdict)| {
+            matches!(verdict, Verdict::Hold(_)) || matches!(item.cause, Cause::Held(_))
+        };
+        if !decided.iter().any(|it| is_affected(&it)) {
+            return Ok(());
+        }
+        if let (None, Some((other, _))) = (&self.trackers.root, garbage.trackers.first()) {
+            let [namespace, name, uid] =
+                [names::APP_NAMESPACE, names::APP_NAME, names::APP_UID].map(|it| other.label(it));
+            self.trackers.root = Some(Tracker::root(Owner { namespace, name, uid }, other.compression));
+        }
+        self.update(Slot::Root, |root| {
+            let (mut holds, mut entries) = (root.holds(), Vec::new());
+            for (item, verdict) in decided.iter().filter(is_affected) {
+                if let Verdict::Hold(reason) = *verdict {
+                    holds.insert(item.entry.key(), Hold { reason, uid: item.uid().to_owned() });
+                    entries.push(Entry { deleted: false, ..item.entry.clone() });
+                } else if is_deleted(item.object()) {
+                    holds.remove(&item.entry.key());
+                    entries.push(Entry { deleted: true, ..item.entry.clone() });
                 }
             }
-        }
-        let marked = self.marked(&all, occasion);
-        let executors = gc::executors(&marked);
-        let depends = policy.by_dependency.then_some(depends);
-        let mut rest = Rest::default();
-        for (tracker, fate) in &all {
-            if *fate == GcDecision::Stays || (*fate == GcDecision::Archived && tracker.is_archived()) {
-                continue;
-            }
-            // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
-            let is_lifted = occasion == Occasion::Succeeded || self.writer.orphans;
-            let recorded = if is_lifted { None } else { tracker.policies()? };
-            if self.empty(&gc::own(tracker, &executors), depends, recorded.as_ref(), &mut rest).await {
-                finish(&api, tracker, *fate).await?;
-            }
-        }
-        rest.told()
+            root.record(entries) | root.set_holds(&holds)
+        })
+        .await
     }
 
-    /// The trackers as they are now that some are marked: who decides about an object follows from that.
-    fn marked(&self, all: &[(Tracker, GcDecision)], occasion: Occasion) -> Trackers {
-        let of = |kind: TrackerKind| all.iter().map(|(tracker, _)| tracker).filter(move |tracker| tracker.kind == kind);
-        Trackers {
-            history: of(TrackerKind::Versioned).cloned().collect(),
-            current: self.trackers.current.clone().filter(|_| occasion != Occasion::Deleting),
-            root: of(TrackerKind::Root).next().cloned().or(self.trackers.root.clone()),
-            component_revisions: None,
+    /// Deletes or releases the objects whose dependents are gone. Returns the objects that are no longer the Application's.
+    async fn remove_all(
+        &self,
+        items: &[(&Item, Verdict)],
+        depends: Option<&Dependencies>,
+        rest: &mut Rest,
+    ) -> HashSet<ResourceKey> {
+        let (mut gone, mut left) = (HashSet::new(), Vec::new());
+        for (item, _) in items {
+            match &item.found {
+                Found::Gone => _ = gone.insert(item.entry.key()),
+                Found::Present(_) => left.push(&item.entry),
+                Found::Unreachable(why) => {
+                    rest.unreachable.insert(why.clone());
+                    left.push(&item.entry);
+                }
+                Found::Failed(why) => rest.errors.push(why.clone()),
+            }
         }
+        let due: HashSet<ResourceKey> = gc::due(&left, depends).into_iter().map(Entry::key).collect();
+        let removals =
+            items.iter().filter(|(item, _)| due.contains(&item.entry.key())).filter_map(|(item, verdict)| {
+                let (Found::Present(live), entry) = (&item.found, &item.entry) else { return None };
+                let writer = Writer { orphans: *verdict != Verdict::Delete, ..self.writer };
+                Some((entry.cluster.clone(), async move { (entry, writer.remove(entry, live).await) }.boxed()))
+            });
+        for (entry, outcome) in side_by_side(removals.collect()).await {
+            match outcome {
+                Ok(true) => _ = gone.insert(entry.key()),
+                Ok(false) => {}
+                Err(error) => match self.writer.fleet.trouble(&entry.cluster) {
+                    Some(why) => _ = rest.unreachable.insert(why),
+                    None => rest.errors.push(error),
+                },
+            }
+        }
+        left.retain(|entry| !gone.contains(&entry.key()));
+        // The message names an object that is being deleted, not one that waits for it.
+        left.sort_by_key(|entry| (!due.contains(&entry.key()), entry.key()));
+        for entry in left {
+            rest.left.push(describe(entry));
+            rest.reachable += usize::from(self.writer.fleet.trouble(&entry.cluster).is_none());
+        }
+        gone
     }
 
-    /// Deletes the revisions of components that the application no longer has.
+    /// Archives a tracker whose objects are gone, or removes its finalizer.
+    async fn finish(&mut self, api: &Api, tracker: &Tracker, fate: GcDecision) -> Result<(), String> {
+        if !tracker.is_stored() {
+            return Ok(());
+        }
+        let metadata = match fate {
+            GcDecision::Archived => map! { "annotations" => map! { names::ARCHIVED => "true" } },
+            _ => map! { "finalizers" => Value::Null },
+        };
+        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+        let patched = ignore_not_found(api.patch("", tracker.name(), &patch, &PatchParams::default()).await)?;
+        let archived = patched.filter(|_| fate == GcDecision::Archived).and_then(|it| it.get("metadata").cloned());
+        self.trackers.history.retain_mut(|old| {
+            old.name() != tracker.name() || archived.as_ref().map(|metadata| old.metadata = metadata.clone()).is_some()
+        });
+        Ok(())
+    }
+
+    /// Deletes the revisions of components that the Application no longer has.
     ///
     /// # Errors
     ///
-    /// Why one cannot be deleted; the others are.
+    /// If one cannot be deleted. The others still are.
     pub async fn prune_component_revisions(&mut self) -> Result<(), String> {
         let Some(mut tracker) = self.trackers.component_revisions.take_if(|tracker| !tracker.is_deleting()) else {
             return Ok(());
@@ -138,129 +223,47 @@ impl Dispatcher<'_> {
         self.trackers.component_revisions = Some(tracker);
         joined(errors)
     }
-
-    /// Deletes the objects of entries, as far as it is their turn; whether all are gone.
-    async fn empty(
-        &self,
-        entries: &[&Entry],
-        depends: Option<&HashMap<String, Vec<String>>>,
-        recorded: Option<&Policies>,
-        rest: &mut Rest,
-    ) -> bool {
-        let look = entries.iter().map(|entry| (entry.cluster.clone(), self.find(entry).boxed()));
-        let mut left = Vec::new();
-        let mut live = HashMap::new();
-        let mut is_known = true;
-        for (entry, found) in side_by_side(look.collect()).await {
-            match found {
-                Ok(Found::Gone) => {}
-                Ok(Found::Present(object)) => {
-                    live.insert(entry.key(), object);
-                    left.push(entry);
-                }
-                Ok(Found::Away(why)) => {
-                    rest.away.insert(why);
-                    left.push(entry);
-                }
-                Err(error) => {
-                    is_known = false;
-                    rest.errors.push(error);
-                }
-            }
-        }
-        let due = gc::due(&left, depends);
-        let now: BTreeSet<ResourceKey> = due.iter().map(|entry| entry.key()).collect();
-        let delete = due.into_iter().filter_map(|entry| {
-            let object = live.get(&entry.key())?;
-            let orphans = self.writer.orphans || recorded.is_some_and(|policies| policies.protects(object));
-            let work = async move { (entry, Writer { orphans, ..self.writer }.remove(entry, object).await) };
-            Some((entry.cluster.clone(), work.boxed()))
-        });
-        let mut gone = BTreeSet::new();
-        for (entry, outcome) in side_by_side(delete.collect()).await {
-            match outcome {
-                Ok(true) => _ = gone.insert(entry.key()),
-                Ok(false) => {}
-                Err(error) => match self.writer.fleet.trouble(&entry.cluster) {
-                    Some(why) => _ = rest.away.insert(why),
-                    None => rest.errors.push(error),
-                },
-            }
-        }
-        left.retain(|entry| !gone.contains(&entry.key()));
-        // What is going is told first.
-        left.sort_by_key(|entry| (!now.contains(&entry.key()), entry.key()));
-        for entry in &left {
-            rest.left.push(told(entry));
-            rest.present += usize::from(self.writer.fleet.trouble(&entry.cluster).is_none());
-        }
-        is_known && left.is_empty()
-    }
-
-    async fn find<'e>(&self, entry: &'e Entry) -> (&'e Entry, Result<Found, String>) {
-        let found = match self.writer.owned(entry).await {
-            Ok(Some(object)) => Ok(Found::Present(object)),
-            Ok(None) => Ok(Found::Gone),
-            Err(error) => match self.writer.fleet.trouble(&entry.cluster) {
-                Some(why) => Ok(Found::Away(why)),
-                None => Err(error),
-            },
-        };
-        (entry, found)
-    }
 }
 
-/// What is left of all trackers that are to be emptied.
+/// The work that a sweep leaves unfinished.
 #[derive(Debug, Default)]
 struct Rest {
-    /// The objects that are not known to be gone, for people.
+    /// Descriptions of the objects that may still exist.
     left: Vec<String>,
-    /// How many of them are in clusters that can be asked.
-    present: usize,
-    /// Why clusters cannot be asked.
-    away: BTreeSet<String>,
-    /// What else is not known, and why.
+    /// The number of those that are in reachable clusters.
+    reachable: usize,
+    /// The reasons why clusters are unreachable.
+    unreachable: BTreeSet<String>,
     errors: Vec<String>,
 }
 
 impl Rest {
-    fn told(self) -> Result<Option<Waiting>, String> {
-        if !self.errors.is_empty() {
-            return Err(self.errors.join("; "));
-        }
+    fn into_result(self) -> Result<Option<Waiting>, String> {
+        joined(self.errors)?;
         let Some(first) = self.left.first() else { return Ok(None) };
         let mut message =
             format!("Waiting for {first} to delete. (At least {} resources are deleting.)", self.left.len());
-        for why in &self.away {
+        for why in &self.unreachable {
             message += &format!(" {why};");
         }
-        if !self.away.is_empty() {
+        if !self.unreachable.is_empty() {
             message +=
                 " deletion continues when the cluster is reachable or detached (`stanchion cluster detach --orphan`)";
         }
-        Ok(Some(Waiting { message, is_away: self.present == 0 }))
+        Ok(Some(Waiting { message, is_away: self.reachable == 0 }))
     }
 }
 
-fn told(entry: &Entry) -> String {
+fn describe(entry: &Entry) -> String {
     let cluster = if entry.cluster.is_empty() { "local" } else { &entry.cluster };
     let (kind, id) = (&entry.identity.kind.kind, &entry.identity);
     format!("{kind} {} (Cluster: {cluster}, Namespace: {})", id.name, id.namespace)
 }
 
-/// Lets go of a tracker whose objects are gone.
-async fn finish(api: &Api, tracker: &Tracker, fate: GcDecision) -> Result<(), String> {
-    if !tracker.is_stored() {
-        return Ok(());
-    }
-    let metadata = match fate {
-        GcDecision::Archived => map! { "annotations" => map! { names::ARCHIVED => "true" } },
-        _ => map! { "finalizers" => Value::Null },
-    };
-    let patch = Patch::Merge(map! { "metadata" => metadata }.into());
-    match api.patch("", tracker.name(), &patch, &PatchParams::default()).await {
+fn ignore_not_found(outcome: client::Result<Value>) -> Result<Option<Value>, String> {
+    match outcome {
         Err(error) if !error.is_not_found() => Err(error.to_string()),
-        _ => Ok(()),
+        outcome => Ok(outcome.ok()),
     }
 }
 
@@ -269,19 +272,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_is_told_with_the_clusters_that_cannot_be_asked() {
-        let rest = |left: &[&str], present, away: &[&str], errors: &[&str]| Rest {
+    fn the_result_names_remaining_objects_and_unreachable_clusters() {
+        let rest = |left: &[&str], reachable, unreachable: &[&str], errors: &[&str]| Rest {
             left: left.iter().map(|text| (*text).to_owned()).collect(),
-            present,
-            away: away.iter().map(|text| (*text).to_owned()).collect(),
+            reachable,
+            unreachable: unreachable.iter().map(|text| (*text).to_owned()).collect(),
             errors: errors.iter().map(|text| (*text).to_owned()).collect(),
         };
-        assert_eq!(rest(&[], 0, &[], &[]).told(), Ok(None));
-        assert_eq!(rest(&["a"], 1, &["eu is away"], &["no"]).told(), Err("no".to_owned()));
+        assert_eq!(rest(&[], 0, &[], &[]).into_result(), Ok(None));
+        assert_eq!(rest(&["a"], 1, &["eu is down"], &["no"]).into_result(), Err("no".to_owned()));
         let message = "Waiting for a to delete. (At least 2 resources are deleting.)";
         let waiting = Waiting { message: message.to_owned(), is_away: false };
-        assert_eq!(rest(&["a", "b"], 2, &[], &[]).told(), Ok(Some(waiting)));
-        let told = rest(&["a"], 0, &["eu is away"], &[]).told().unwrap_or_default().unwrap_or_default();
-        assert!(told.is_away && told.message.contains("eu is away; deletion continues"), "{told:?}");
+        assert_eq!(rest(&["a", "b"], 2, &[], &[]).into_result(), Ok(Some(waiting)));
+        let waiting = rest(&["a"], 0, &["eu is down"], &[]).into_result().unwrap().unwrap();
+        assert!(waiting.is_away && waiting.message.contains("eu is down; deletion continues"), "{waiting:?}");
     }
 }

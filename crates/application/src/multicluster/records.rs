@@ -95,9 +95,7 @@ fn moved(tracker: &mut Tracker, cluster: &str, to: Option<&str>) -> bool {
     match to {
         None => tracker.entries.retain(|entry| !is_meant(entry)),
         Some(name) => {
-            for entry in tracker.entries.iter_mut().filter(|entry| is_meant(entry)) {
-                entry.cluster = name.into();
-            }
+            tracker.rename_clusters(|old| if old == cluster { name.into() } else { old.into() });
             // Of what the tracker has under both names the first counts.
             let mut seen = HashSet::new();
             tracker.entries.retain(|entry| seen.insert(entry.key()));

@@ -9,9 +9,10 @@ use runtime::status::is_deleted;
 use super::{Error, resources, update};
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
 use crate::api::names;
+use crate::api::revision::Revision;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, named};
-use crate::gc::Occasion;
+use crate::gc::{Occasion, leaves_objects};
 use crate::multicluster::Fleet;
 use crate::policy::Policies;
 
@@ -47,7 +48,7 @@ pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) 
 /// If the trackers or the garbage collection policies cannot be read, or a request to the control plane fails.
 pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: bool) -> Result<Vec<String>, Error> {
     let (namespace, name) = (application.namespace(), application.name());
-    let orphans = orphan || application.meta_list("finalizers").contains(&names::ORPHAN_FINALIZER);
+    let orphans = orphan || leaves_objects(application, &Revision::list(client, application).await?);
     let unreadable = |why| Error::Rejected(format!("{why}; correct the policy or add --orphan"));
     let policies =
         if orphans { Policies::default() } else { Policies::for_deletion(application).map_err(unreadable)? };
@@ -55,6 +56,14 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
     let owner = client::cache::key(application);
     let writer = Writer { fleet, owner: &owner, policies: &policies, orphans, actor: None };
     let trackers = resources::trackers(client, application).await?;
+    if super::namespaced::are_inferred(&trackers) {
+        if orphan && is_deleted(application) {
+            return Err(Error::Rejected(
+                "orphaning the objects now requires permissions on ResourceTrackers".to_owned(),
+            ));
+        }
+        return Ok(vec!["the manager completes the deletion, because you cannot remove ResourceTrackers".to_owned()]);
+    }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
     let mut left = Vec::from_iter(dispatcher.collect(Occasion::Deleting, &HashMap::new()).await.err());
     for entry in resources::entries(&dispatcher.trackers) {

@@ -6,18 +6,19 @@ use client::{Client, PatchParams, WriteParams};
 use object::Value;
 
 use super::dry_run::{check_structure, mask_secrets};
+use super::forecast::{Forecast, name_revision};
 use super::{Error, resources, rollback};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
-use crate::definition::catalog::Catalogue;
-use crate::dispatch::named;
 use crate::dispatch::write::{MANAGER, Writer};
+use crate::dispatch::{located, named};
 use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change};
 use crate::multicluster::Fleet;
 use crate::policy::{Policies, Stage};
 use crate::tracker::{Entry, ResourceKey, TrackerKind, Trackers};
 use crate::version::preview::Omission;
+use crate::version::removal::Renderer;
 use crate::version::{Version, pinned_revision, publish_version};
 use crate::workflow::upgrade;
 
@@ -69,6 +70,7 @@ pub struct Diff {
 /// If the policies of the dispatched version cannot be read.
 pub async fn drift(fleet: &Fleet, application: &Value, trackers: &Trackers) -> Result<Diff, Error> {
     let (owner, mut diff) = (client::cache::key(application), Diff::default());
+    diff.warnings = super::namespaced::unknown_manifests(trackers);
     let is_complete = application.str_at(&["status", "workflow", "status"]) == Some("succeeded");
     for (tracker, entry) in trackers.kept(is_complete).into_values() {
         let policies = tracker.policies().transpose().unwrap_or_else(|| Policies::read(application));
@@ -82,38 +84,55 @@ pub async fn drift(fleet: &Fleet, application: &Value, trackers: &Trackers) -> R
 }
 
 /// Returns what applying `application` would change, including what garbage collection would delete. Definitions,
-/// Policies and Workflows among `files` take precedence over those in the cluster. Nothing is written.
+/// Policies and Workflows among `files` take precedence over those in the cluster. Objects that the deletion guard
+/// would hold are among the warnings. Nothing is written.
 ///
 /// # Errors
 ///
 /// If the Application is invalid, or a request to the control plane fails.
 pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Diff, Error> {
+    let Forecast { mut diff, held } = forecast(client, fleet, application, files).await?;
+    diff.warnings.extend(held);
+    Ok(diff)
+}
+
+/// [`plan`], with the objects that would be held listed separately.
+///
+/// # Errors
+///
+/// If the Application is invalid, or a request to the control plane fails.
+#[doc(hidden)]
+pub async fn forecast(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Forecast, Error> {
     check_structure(application)?;
     let (namespace, name) = (application.namespace(), application.name());
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
-    let trackers = match &live {
+    let mut trackers = match &live {
         Some(live) => resources::trackers(client, live).await?,
         None => Trackers::default(),
     };
     let revisions = rollback::history(client, application).await?;
     let pinned = pinned_revision(client, application, &revisions).await?;
-    let catalogue = Catalogue::uncached(client, namespace, files).await?;
+    let (catalogue, incomplete) = super::namespaced::catalogue(client, namespace, files).await?;
+    let rejected =
+        |why: String| Error::Rejected(Vec::from_iter([why].into_iter().chain(incomplete.clone())).join("; "));
     let mut version =
         Version::resolve(&catalogue, application, pinned.as_ref()).await.map_err(|it| Error::Rejected(it.why))?;
-    version.load_definitions(&catalogue, true).await.map_err(Error::Rejected)?;
+    version.load_definitions(&catalogue, true).await.map_err(rejected)?;
     let holds = |revision: &&crate::api::revision::Revision| {
         revision.publish_version == publish_version(application) && version.is_held_by(application, revision)
     };
     let next = revisions.last().map_or(1, |last| last.number.saturating_add(1));
     let revision = pinned.as_ref().or(revisions.iter().rev().find(holds));
     let revision = revision.map_or_else(|| format!("{name}-v{next}"), |revision| revision.name.clone());
-    let mut warnings = Vec::from_iter(rollback::hidden_edit(client, application).await?);
+    let mut warnings = Vec::from_iter(rollback::hidden_edit(client, application).await?.into_iter().chain(incomplete));
     if let Some(live) = &live
         && live.str_at(&["status", "latestRevision", "name"]) == Some(&revision)
         && live.str_at(&["status", "workflow", "status"]) == Some("succeeded")
     {
         // The manager does not render a deployed version again.
-        return Ok(Diff { warnings, ..drift(fleet, live, &trackers).await? });
+        let mut forecast = Forecast::of_deployed(client, fleet, live, &trackers, files).await?;
+        forecast.diff.warnings.splice(..0, warnings);
+        return Ok(forecast);
     }
     version.definitions.load_referred(fleet, None, namespace, &version.components).await.map_err(Error::Rejected)?;
     let preview = version
@@ -143,26 +162,25 @@ pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[
     garbage.retain(|key, (tracker, _)| {
         !policies.collect.keep_legacy && !desired.contains_key(key) && tracker.kind != TrackerKind::Root
     });
+    let mut desired: Vec<Entry> = desired.into_values().collect();
     for (_, entry) in garbage.into_values() {
         let may_apply = |omission: &Omission| omission.component.as_ref().is_none_or(|name| *name == entry.component);
         if preview.omissions.iter().any(may_apply) {
             diff.warnings.push(format!("{} is deleted unless a part that was not compared applies it", named(entry)));
-        } else {
-            diff.add(entry, collect(writer, entry).await);
+            desired.push(entry.clone());
         }
     }
-    Ok(diff)
+    live.iter().for_each(|live| name_revision(&mut trackers, live));
+    let mut next = application.clone();
+    pinned.iter().for_each(|pinned| next.set_at(&["spec"], pinned.spec()));
+    let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
+    let mut forecast = Forecast { diff, held: Vec::new() };
+    forecast.add_garbage(&renderer, writer, trackers, desired, (&next, &revision)).await?;
+    Ok(forecast)
 }
 
 /// An action with the states before and after it, or `None` if nothing would happen.
 type Prediction = Result<Option<(Action, Option<Value>, Option<Value>)>, String>;
-
-async fn collect(writer: Writer<'_>, entry: &Entry) -> Prediction {
-    Ok(writer.owned(entry).await?.map(|live| {
-        let stays = entry.skip_gc || writer.policies.protects(&live) || three_way::leave(&live, writer.owner).is_some();
-        if stays { (Action::Orphan, None, None) } else { (Action::Delete, Some(live), None) }
-    }))
-}
 
 async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction {
     let Some(desired) = &entry.raw else { return Ok(None) };
@@ -171,7 +189,11 @@ async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction 
     else {
         return Ok(None);
     };
-    let Some(wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };
+    let Some(mut wanted) = policies.once(desired, live.as_ref(), stage)? else { return Ok(None) };
+    if stage == Stage::Keep {
+        let kept = crate::dispatch::autoscaling::keep_replicas(writer.fleet, entry, live.as_ref(), &mut wanted).await;
+        kept.map_err(|error| error.to_string())?;
+    }
     let (cluster, wanted) = (writer.site(&entry.cluster)?.cluster, normalize::manifest(wanted.into_owned()));
     let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted)))) };
     // A server-side dry run adds the defaults of custom resources and the changes of webhooks.
@@ -197,7 +219,7 @@ async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction 
 }
 
 impl Diff {
-    fn add(&mut self, entry: &Entry, prediction: Prediction) {
+    pub(super) fn add(&mut self, entry: &Entry, prediction: Prediction) {
         let Some((action, before, after)) = prediction.unwrap_or_else(|why| Some((Action::Error(why), None, None)))
         else {
             return;
@@ -209,9 +231,7 @@ impl Diff {
         let unmasked = before.clone();
         before.iter_mut().for_each(|before| mask_secrets(before, after.as_ref(), "before"));
         after.iter_mut().for_each(|after| mask_secrets(after, unmasked.as_ref(), "after"));
-        let object =
-            if entry.cluster.is_empty() { named(entry) } else { format!("{} in {}", named(entry), entry.cluster) };
-        self.differences.push(Difference { object, action, before, after });
+        self.differences.push(Difference { object: located(entry), action, before, after });
     }
 }
 

@@ -1,10 +1,14 @@
 //! State that is stored in the annotations of a tracker, because KubeVela's CRD has no field for it.
 
+use keeper::internal::prune::Rules;
 use object::{Value, json};
 
-use super::{Tracker, Trackers};
+use super::{Tracker, TrackerKind, Trackers};
 use crate::api::names;
 use crate::policy::Policies;
+
+/// Annotation of a tracker: the manager's rules for the deletion guard as JSON, unless they are the default.
+const PRUNE_RULES: &str = "tracker.stanchion.dev/prune-rules";
 
 impl Tracker {
     /// Returns an annotation that holds JSON.
@@ -22,6 +26,40 @@ impl Tracker {
     /// the generation, so a sequence number breaks ties.
     pub(crate) fn position(&self) -> (i64, i64) {
         (self.generation, self.json_annotation(names::SEQUENCE).and_then(|number| number.as_int()).unwrap_or_default())
+    }
+
+    /// Marks the tracker as the most recently dispatched one, for a generation of the Application.
+    pub(crate) fn activate(&mut self, generation: i64, sequence: i64) {
+        self.generation = generation;
+        self.metadata.remove_at(&["annotations", names::ARCHIVED]);
+        self.set_json_annotation(names::SEQUENCE, &sequence.into());
+    }
+
+    /// Returns whether the tracker was left by an earlier Application of the same name.
+    pub(crate) fn is_foreign(&self, uid: &str) -> bool {
+        !["", uid].contains(&self.label(names::APP_UID))
+    }
+
+    /// Assigns a foreign tracker to the Application with `uid`. Its generation and revision mean nothing there, so it
+    /// becomes an anonymous version that precedes all others.
+    pub(crate) fn adopt(&mut self, uid: &str, sequence: i64) {
+        self.metadata.set_at(&["labels", names::APP_UID], uid.into());
+        if self.kind == TrackerKind::Versioned {
+            self.metadata.remove_at(&["labels", names::APP_REVISION]);
+            self.metadata.remove_at(&["annotations", names::PUBLISH_VERSION]);
+            self.generation = 0;
+            self.set_json_annotation(names::SEQUENCE, &sequence.into());
+        }
+    }
+
+    /// Returns the rules of the deletion guard with which the manager last reconciled the tracker.
+    pub(crate) fn prune_rules(&self) -> Rules {
+        Rules::read(&self.json_annotation(PRUNE_RULES).unwrap_or_default())
+    }
+
+    /// Records the rules of the deletion guard. Returns whether they changed.
+    pub(crate) fn set_prune_rules(&mut self, rules: &Rules) -> bool {
+        self.set_json_annotation(PRUNE_RULES, &rules.to_value())
     }
 
     /// Returns whether the resource policies of the tracker's version are known.
@@ -62,13 +100,8 @@ impl Trackers {
         })
     }
 
-    /// Marks the current tracker as the most recently dispatched one, for a generation of the Application.
-    pub(crate) fn activate(&mut self, generation: i64) {
-        let last = self.history.iter().map(|tracker| tracker.position().1).max().unwrap_or_default();
-        if let Some(current) = &mut self.current {
-            current.generation = generation;
-            current.metadata.remove_at(&["annotations", names::ARCHIVED]);
-            current.set_json_annotation(names::SEQUENCE, &last.saturating_add(1).into());
-        }
+    /// Returns the sequence number that places a tracker after all of the history.
+    pub(crate) fn next_sequence(&self) -> i64 {
+        self.history.iter().map(|tracker| tracker.position().1).max().unwrap_or_default().saturating_add(1)
     }
 }

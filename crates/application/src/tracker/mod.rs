@@ -1,6 +1,7 @@
 //! ResourceTrackers: the record of what an application has in the clusters.
 
 mod annotations;
+pub(crate) mod held;
 pub(crate) mod load;
 
 pub use crate::api::compression;
@@ -331,7 +332,7 @@ impl Tracker {
 
     /// Records that an object is about to be deleted: what was rendered is forgotten. Whether anything changed.
     pub fn record_deletion(&mut self, of: &Entry) -> bool {
-        let gone = Entry { deleted: true, ..Entry::default() };
+        let gone = Entry { deleted: true, skip_gc: of.skip_gc, ..Entry::default() };
         self.record([Entry { identity: of.identity.clone(), cluster: of.cluster.clone(), ..gone }])
     }
 }
@@ -399,6 +400,18 @@ impl Trackers {
         for (tracker, is_old) in history.chain(now).filter(|(it, _)| !it.is_deleting() && !it.is_archived()) {
             let entries = tracker.entries.iter().filter(|entry| !(is_old && entry.deleted));
             kept.extend(entries.map(|entry| (entry.key(), (tracker, entry))));
+        }
+        for (entry, _) in self.held() {
+            // A held object that the current version has again is managed again.
+            let key = entry.key();
+            let again = self.current.iter().flat_map(|tracker| tracker.entries.iter().map(move |it| (tracker, it)));
+            match again
+                .filter(|(_, it)| !it.deleted)
+                .find(|(_, it)| it.identity.name == key.object.name && it.key() == key)
+            {
+                Some(again) => kept.insert(key, again),
+                None => kept.remove(&key),
+            };
         }
         kept
     }

@@ -205,11 +205,13 @@ impl Attempt<'_> {
                 return Ok(self.end(End::Suspend, arguments));
             }
             Flow::Email => {
+                session.writer.check_egress()?;
                 email::send(arguments, self.now).await?;
                 self.state.insert(call.field(), true);
                 Value::Null
             }
             Flow::PromCheck => {
+                session.writer.check_egress()?;
                 metrics::check(arguments, self.state.get_or_insert(&call.field(), Value::default), self.now).await?
             }
             Flow::Variable => self.variable(arguments)?,

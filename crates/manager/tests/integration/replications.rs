@@ -303,3 +303,26 @@ async fn what_is_protected_is_changed_by_nobody_else() {
     let error = bindings.delete("solar-b", all[0].name(), &client::DeleteParams::default()).await.unwrap_err();
     assert!(error.to_string().contains("managed by a Tenant"), "{error}");
 }
+
+#[tokio::test]
+async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
+    let f = Fixture::new().await;
+    f.apply(&tr("r", &format!("resources:\n- rawItems: [{MAP}]\n"))).await;
+    let [a, b] =
+        [f.there("solar-a", "cm").await, f.there("solar-b", "cm").await].map(|it| it.meta_str("uid").to_owned());
+    f.ready(TR, "solar-a", "r", "True", "reconciled").await;
+    let held = |parent: Option<&Value>| {
+        let message = parent.and_then(|it| runtime::status::condition(it, "DeletionHeld")?.str_at(&["message"]));
+        [&a, &b].map(|uid| message.is_some_and(|message| message.contains(uid)))
+    };
+    let annotation = |key, value| format!("metadata: {{annotations: {{prune.stanchion.dev/{key}: '{value}'}}}}");
+    f.merge(TR, "solar-a", "r", &format!("{{{}, spec: {{resources: []}}}}", annotation("max-count", "1"))).await;
+    f.until(TR, "solar-a", "r", |parent| held(parent) == [true, true]).await;
+    f.merge(TR, "solar-a", "r", &annotation("approve", &a)).await;
+    f.gone("solar-a", "cm").await;
+    let parent = f.until(TR, "solar-a", "r", |parent| held(parent) == [false, true]).await;
+    assert_eq!(parent.annotation("prune.stanchion.dev/approve"), None);
+    f.merge(TR, "solar-a", "r", &annotation("release", &b)).await;
+    f.until(TR, "solar-a", "r", |parent| held(parent) == [false, false]).await;
+    assert_eq!(f.there("solar-b", "cm").await.meta_str("uid"), b);
+}

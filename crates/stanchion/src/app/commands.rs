@@ -46,7 +46,7 @@ impl Session {
         if resources::entries(trackers).all(|entry| entry.cluster.is_empty()) {
             return Ok(Fleet::local(&self.client));
         }
-        Ok(Fleet::read(&self.client, Arc::new(Connections), &self.cluster_namespace).await?)
+        self.fleet().await
     }
 
     /// Applies a file. Its Applications are applied last, because admission needs the definitions they use.

@@ -4,6 +4,7 @@ mod commands;
 mod definitions;
 mod files;
 mod preview;
+mod prune;
 mod view;
 mod wait;
 
@@ -170,6 +171,19 @@ enum Action {
         /// Name of the Application
         name: String,
     },
+    /// List the objects that the deletion guard holds, or decide about them
+    Prune {
+        /// Name of the Application
+        name: String,
+        /// Delete the held objects with these UIDs, or all that are held now
+        #[arg(long, value_name = "UID,...|all", value_delimiter = ',', conflicts_with = "output")]
+        approve: Vec<String>,
+        /// Leave the held objects with these UIDs in place, and stop managing them
+        #[arg(long, value_name = "UID,...|all", value_delimiter = ',', conflicts_with = "output")]
+        release: Vec<String>,
+        #[command(flatten)]
+        form: Form,
+    },
     /// Delete Applications and their objects
     Delete {
         /// Names of the Applications
@@ -275,6 +289,10 @@ async fn execute(args: Args) -> Result<ExitCode, Failure> {
         Action::Resume { name, step } => session.control(&name, Control::Resume(step.as_deref())).await?,
         Action::Terminate { name } => session.control(&name, Control::Terminate).await?,
         Action::Restart { name } => session.restart(&name).await?,
+        Action::Prune { name, approve, release, form } if approve.is_empty() && release.is_empty() => {
+            session.held(&name, form.output).await?;
+        }
+        Action::Prune { name, approve, release, .. } => session.prune(&name, &approve, &release).await?,
         Action::Delete { name, orphan, force, yes: _, wait } => session.delete(&name, orphan, force, wait).await?,
     }
     Ok(ExitCode::SUCCESS)

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use application::ops::diff::{self, Action, Diff};
+use application::internal::{Forecast, forecast};
+use application::ops::diff::Action;
 use application::ops::{self, dry_run, resources};
 use object::Value;
 
@@ -67,15 +68,17 @@ impl Session {
         if let Some(name) = name {
             let application = self.application(name).await?;
             let trackers = resources::trackers(&self.client, &application).await?;
-            diffs.push(diff::drift(&*self.fleet_of(&trackers).await?, &application, &trackers).await?);
+            let fleet = self.fleet_of(&trackers).await?;
+            diffs.push(Forecast::of_deployed(&self.client, &fleet, &application, &trackers, &[]).await?);
         } else {
             let (objects, fleet) = (read(paths, publish_version, &self.namespace)?, self.fleet().await?);
             for application in objects.iter().filter(|object| ops::is_application(object)) {
-                diffs.push(diff::plan(&self.client, &fleet, application, &objects).await.map_err(about(application))?);
+                diffs.push(forecast(&self.client, &fleet, application, &objects).await.map_err(about(application))?);
             }
         }
         diffs.iter().for_each(show);
-        let differs = diffs.iter().any(|diff| diff.is_uncertain || !diff.differences.is_empty());
+        let differs =
+            diffs.iter().any(|it| it.diff.is_uncertain || !it.diff.differences.is_empty() || !it.held.is_empty());
         if !differs {
             say!("no differences");
         }
@@ -83,10 +86,13 @@ impl Session {
     }
 }
 
-fn show(diff: &Diff) {
+fn show(Forecast { diff, held }: &Forecast) {
     let style = Style::of_stdout();
     for warning in &diff.warnings {
         note!("warning: {warning}");
+    }
+    for sentence in held {
+        say!("{}", style.paint(Colour::Bold, &format!("# {sentence}")));
     }
     for difference in &diff.differences {
         let object = &difference.object;

@@ -113,6 +113,9 @@ pub fn status(application: &Value) -> String {
             out += &format!("  {}: {}\n", text(condition, &["type"]), text(condition, &["message"]));
         }
     }
+    if let Some(message) = super::prune::message(application) {
+        out += &format!("\nHeld objects:\n\n  {}\n", message.replace("; ", "\n  ").replace(". Run ", "\n\n  Run "));
+    }
     if let Some(drift) = status::condition(application, status::DRIFT_CORRECTED) {
         out += &format!(
             "\nLast drift correction:\n\n  {} {}\n",

@@ -8,9 +8,9 @@ use application::ops;
 use object::Value;
 
 use super::commands::Session;
-use super::view;
+use super::{prune, view};
 use crate::cluster::Failure;
-use crate::terminal::{LOOK, Progress, Wait};
+use crate::terminal::{LOOK, Progress, Wait, note, printable};
 
 /// The time for which a rendering error must persist. The manager retries within it, for example with a new definition.
 const FINAL_AFTER: Duration = Duration::from_secs(3);
@@ -40,7 +40,12 @@ impl Session {
             }
             let failure = status::failure(&application).filter(|_| is_observed);
             match (application.str_at(&["status", "status"]), failure) {
-                (Some("running"), _) if is_current => return Ok(()),
+                (Some("running"), _) if is_current => {
+                    if let Some(message) = prune::message(&printable(&application)) {
+                        note!("warning: held instead of deleted: {message}");
+                    }
+                    return Ok(());
+                }
                 (Some("workflowSuspending"), _) if is_current && !resumes_by_itself(&application) => {
                     let step =
                         view::suspended(&application).map(|step| format!(" at step {step:?}")).unwrap_or_default();

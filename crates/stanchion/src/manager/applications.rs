@@ -1,8 +1,9 @@
 //! Flags of the Application controller, named like KubeVela's.
 
-use super::rate_limit;
+use super::{prune, rate_limit, restrictions};
 use application::admission::Checks;
 use application::egress;
+use application::tracker::compression::Compression;
 use clap::Args as ClapArgs;
 use manager::application::Options;
 use manager::application::clusters::names::NAMESPACE;
@@ -33,6 +34,10 @@ pub struct Args {
     #[arg(long, value_name = "NUMBER", default_value_t = 20, env = "STANCHION_DEFINITION_REVISION_LIMIT")]
     definition_revision_limit: u32,
 
+    /// Compression of new ResourceTrackers
+    #[arg(long, value_name = "TYPE", value_enum, default_value = "zstd", env = "STANCHION_TRACKER_COMPRESSION")]
+    tracker_compression: TrackerCompression,
+
     /// Destinations that definitions may send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but loopback and link-local addresses]
     #[arg(long, value_name = "LIST", value_delimiter = ',', env = "STANCHION_WORKFLOW_EGRESS_ALLOW")]
     workflow_egress_allow: Vec<egress::Rule>,
@@ -50,7 +55,20 @@ pub struct Args {
     validate_required_parameters: bool,
 
     #[command(flatten)]
+    restrictions: restrictions::Args,
+
+    #[command(flatten)]
+    prune: prune::Args,
+
+    #[command(flatten)]
     pub(super) rate_limit: rate_limit::Args,
+}
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum TrackerCompression {
+    Zstd,
+    Gzip,
+    None,
 }
 
 impl Args {
@@ -60,7 +78,11 @@ impl Args {
             resources_exist: self.validate_resources_exist,
             required_parameters: self.validate_required_parameters,
         };
-        manager::Admission::default().authenticating(self.authenticate_applications).with_checks(checks)
+        manager::Admission::default()
+            .authenticating(self.authenticate_applications)
+            .with_checks(checks)
+            .with_restrictions(self.restrictions.get())
+            .with_prune_rules(self.prune.rules())
     }
 
     /// How the controller runs.
@@ -75,6 +97,11 @@ impl Args {
             workers: self.concurrent_reconciles.into(),
             revision_limit: count(self.application_revision_limit),
             definition_revision_limit: count(self.definition_revision_limit),
+            compression: match self.tracker_compression {
+                TrackerCompression::Zstd => Compression::Zstd,
+                TrackerCompression::Gzip => Compression::Gzip,
+                TrackerCompression::None => Compression::None,
+            },
             ..Options::default()
         }
     }

@@ -1,7 +1,7 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::targets::{Collected, collect};
-use super::{Replication, Scope};
+use super::targets::{Collected, collect_partially};
+use super::{Replication, Scope, held};
 use crate::api::labels::FINALIZER;
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
@@ -173,11 +173,11 @@ impl Replications {
         }
         self.shared.acts_as(&parent(object).key, account);
         let client = acting_as(&self.shared.client, account);
-        let metadata: Value = map! { "metadata" => object.get("metadata").cloned().unwrap_or_default() }.into();
         let shared = &self.shared;
         let (time, reader) = (moment(shared.now()), client.clone());
-        let collected = collect(declared, &metadata, &shared.tenancy, reader, &shared.clock, time, only).await;
-        let Collected { mut desired, tenants } = match collected {
+        let (tenancy, clock) = (&shared.tenancy, &shared.clock);
+        let collected = collect_partially(declared, object, tenancy, reader, clock, time, only).await;
+        let (Collected { mut desired, tenants }, failures) = match collected {
             Ok(collected) => collected,
             Err(error) => return Ok(failed(&error)),
         };
@@ -194,8 +194,12 @@ impl Replications {
         // For new namespaces nothing is released, and nothing is said of all the others.
         let extent = if only.is_some() { Extent::Part } else { Extent::Whole };
         let run = Run { parent: &parent, inventory, desired, extent, verify };
-        let outcome = shared.keeper.reconcile(&client, run, record).await?;
-        let condition = verdict(&outcome);
+        let (guard, is_retained) = (shared.keeper.guard(object), |item: &Item| failures.covers(item));
+        let outcome = shared.keeper.reconcile_except(&client, run, record, &is_retained, Some(&guard)).await?;
+        if extent == Extent::Whole {
+            held::expire_decisions(&self.api(object.namespace()), object).await?;
+        }
+        let condition = failures.report(verdict(&outcome));
         self.tell(object, &condition, &outcome);
         let is_silent = only.is_some() && condition.status == Some(true);
         let mut status = match is_silent {
@@ -203,6 +207,7 @@ impl Replications {
             false => self.conditions(object, &[condition, Condition::cordoned(false)]),
         };
         items(&outcome.items).into_iter().for_each(|(k, v)| drop(status.insert(k, v)));
+        held::report(shared, object, &outcome.items, &mut status);
         if declared.namespace.is_empty() && only.is_none() {
             status.insert("selectedTenants", tenants);
         }
@@ -267,7 +272,12 @@ impl Replications {
     fn conditions(&self, object: &Value, changed: &[Condition]) -> Map {
         let old = object.at(&["status", "conditions"]);
         let conditions = status::with_conditions(old, changed, status::generation(object), self.shared.now());
-        map! { "conditions" => conditions }
+        let mut status = map! { "conditions" => conditions };
+        // Capsule's schema requires the size in every status.
+        if object.at(&["status", "size"]).is_none() {
+            status.insert("size", 0i64);
+        }
+        status
     }
 
     fn failure(&self, object: &Value, message: &str) -> Map {
@@ -275,9 +285,6 @@ impl Replications {
         self.tell(object, &condition, &Outcome::default());
         let mut status = self.conditions(object, &[condition, Condition::cordoned(false)]);
         status.insert("observedGeneration", status::generation(object));
-        if object.at(&["status", "size"]).is_none() {
-            status.insert("size", 0i64);
-        }
         status
     }
 

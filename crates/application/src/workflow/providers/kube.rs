@@ -9,7 +9,7 @@ use super::{Result, Session, field, string};
 use crate::api::names::MANAGER;
 use crate::api::{digest, names};
 use crate::cue_template::{Call, patch};
-use crate::dispatch::dispatch;
+use crate::dispatch::try_dispatch;
 use crate::tracker::Entry;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -23,6 +23,15 @@ impl Session<'_, '_, '_> {
         kind.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
         let resource = limited(client.resource_of(version, &kind)).await?;
         Ok(client.api(&resource.ok_or_else(|| format!("no matches for kind {kind:?} in version {version:?}"))?))
+    }
+
+    /// Returns the API of an object that the limits for all Applications allow writing.
+    async fn writable_api(&self, cluster: &str, object: &Value) -> Result<Api> {
+        let api = self.api(cluster, object).await?;
+        let kind = keeper::Kind::new(&api.resource().api_version(), &api.resource().kind);
+        let (namespace, name) = (namespace(&api, object)?.into(), object.name().into());
+        self.writer.check_restrictions(&keeper::Identity { kind, namespace, name })?;
+        Ok(api)
     }
 
     /// Returns the live state of an object.
@@ -74,7 +83,7 @@ impl Session<'_, '_, '_> {
             let hash = digest::hex(object);
             object.set_at(&["metadata", "labels", names::RENDER_HASH], hash.into());
         }
-        dispatch(self.writer, self.dispatcher, objects.clone()).await?;
+        try_dispatch(self.writer, self.dispatcher, objects.clone()).await?;
         for object in &mut objects {
             *object = self.get(object.label(names::CLUSTER).unwrap_or_default(), object).await?;
         }
@@ -95,7 +104,7 @@ impl Session<'_, '_, '_> {
             "strategic" => Patch::Strategic(data),
             other => return Err(format!("unknown patch type {other:?}").into()),
         };
-        let api = self.api(cluster, object).await?;
+        let api = self.writable_api(cluster, object).await?;
         let params = PatchParams { field_manager: MANAGER.into(), ..PatchParams::default() };
         limited(api.patch(namespace(&api, object)?, name(object)?, &patch, &params)).await
     }
@@ -115,7 +124,7 @@ impl Session<'_, '_, '_> {
 
     /// Deletes an object. If the Application tracks it, drift correction does not recreate it.
     pub(super) async fn delete(&self, cluster: &str, object: &Value) -> Result<()> {
-        let api = self.api(cluster, object).await?;
+        let api = self.writable_api(cluster, object).await?;
         let namespace = namespace(&api, object)?;
         match limited(api.delete(namespace, name(object)?, &DeleteParams::background())).await {
             Err(super::Error::Cluster(error)) if error.is_not_found() => {}

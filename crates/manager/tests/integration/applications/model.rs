@@ -1,8 +1,10 @@
-//! A seeded model test of the four invariants of Applications.
+//! A seeded model test of the invariants of Applications. [`data`] checks the one about data-bearing objects.
 //!
 //! Two Applications share an object. Random edits, rollbacks, deletions and third-party changes are applied to the
 //! cluster and to a model. The controller is killed at each of its requests: the server executes the request, but the
 //! response never arrives. Every delete is checked against the model, and the cluster must converge to the model.
+
+mod data;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -159,10 +161,15 @@ struct World {
     story: Vec<String>,
 }
 
+/// Advances a generator, and returns a number below `bound`.
+fn below(random: &mut u64, bound: u64) -> u64 {
+    *random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    (*random >> 33) % bound
+}
+
 impl World {
     fn below(&mut self, bound: u64) -> u64 {
-        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.random >> 33) % bound
+        below(&mut self.random, bound)
     }
 
     async fn operate(&mut self, number: u64) {

@@ -91,7 +91,7 @@ fn rows() -> Vec<Row> {
             ],
         ),
         (
-            "4286, 3347, 3083, 6493: what an application of the same name left is told",
+            "4286, 3347, 3083, 6493: the tracker of an earlier Application of the same name is adopted",
             vec![
                 Create(
                     "tracker/app-v1-reported-3",
@@ -99,10 +99,8 @@ fn rows() -> Vec<Row> {
                         .into(),
                 ),
                 Up(spec(&[map("a", "1")])),
-                Says("controlled by another application (uid: other)"),
-                Phase("starting"),
-                Delete("tracker/v1"),
                 Ready,
+                Gone("tracker/v1"),
             ],
         ),
         (
@@ -166,7 +164,7 @@ fn rows() -> Vec<Row> {
                 Create("map/a", "{data: {theirs: '1'}}".into()),
                 Up(spec(&[map("a", "1")])),
                 Says("ConfigMap reported-9/a exists but not managed by any application now"),
-                Has("tracker/v1", "{spec: {managedResources: []}}".into()),
+                Trackers(&[]),
                 Delete("app/app"),
                 Gone("app/app"),
                 Has("map/a", "{data: {theirs: '1', k: null}}".into()),

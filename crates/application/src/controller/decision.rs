@@ -1,0 +1,135 @@
+//! Decides what a reconciliation does with the workflow of a version. Performs no I/O.
+
+use jiff::Timestamp;
+use object::Value;
+
+use super::resolve::run_key;
+use crate::api::revision::Revision;
+use crate::api::spec::list;
+use crate::tracker::{Tracker, Trackers};
+use crate::workflow::{Run, RunPhase};
+
+/// The state on which the decision is based.
+pub(super) struct Observed<'a> {
+    pub application: &'a Value,
+    pub revision: &'a Revision,
+    pub trackers: &'a Trackers,
+    /// Whether the user has requested a new run.
+    pub is_restart_due: bool,
+    /// The clusters that the label selectors match, if the version has selectors.
+    pub selected: Option<Vec<String>>,
+    /// The clusters that they matched when the workflow last started.
+    pub last_selected: Option<Vec<String>>,
+    pub now: Timestamp,
+}
+
+/// What happens to the workflow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rollout {
+    /// It runs from its first step.
+    Start,
+    /// The run in the status continues.
+    Continue,
+    /// It does not run. The manifests of an earlier rollout are applied from their tracker.
+    Restore,
+    /// The run in the status has ended.
+    Finished,
+}
+
+/// The result of [`decide`].
+#[derive(Debug)]
+pub(super) struct Decision {
+    pub rollout: Rollout,
+    pub run: Run,
+    /// The selection to record.
+    pub selected: Option<Vec<String>>,
+    /// The clusters that have left the selection. Their objects stay until the next version.
+    pub deselected: Vec<String>,
+    /// Whether finished steps have missed a newly selected cluster, so that the workflow runs again after it has ended.
+    pub runs_again: bool,
+}
+
+pub(super) fn decide(observed: Observed<'_>) -> Decision {
+    let (mut rollout, mut run) = resume(&observed);
+    let Observed { is_restart_due, mut selected, last_selected, now, .. } = observed;
+    let (added, mut deselected) = match (&selected, &last_selected) {
+        (Some(now), Some(last)) => (difference(now, last), difference(last, now)),
+        _ => (Vec::new(), Vec::new()),
+    };
+    // A changed selection belongs to the new version, unless the version is the same.
+    if matches!(rollout, Rollout::Start | Rollout::Restore) {
+        deselected.clear();
+    }
+    let is_terminated = run.phase == RunPhase::Terminated;
+    if is_restart_due || !added.is_empty() && run.is_over() && !is_terminated {
+        (rollout, run) = (Rollout::Start, Run::new(&run.key, now));
+    }
+    let runs_again = rollout == Rollout::Continue && !added.is_empty();
+    if runs_again {
+        (selected, deselected) = (last_selected, Vec::new());
+    }
+    Decision { rollout, run, selected, deselected, runs_again }
+}
+
+/// Returns how the version proceeds if neither a restart nor a new cluster intervenes.
+fn resume(&Observed { application, revision, trackers, now, .. }: &Observed<'_>) -> (Rollout, Run) {
+    let read = |object: &Value| object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
+    let (key, run) = (run_key(revision), read(application));
+    // A version that has applied nothing may have no tracker yet.
+    let has_applied = !list(application, &["status", "appliedResources"]).is_empty();
+    let is_lost =
+        trackers.current.is_none() && (has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
+    if run.key == key && !is_lost && !trackers.is_superseded() {
+        return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run);
+    }
+    // The root tracker holds only the latest manifests, and `apply-once` records none.
+    let is_whole = |tracker: &Tracker| {
+        tracker.entries.iter().all(|entry| entry.raw.is_some() || entry.deleted)
+            && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
+            && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
+    };
+    if revision.succeeded && !revision.publish_version.is_empty() && trackers.current.as_ref().is_some_and(is_whole) {
+        return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..read(&revision.object) });
+    }
+    (Rollout::Start, Run::new(key, now))
+}
+
+fn difference(all: &[String], without: &[String]) -> Vec<String> {
+    all.iter().filter(|name| !without.contains(name)).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_new_cluster_or_a_request_repeats_a_run() {
+        let parse = |text: &str| object::yaml::parse(text.as_bytes()).unwrap();
+        let revision = Revision::read(parse("{metadata: {name: app-v2}}")).unwrap();
+        let trackers = Trackers { current: Some(Tracker::default()), ..Trackers::default() };
+        let clusters = |names: &str| names.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
+        for (run, is_restart_due, selected, expected) in [
+            ("app-v1, status: succeeded", false, "eu", (Rollout::Start, "eu", "", false)),
+            ("app-v2, status: succeeded", false, "eu us", (Rollout::Finished, "eu us", "", false)),
+            ("app-v2, status: succeeded", false, "eu", (Rollout::Finished, "eu", "us", false)),
+            ("app-v2, status: succeeded", false, "asia eu", (Rollout::Start, "asia eu", "us", false)),
+            ("app-v2, status: failed", false, "asia eu us", (Rollout::Start, "asia eu us", "", false)),
+            ("app-v2, status: terminated", false, "asia eu us", (Rollout::Finished, "asia eu us", "", false)),
+            ("app-v2, status: terminated", true, "eu us", (Rollout::Start, "eu us", "", false)),
+            ("app-v2, status: executing", false, "asia eu", (Rollout::Continue, "eu us", "", true)),
+        ] {
+            let decision = decide(Observed {
+                application: &parse(&format!("{{status: {{workflow: {{appRevision: {run}}}}}}}")),
+                revision: &revision,
+                trackers: &trackers,
+                is_restart_due,
+                selected: Some(clusters(selected)),
+                last_selected: Some(clusters("eu us")),
+                now: Timestamp::UNIX_EPOCH,
+            });
+            let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));
+            let actual = (decision.rollout, recorded.as_str(), deselected.as_str(), decision.runs_again);
+            assert_eq!(actual, expected, "{run} {selected}");
+        }
+    }
+}

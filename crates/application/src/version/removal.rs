@@ -1,0 +1,128 @@
+//! Finds out why objects are missing from a new version, by rendering the previous spec again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{Client, Error};
+use keeper::internal::prune::{Cause, Rules};
+use object::Value;
+
+use super::Version;
+use crate::api::revision::Revision;
+use crate::api::spec::{list, text};
+use crate::definition::catalog::Catalogue;
+use crate::gc::garbage::{Garbage, Item};
+use crate::multicluster::Fleet;
+use crate::multicluster::actor::Actor;
+use crate::tracker::{Entry, ResourceKey};
+
+/// Renders specs with the definitions, clusters and code of today.
+pub(crate) struct Renderer<'a> {
+    pub client: &'a Client,
+    pub catalogue: &'a Catalogue,
+    pub fleet: &'a Fleet,
+    /// The user who reads the objects that components refer to.
+    pub actor: Option<&'a Actor>,
+}
+
+/// The objects of a spec. Parts that cannot be rendered in advance contribute none.
+#[derive(Default)]
+pub(crate) struct Rendering {
+    keys: Vec<ResourceKey>,
+    /// Whether no part was left out.
+    pub is_complete: bool,
+}
+
+impl Rendering {
+    /// Returns whether the rendering has an object. A rendered cluster-scoped object still has a namespace.
+    pub fn contains(&self, key: &ResourceKey) -> bool {
+        let namespace = &key.object.namespace;
+        self.keys.iter().any(|it| is_namesake(it, key) && (namespace.is_empty() || it.object.namespace == *namespace))
+    }
+
+    /// Returns the namespace in which the rendering has an object instead of its own.
+    pub fn destination(&self, key: &ResourceKey) -> Option<&str> {
+        let moved = self.keys.iter().find(|it| is_namesake(it, key)).filter(|_| !self.contains(key));
+        moved.map(|it| it.object.namespace.as_str())
+    }
+}
+
+/// Returns whether two objects differ at most in their namespaces.
+fn is_namesake(a: &ResourceKey, b: &ResourceKey) -> bool {
+    (&a.object.name, &a.object.kind, &a.object.group, &a.cluster)
+        == (&b.object.name, &b.object.kind, &b.object.group, &b.cluster)
+}
+
+impl Renderer<'_> {
+    /// Determines the causes on which the guard's verdicts depend. `next` is the Application with the spec of the new
+    /// version, and `revision` is the name of that version.
+    ///
+    /// # Errors
+    ///
+    /// If a request for a revision fails.
+    pub async fn explain(
+        &self,
+        garbage: &mut Garbage,
+        rules: &Rules,
+        next: &Value,
+        revision: &str,
+    ) -> Result<(), Error> {
+        let bears_data = |item: &Item| rules.bears_data(&item.entry.identity.object());
+        let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true };
+        let may_have_moved = |item: &Item| wanted.destination(&item.entry.key()).is_some();
+        let mut revisions = BTreeMap::<String, Vec<usize>>::new();
+        for (index, item) in garbage.items.iter().enumerate().filter(|_| rules.is_enabled) {
+            if item.is_candidate() && item.cause == Cause::Unexplained && (bears_data(item) || may_have_moved(item)) {
+                revisions.entry(garbage.revision(item).to_owned()).or_default().push(index);
+            }
+        }
+        if revisions.is_empty() {
+            return Ok(());
+        }
+        let after = self.render(next, None, revision).await.unwrap_or_default();
+        for (name, indices) in revisions {
+            let previous = match Revision::fetch(self.client, next.namespace(), &name).await {
+                Ok(Some(previous)) => previous,
+                Ok(None) | Err(Error::Content(_)) => continue,
+                Err(error) => return Err(error),
+            };
+            let spec = previous.application();
+            // Even the revision in the context is the new one, so that only the specs differ.
+            let before = self.render(spec, None, revision).await.unwrap_or_default();
+            // With the recorded definitions and policies, only a change of the code can have moved an object.
+            let mut recorded = None;
+            if indices.iter().filter_map(|index| garbage.items.get(*index)).any(may_have_moved) {
+                recorded = self.render(spec, Some(&previous), &name).await;
+            }
+            let removed = &components(spec) - &components(next);
+            for index in indices {
+                let Some(item) = garbage.items.get_mut(index) else { continue };
+                let key = item.entry.key();
+                if may_have_moved(item) && recorded.as_ref().unwrap_or(&before).destination(&key).is_some() {
+                    item.cause = Cause::Moved;
+                } else if (before.contains(&key) || removed.contains(item.entry.component.as_str()))
+                    && !after.contains(&key)
+                {
+                    item.cause = Cause::Edit;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Renders an Application, with what a revision has `recorded` if one is given. Returns `None` if that fails.
+    pub async fn render(&self, application: &Value, recorded: Option<&Revision>, revision: &str) -> Option<Rendering> {
+        let mut version = Version::resolve(self.catalogue, application, recorded).await.ok()?;
+        version.load_definitions(self.catalogue, true).await.ok()?;
+        // A component whose objects cannot be read is omitted from the preview.
+        let namespace = application.namespace();
+        _ = version.definitions.load_referred(self.fleet, self.actor, namespace, &version.components).await;
+        let preview = version.preview(&version.context(revision), self.fleet).ok()?;
+        let key = |entry: Entry| ResourceKey { cluster: self.fleet.name_now(&entry.cluster), ..entry.key() };
+        let keys = preview.objects.iter().filter_map(Entry::of).map(key).collect();
+        Some(Rendering { keys, is_complete: preview.omissions.is_empty() })
+    }
+}
+
+fn components(application: &Value) -> BTreeSet<String> {
+    list(application, &["spec", "components"]).iter().map(|component| text(component, "name")).collect()
+}
