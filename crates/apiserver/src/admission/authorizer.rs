@@ -23,7 +23,7 @@ impl Requester {
         Requester { authorizer, user }
     }
 
-    fn ask(&self, attributes: Attributes<'_>) -> Answer {
+    fn ask(&self, attributes: Attributes<'_>) -> CheckResult {
         let mut pending = self.authorizer.evaluate(attributes);
         // CEL is evaluated synchronously, so a webhook authorizer is awaited while other tasks move to another thread.
         let evaluation = (&mut pending).now_or_never().or_else(|| {
@@ -32,12 +32,12 @@ impl Requester {
         });
         let Some(evaluation) = evaluation else {
             let error = "a remote authorizer requires a multi-threaded runtime".to_owned();
-            return Answer { allowed: false, reason: String::new(), error };
+            return CheckResult { allowed: false, reason: String::new(), error };
         };
         let error = evaluation.error.unwrap_or_default();
         match evaluation.decision {
-            Decision::Allow(reason) => Answer { allowed: true, reason: reason.to_string(), error },
-            Decision::Deny(reason) => Answer { allowed: false, reason, error },
+            Decision::Allow(reason) => CheckResult { allowed: true, reason: reason.to_string(), error },
+            Decision::Deny(reason) => CheckResult { allowed: false, reason, error },
         }
     }
 }
@@ -75,7 +75,7 @@ impl Check {
         self
     }
 
-    fn ask(&self, verb: &str) -> Answer {
+    fn ask(&self, verb: &str) -> CheckResult {
         self.requester.ask(Attributes {
             user: &self.requester.user,
             verb,
@@ -97,7 +97,7 @@ struct Group(Requester, String);
 struct Path(Requester, String);
 
 #[derive(Clone)]
-struct Answer {
+struct CheckResult {
     allowed: bool,
     reason: String,
     error: String,
@@ -134,7 +134,7 @@ opaque! {
     Group: "kubernetes.authorization.GroupCheck",
     Path: "kubernetes.authorization.PathCheck",
     Check: "kubernetes.authorization.ResourceCheck",
-    Answer: "kubernetes.authorization.Decision",
+    CheckResult: "kubernetes.authorization.Decision",
 }
 
 struct Function(&'static str, fn(&[Value<'_>]) -> Option<Value<'static>>);
@@ -167,10 +167,10 @@ pub(super) fn functions() -> Functions {
         ("fieldSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
         ("labelSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
         ("check", |args| Some(Value::opaque(ask(args)?))),
-        ("allowed", |args| Some(Value::Bool(on::<Answer>(args)?.allowed))),
-        ("reason", |args| Some(Value::shared(on::<Answer>(args)?.reason))),
-        ("errored", |args| Some(Value::Bool(!on::<Answer>(args)?.error.is_empty()))),
-        ("error", |args| Some(Value::shared(on::<Answer>(args)?.error))),
+        ("allowed", |args| Some(Value::Bool(on::<CheckResult>(args)?.allowed))),
+        ("reason", |args| Some(Value::shared(on::<CheckResult>(args)?.reason))),
+        ("errored", |args| Some(Value::Bool(!on::<CheckResult>(args)?.error.is_empty()))),
+        ("error", |args| Some(Value::shared(on::<CheckResult>(args)?.error))),
     ];
     let mut functions = Functions::new();
     for (name, function) in table {
@@ -188,7 +188,7 @@ fn text(args: &[Value<'_>], index: usize) -> Option<String> {
     args.get(index)?.as_str().map(str::to_owned)
 }
 
-fn ask(args: &[Value<'_>]) -> Option<Answer> {
+fn ask(args: &[Value<'_>]) -> Option<CheckResult> {
     let verb = text(args, 1)?;
     if let Some(check) = on::<Check>(args) {
         return Some(check.ask(&verb));

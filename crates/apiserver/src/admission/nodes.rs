@@ -166,9 +166,9 @@ impl NodeRequest<'_> {
             return self.deny("must not set blockOwnerDeletion on an owner reference");
         }
         let node = self.get("nodes", "", self.node).await?;
-        let (said, uid) = (owner.str_at(&["uid"]).unwrap_or_default(), node.meta_str("uid"));
-        if said != uid {
-            return self.forbid(&format!("node {} UID mismatch: expected {said} got {uid}", self.node));
+        let (message, uid) = (owner.str_at(&["uid"]).unwrap_or_default(), node.meta_str("uid"));
+        if message != uid {
+            return self.forbid(&format!("node {} UID mismatch: expected {message} got {uid}", self.node));
         }
         if pod.str_at(&["spec", "serviceAccountName"]).is_some_and(|name| !name.is_empty()) {
             return self.deny("can not create pods that reference a service account");

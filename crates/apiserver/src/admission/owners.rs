@@ -60,10 +60,10 @@ async fn check(context: &Context, attributes: Attributes<'_>, object: &Value) ->
         namespace: attributes.namespace,
         path: "",
     };
-    let refuse = |why: String| Err(forbidden(attributes, Some(object), &why).into());
+    let reject = |why: String| Err(forbidden(attributes, Some(object), &why).into());
     let authorizer = &context.authorizer;
     if let Decision::Deny(reason) = authorizer.authorize(permission).await {
-        return refuse(format!("cannot set an ownerRef on a resource you can't delete: {reason}, <nil>"));
+        return reject(format!("cannot set an ownerRef on a resource you can't delete: {reason}, <nil>"));
     }
     let catalogue = context.registry.catalogue();
     for reference in new.iter().filter(|r| blocks(r)) {
@@ -75,7 +75,7 @@ async fn check(context: &Context, attributes: Attributes<'_>, object: &Value) ->
         let (version, kind) = (text("apiVersion"), text("kind"));
         let (group, name) = version.split_once('/').unwrap_or(("", version));
         let Some(owner) = catalogue.kind(group, name, kind) else {
-            return refuse(format!(
+            return reject(format!(
                 "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion {version} Kind \
                  {kind}: no matches for kind {} in version {}",
                 object::go::quote(kind),
@@ -93,7 +93,7 @@ async fn check(context: &Context, attributes: Attributes<'_>, object: &Value) ->
             ..permission
         };
         if let Decision::Deny(reason) = authorizer.authorize(permission).await {
-            return refuse(format!(
+            return reject(format!(
                 "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on: \
                  {reason}, <nil>"
             ));

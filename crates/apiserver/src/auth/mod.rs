@@ -116,11 +116,11 @@ impl Tokens {
             }
             return Ok(Found { user, audiences });
         }
-        let mut refusals = vec![INVALID.to_owned()];
+        let mut errors = vec![INVALID.to_owned()];
         if let Some(accounts) = &self.accounts {
             match accounts.authenticate(token, wanted, &self.audiences).await {
                 Some(Ok((user, audiences))) => return Ok(Found { user, audiences }),
-                Some(Err(why)) => refusals.push(why),
+                Some(Err(why)) => errors.push(why),
                 None => {}
             }
         }
@@ -128,11 +128,11 @@ impl Tokens {
             // Boxed to keep the future of other requests small.
             match Box::pin(oidc.authenticate(token)).await {
                 Some(Ok(user)) => return Ok(Found { user, audiences: self.shared(wanted) }),
-                Some(Err(why)) => refusals.push(why),
+                Some(Err(why)) => errors.push(why),
                 None => {}
             }
         }
-        Err(object::field::aggregate(&refusals))
+        Err(object::field::aggregate(&errors))
     }
 
     /// Returns the requested audiences that are the server's own. Tokens without audiences are valid for these.

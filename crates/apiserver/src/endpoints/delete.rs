@@ -72,7 +72,7 @@ pub(crate) async fn delete_collection(request: &mut Request<'_>) -> Outcome<Resp
 /// after a failure. Returns the first failure and the admission warnings.
 async fn remove_all(request: &Request<'_>, entries: &[Entry], options: &DeleteOptions) -> (Outcome<()>, Vec<String>) {
     // Admission sees one object at a time, as it does upstream.
-    let asks = request.admission.concerns(&request.resource);
+    let is_admitted = request.admission.concerns(&request.resource);
     let failed = AtomicBool::new(false);
     let keys: Vec<store::Key> = entries.iter().map(|entry| entry.key.clone()).collect();
     let keys = keys.into_iter().take_while(|_| !failed.load(Ordering::Relaxed));
@@ -81,7 +81,7 @@ async fn remove_all(request: &Request<'_>, entries: &[Entry], options: &DeleteOp
         let outcome = remove(request, &key, options, Some(&mut warnings)).await;
         (outcome.map(drop), warnings)
     });
-    let mut deletes = pin!(stream::iter(deletes).buffered(if asks { 1 } else { DELETES }));
+    let mut deletes = pin!(stream::iter(deletes).buffered(if is_admitted { 1 } else { DELETES }));
     let (mut outcome, mut warned) = (Ok(()), Vec::new());
     // Running deletes complete even after a failure, because their hooks follow the commit.
     while let Some((deleted, warnings)) = deletes.next().await {

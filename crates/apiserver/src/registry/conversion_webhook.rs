@@ -43,8 +43,8 @@ impl WebhookConverter {
         let config = ClientConfig::read(webhook.get("clientConfig").unwrap_or(&Value::Null));
         let uid = uid().map_err(|_| failed("failed to get random data".to_owned()))?;
         let body = json::to_vec(&request(review, &uid, &object, wanted));
-        let answer = self.client.call(&config, review, body, TIMEOUT).await.map_err(failed)?;
-        let converted = objects(review, &answer, &uid).map_err(failed)?;
+        let reply = self.client.call(&config, review, body, TIMEOUT).await.map_err(failed)?;
+        let converted = objects(review, &reply, &uid).map_err(failed)?;
         let [converted] = converted else {
             return Err(format!("conversion webhook for {about} returned {} objects, expected 1", converted.len()));
         };
@@ -98,13 +98,13 @@ fn request(review: &Review, uid: &str, object: &Value, wanted: &str) -> Value {
 }
 
 /// Returns the converted objects of a response.
-fn objects<'a>(review: &Review, answer: &'a Value, uid: &str) -> Result<&'a [Value], String> {
+fn objects<'a>(review: &Review, reply: &'a Value, uid: &str) -> Result<&'a [Value], String> {
     // Webhooks of the older version never had to care for kind and uid.
     let strict = review.version == "v1";
     if strict {
-        review.check_kind(answer)?;
+        review.check_kind(reply)?;
     }
-    let response = answer.get("response").ok_or("no response provided")?;
+    let response = reply.get("response").ok_or("no response provided")?;
     let given = response.str_at(&["uid"]).unwrap_or_default();
     if strict && given != uid {
         return Err(format!("expected response.uid={}, got {}", go::quote(uid), go::quote(given)));
@@ -234,9 +234,9 @@ mod tests {
 
     #[test]
     fn only_the_newer_review_has_to_name_itself() {
-        let answer = value(r#"{"response":{"result":{"status":"Success"},"convertedObjects":[1]}}"#);
-        assert_eq!(objects(&Review::CONVERSION_V1BETA1, &answer, "u").unwrap().len(), 1);
-        let error = objects(&Review::CONVERSION_V1, &answer, "u").unwrap_err();
+        let reply = value(r#"{"response":{"result":{"status":"Success"},"convertedObjects":[1]}}"#);
+        assert_eq!(objects(&Review::CONVERSION_V1BETA1, &reply, "u").unwrap().len(), 1);
+        let error = objects(&Review::CONVERSION_V1, &reply, "u").unwrap_err();
         assert_eq!(error, "expected webhook response of apiextensions.k8s.io/v1, Kind=ConversionReview, got /, Kind=");
     }
 }

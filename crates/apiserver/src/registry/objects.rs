@@ -69,7 +69,7 @@ impl Registry {
             let expect = Expect::Revision(entry.mod_revision);
             let write = if holds {
                 let mut object = stored.value(0);
-                mark_going(object.metadata_mut(), time((self.clock)()));
+                mark_terminating(object.metadata_mut(), time((self.clock)()));
                 Write::put(entry.key.clone(), expect, Stored::new(&object, stored.fingerprint()).raw().clone())
             } else {
                 Write::delete(entry.key.clone(), expect)
@@ -83,7 +83,7 @@ impl Registry {
     }
 }
 
-fn mark_going(meta: &mut Map, time: String) {
+fn mark_terminating(meta: &mut Map, time: String) {
     meta.insert("deletionTimestamp", time);
     meta.insert("deletionGracePeriodSeconds", 0);
     if let Some(generation) = meta.get("generation").and_then(Value::as_int).filter(|g| *g > 0) {

@@ -84,8 +84,8 @@ pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontPr
             }
             Some(entry) => {
                 let live = registry::stored(&entry)?.value(0);
-                let Some(mended) = reconciled(group, live, &object) else { continue };
-                object = mended;
+                let Some(corrected) = reconciled(group, live, &object) else { continue };
+                object = corrected;
                 Expect::Revision(entry.mod_revision)
             }
         };
@@ -255,8 +255,8 @@ mod tests {
             ("", Some("B\n")),
             ("A\nB", None),
         ] {
-            let mended = reconciled("", with(held), &with("B\n"));
-            assert_eq!(mended.as_ref().and_then(|m| m.str_at(&["data", "client-ca-file"])), expected, "{held:?}");
+            let corrected = reconciled("", with(held), &with("B\n"));
+            assert_eq!(corrected.as_ref().and_then(|m| m.str_at(&["data", "client-ca-file"])), expected, "{held:?}");
         }
     }
 }

@@ -13,7 +13,7 @@ pub type Verbosity = Arc<dyn Fn(&str) -> Result<(), String> + Send + Sync>;
 pub(crate) fn respond(verbosity: Option<&Verbosity>, info: &RequestInfo, body: &Bytes) -> Option<Response> {
     let set = verbosity.filter(|_| info.path == "/debug/flags/v")?;
     let text = String::from_utf8_lossy(body);
-    let (code, said) = if info.method != Method::PUT {
+    let (code, message) = if info.method != Method::PUT {
         (406, "unsupported http method".to_owned())
     } else {
         match set(&text) {
@@ -21,5 +21,5 @@ pub(crate) fn respond(verbosity: Option<&Verbosity>, info: &RequestInfo, body: &
             Err(why) => (400, format!("failed set klog.logging.verbosity {text}: {why}")),
         }
     };
-    Some(bytes_of_type(code, "text/plain", format!("{said}\n")))
+    Some(bytes_of_type(code, "text/plain", format!("{message}\n")))
 }

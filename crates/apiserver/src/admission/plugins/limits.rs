@@ -31,8 +31,8 @@ pub(super) async fn check(attributes: RequestAttributes<'_>, object: &Value) -> 
             "pods" => attributes.subresource == "resize",
             _ => attributes.updates(),
         };
-    let going = attributes.old.is_some_and(|old| !old.meta_str("deletionTimestamp").is_empty());
-    if !matters || going || !attributes.has(Plugin::LimitRanger) {
+    let is_terminating = attributes.old.is_some_and(|old| !old.meta_str("deletionTimestamp").is_empty());
+    if !matters || is_terminating || !attributes.has(Plugin::LimitRanger) {
         return Ok(());
     }
     for range in ranges(attributes, object).await? {

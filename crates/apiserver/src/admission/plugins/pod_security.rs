@@ -182,7 +182,7 @@ pub(super) async fn check_namespace(
     let (name, standard) = (object::go::quote(namespace.name()), new.enforce);
     warnings
         .push(format!("existing pods in namespace {name} violate the new PodSecurity enforce level \"{standard}\""));
-    let mut told: Vec<String> = by_reason
+    let mut described: Vec<String> = by_reason
         .iter()
         .filter_map(|(why, pods)| {
             let (first, others) = (pods.first()?, pods.len() - 1);
@@ -193,7 +193,7 @@ pub(super) async fn check_namespace(
             })
         })
         .collect();
-    told.sort_unstable();
-    warnings.append(&mut told);
+    described.sort_unstable();
+    warnings.append(&mut described);
     Ok(())
 }

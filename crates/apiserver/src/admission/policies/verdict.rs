@@ -114,7 +114,7 @@ fn validate(
             Err(why) => (true, why, INVALID),
             Ok(_) if spent => (true, format!("failed messageExpression: {OUT_OF_BUDGET}"), INVALID),
             Ok(true) => continue,
-            Ok(false) => (false, told(validation, message), validation.reason),
+            Ok(false) => (false, failure_message(validation, message), validation.reason),
         };
         if !error || policy.policy.required {
             violations.push(Violation { index, message, reason, failed: error });
@@ -124,7 +124,7 @@ fn validate(
 }
 
 /// Returns the message of a failed validation.
-fn told(validation: &Validation, worked_out: Option<String>) -> String {
+fn failure_message(validation: &Validation, worked_out: Option<String>) -> String {
     let fit = |text: &String| !text.is_empty() && text.len() <= MAX_MESSAGE && !text.contains('\n');
     worked_out.filter(fit).unwrap_or_else(|| validation.message.clone())
 }

@@ -131,12 +131,12 @@ impl Admit for Webhooks {
 }
 
 /// Counts the call of a webhook that began then.
-fn count<T>(matching: &Matching<'_>, hook: &Hook, mutating: bool, answer: &Result<T, Rejection>, began: Instant) {
-    let outcome = match answer {
+fn count<T>(matching: &Matching<'_>, hook: &Hook, mutating: bool, result: &Result<T, Rejection>, began: Instant) {
+    let outcome = match result {
         Ok(_) => Called::Admitted,
         Err(Rejection::Call(_)) if !hook.required => Called::Ignored,
         Err(Rejection::Call(_)) => Called::Failed,
-        Err(Rejection::Request(failure)) => Called::Refused(failure.code()),
+        Err(Rejection::Request(failure)) => Called::Rejected(failure.code()),
     };
     let operation = matching.attributes.operation;
     matching.context.registry.metrics.admission.called(&hook.name, operation, mutating, outcome, began.elapsed());

@@ -67,10 +67,10 @@ async fn one(
     let options = matching.attributes.options;
     let call = Call { client: calls.client, hook, mutating: true, request: &request, object, old, options };
     let began = Instant::now();
-    let answer = call.send(warnings).await;
-    crate::admission::webhooks::count(matching, hook, true, &answer, began);
-    let changed = match answer {
-        Ok(answer) => match answer.patch {
+    let reply = call.send(warnings).await;
+    crate::admission::webhooks::count(matching, hook, true, &reply, began);
+    let changed = match reply {
+        Ok(reply) => match reply.patch {
             Some(patch) => apply(calls.attribute, hook, matching, current, &patch).await,
             None => Ok(false),
         },

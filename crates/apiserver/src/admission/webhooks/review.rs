@@ -48,12 +48,12 @@ impl Call<'_> {
         client.check(&hook.client).map_err(|why| failed(format!("could not get REST client: {why}")))?;
         let uid = uid()?;
         let body = self.body(review, &uid);
-        let answer = client.call(&hook.client, review, body, hook.timeout).await;
-        let answer = answer.map_err(|why| failed(format!("failed to call webhook: {why}")))?;
-        let response = verify(review, &answer, &uid, mutating)
+        let reply = client.call(&hook.client, review, body, hook.timeout).await;
+        let reply = reply.map_err(|why| failed(format!("failed to call webhook: {why}")))?;
+        let response = verify(review, &reply, &uid, mutating)
             .map_err(|why| failed(format!("received invalid webhook response: {why}")))?;
         // v1beta1 implies the patch type.
-        let names_type = answer.str_at(&["apiVersion"]) == Some("admission.k8s.io/v1");
+        let names_type = reply.str_at(&["apiVersion"]) == Some("admission.k8s.io/v1");
         if let Some(other) = response.str_at(&["patchType"]).filter(|ty| mutating && names_type && *ty != "JSONPatch") {
             return Err(failed(format!("unsupported patch type {}", go::quote(other))));
         }
@@ -87,8 +87,8 @@ impl Call<'_> {
 }
 
 /// Validates an AdmissionReview and returns its `response`.
-fn verify<'a>(review: &Review, answer: &'a Value, uid: &str, mutating: bool) -> Result<&'a Value, String> {
-    let response = answer.get("response").ok_or("webhook response was absent")?;
+fn verify<'a>(review: &Review, reply: &'a Value, uid: &str, mutating: bool) -> Result<&'a Value, String> {
+    let response = reply.get("response").ok_or("webhook response was absent")?;
     // Webhooks of the older version never had to care for these.
     if review.version != "v1" {
         return Ok(response);
@@ -97,7 +97,7 @@ fn verify<'a>(review: &Review, answer: &'a Value, uid: &str, mutating: bool) -> 
     if given != uid {
         return Err(format!("expected response.uid={}, got {}", go::quote(uid), go::quote(given)));
     }
-    review.check_kind(answer)?;
+    review.check_kind(reply)?;
     let patch = response.str_at(&["patch"]).is_some_and(|p| !p.is_empty());
     let patch_type = response.str_at(&["patchType"]);
     if !mutating {
@@ -187,7 +187,7 @@ mod tests {
             let error = verify(&Review::ADMISSION_V1, &wrap(response), "u", mutating).unwrap_err();
             assert_eq!(error, expected);
         }
-        let answer = value(r#"{"response":{"patch":"W10="}}"#);
-        assert!(verify(&Review::ADMISSION_V1BETA1, &answer, "u", true).is_ok());
+        let reply = value(r#"{"response":{"patch":"W10="}}"#);
+        assert!(verify(&Review::ADMISSION_V1BETA1, &reply, "u", true).is_ok());
     }
 }

@@ -33,22 +33,22 @@ pub(super) async fn dispatch(
         }
     }
     let (matching, versions) = (&matching, &versions);
-    let answers = calls.iter().map(|(hook, place)| async move {
+    let results = calls.iter().map(|(hook, place)| async move {
         let mut warnings = Vec::new();
         let (object, old) = versions.get(place);
         let request = Value::Object(matching.request(place));
         let options = attributes.options;
         let call = Call { client, hook, mutating: false, request: &request, object, old, options };
         let began = Instant::now();
-        let answer = call.send(&mut warnings).await;
-        crate::admission::webhooks::count(matching, hook, false, &answer, began);
-        (answer, warnings)
+        let result = call.send(&mut warnings).await;
+        crate::admission::webhooks::count(matching, hook, false, &result, began);
+        (result, warnings)
     });
-    let answers = join_all(answers).await;
-    let mut refused = None;
-    for ((answer, given), (hook, _)) in answers.into_iter().zip(&calls) {
+    let results = join_all(results).await;
+    let mut rejected = None;
+    for ((result, given), (hook, _)) in results.into_iter().zip(&calls) {
         warnings.extend(given);
-        let failure = match answer {
+        let failure = match result {
             Ok(_) => continue,
             Err(Rejection::Call(why)) if !hook.required => {
                 tracing::warn!(webhook = hook.name, why, "failed to call a webhook; failing open");
@@ -57,7 +57,7 @@ pub(super) async fn dispatch(
             Err(Rejection::Call(why)) => Status::internal(why).into(),
             Err(Rejection::Request(failure)) => failure,
         };
-        refused.get_or_insert(failure);
+        rejected.get_or_insert(failure);
     }
-    refused.map_or(Ok(()), Err)
+    rejected.map_or(Ok(()), Err)
 }

@@ -36,7 +36,7 @@ pub(crate) enum Called {
     /// The call failed, and the request is rejected.
     Failed,
     /// The webhook rejected the request with this code.
-    Refused(u16),
+    Rejected(u16),
 }
 
 impl Default for Admission {
@@ -130,14 +130,14 @@ impl Admission {
     /// Counts a call of an admission webhook.
     pub fn called(&self, webhook: &str, operation: &str, mutating: bool, outcome: Called, took: Duration) {
         let ty = webhook_type(mutating);
-        let rejected = flag(matches!(outcome, Called::Failed | Called::Refused(_)));
+        let rejected = flag(matches!(outcome, Called::Failed | Called::Rejected(_)));
         self.webhooks.observe(&[webhook, operation, rejected, ty], took.as_secs_f64());
         match outcome {
             Called::Admitted => {}
             Called::Ignored => self.open.count(&[webhook, ty]),
             Called::Failed => self.rejections.count(&[webhook, ty, operation, "calling_webhook_error", "503"]),
             // As upstream, invalid codes share one series.
-            Called::Refused(code) => {
+            Called::Rejected(code) => {
                 self.rejections.count(&[webhook, ty, operation, "no_error", &code.min(600).to_string()]);
             }
         }

@@ -338,7 +338,7 @@ mod tests {
             metrics.durations.observe(&["GET", "apps", "v1", resource, "", "cluster", ""], 1.0);
         }
         metrics.admission.called("a", "CREATE", true, Called::Failed, Duration::ZERO);
-        metrics.admission.called("b", "CREATE", false, Called::Refused(403), Duration::ZERO);
+        metrics.admission.called("b", "CREATE", false, Called::Rejected(403), Duration::ZERO);
         metrics.admission.record_violation("p", "b", false, "deny", Duration::ZERO);
         metrics.forget(ResourceLabels { group: "apps", version: "v1", plural: "deployments", kind: "Deployment" });
         metrics.admission.retain_webhooks(true, |_| false);

@@ -80,14 +80,14 @@ impl DeleteOptions {
                 None
             }
         };
-        options::refuse("DeleteOptions", &errors)?;
+        options::reject("DeleteOptions", &errors)?;
         Ok(self)
     }
 
     fn of_query(query: &Query) -> Outcome<Self> {
         let mut errors = Vec::new();
         let dry_run = options::dry_run(query.all("dryRun"), &mut errors);
-        options::refuse("DeleteOptions", &errors)?;
+        options::reject("DeleteOptions", &errors)?;
         let grace = query
             .get("gracePeriodSeconds")
             .map(|text| {

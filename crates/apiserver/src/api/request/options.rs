@@ -77,7 +77,7 @@ impl WriteOptions {
             Write::Update => "UpdateOptions",
             Write::Patch | Write::Apply => "PatchOptions",
         };
-        refuse(kind, &errors)?;
+        reject(kind, &errors)?;
         let given_validation = query.get("fieldValidation").unwrap_or_default().to_owned();
         Ok(WriteOptions { dry_run, field_manager, validation, given_validation, force: query.flag("force") })
     }
@@ -94,7 +94,7 @@ pub(crate) fn dry_run<'v>(values: impl Iterator<Item = &'v str>, errors: &mut Ve
 }
 
 /// 422 if there are errors in options of this kind.
-pub(crate) fn refuse(kind: &str, errors: &[FieldError]) -> Outcome<()> {
+pub(crate) fn reject(kind: &str, errors: &[FieldError]) -> Outcome<()> {
     if errors.is_empty() {
         return Ok(());
     }
@@ -154,7 +154,7 @@ impl ListOptions {
             bookmarks: query.flag("allowWatchBookmarks"),
         };
         let errors = options.check(watch, query.get("sendInitialEvents"));
-        refuse("ListOptions", &errors)?;
+        reject("ListOptions", &errors)?;
         Ok(options)
     }
 

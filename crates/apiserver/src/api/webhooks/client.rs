@@ -20,7 +20,7 @@ use store::Store;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// The maximum size of a response in bytes. Upstream has no limit.
-const MAX_ANSWER: usize = 64 << 20;
+const MAX_RESPONSE: usize = 64 << 20;
 /// The maximum number of retries that a webhook can request with `Retry-After`.
 const RETRIES: usize = 10;
 /// How many redirects are followed.
@@ -116,14 +116,14 @@ impl WebhookClient {
         let url = config.url();
         let (uri, shown) = address(&url, timeout).ok_or_else(|| format!("parse {}: invalid URL", go::quote(&url)))?;
         let wrapped = |why: String| format!("Post {}: {why}", go::quote(&shown));
-        let answer = call.post(config, uri, body.into()).await.map_err(|fault| match fault {
+        let reply = call.post(config, uri, body.into()).await.map_err(|fault| match fault {
             Fault::Request(why) => wrapped(why),
             Fault::Deadline => wrapped("context deadline exceeded".to_owned()),
             Fault::Body(why) => {
                 format!("unexpected error when reading response body. Please retry. Original error: {why}")
             }
         })?;
-        read(&answer, kind)
+        read(&reply, kind)
     }
 
     /// Returns the body of an https URL that responds with 200. The bearer token is sent only to the URL's own host.
@@ -143,13 +143,13 @@ impl WebhookClient {
         let bearer = bearer.map_err(|error| format!("invalid bearer token: {error}"))?;
         let call = Call { authorization: bearer.as_ref().zip(uri.authority()), ..self.within(&transport, timeout) };
         let config = ClientConfig { target: Target::Url(url.to_owned()), bundle: bundle.to_owned() };
-        let answer =
+        let reply =
             call.follow(&config, Method::GET, uri.clone(), Bytes::new()).await.map_err(|fault| match fault {
                 Fault::Request(why) | Fault::Body(why) => format!("Get {}: {why}", go::quote(url)),
                 Fault::Deadline => format!("Get {}: context deadline exceeded", go::quote(url)),
             })?;
-        match answer.status.as_u16() {
-            200 => Ok(answer.body),
+        match reply.status.as_u16() {
+            200 => Ok(reply.body),
             code => Err(format!("Get {}: unexpected response status {code}", go::quote(url))),
         }
     }
@@ -229,7 +229,7 @@ pub(super) enum Fault {
 }
 
 /// A webhook's HTTP response.
-pub(super) struct Answer {
+pub(super) struct Reply {
     /// The code.
     pub status: StatusCode,
     headers: HeaderMap,
@@ -251,11 +251,11 @@ pub(super) struct Call<'c> {
 
 impl Call<'_> {
     /// Posts the review, and retries if the response requests that.
-    pub async fn post(&self, config: &ClientConfig, uri: Uri, body: Bytes) -> Result<Answer, Fault> {
+    pub async fn post(&self, config: &ClientConfig, uri: Uri, body: Bytes) -> Result<Reply, Fault> {
         for attempt in 0.. {
-            let answer = self.follow(config, Method::POST, uri.clone(), body.clone()).await?;
-            let wait = retry_after(&answer).filter(|_| attempt < RETRIES);
-            let Some(seconds) = wait else { return Ok(answer) };
+            let reply = self.follow(config, Method::POST, uri.clone(), body.clone()).await?;
+            let wait = retry_after(&reply).filter(|_| attempt < RETRIES);
+            let Some(seconds) = wait else { return Ok(reply) };
             let slept = timeout_at(self.deadline, sleep(Duration::from_secs(seconds))).await;
             slept.map_err(|_| Fault::Deadline)?;
         }
@@ -269,16 +269,16 @@ impl Call<'_> {
         mut method: Method,
         mut uri: Uri,
         body: Bytes,
-    ) -> Result<Answer, Fault> {
+    ) -> Result<Reply, Fault> {
         for _ in 0..=REDIRECTS {
             let body = if method == Method::POST { body.clone() } else { Bytes::new() };
-            let answer = self.exchange(config, &uri, &method, body).await?;
-            let location = answer.headers.get(LOCATION).and_then(|l| l.to_str().ok());
-            let (Some(location), true) = (location, answer.status.is_redirection()) else { return Ok(answer) };
-            match answer.status.as_u16() {
+            let reply = self.exchange(config, &uri, &method, body).await?;
+            let location = reply.headers.get(LOCATION).and_then(|l| l.to_str().ok());
+            let (Some(location), true) = (location, reply.status.is_redirection()) else { return Ok(reply) };
+            match reply.status.as_u16() {
                 301..=303 => method = Method::GET,
                 307 | 308 => {}
-                _ => return Ok(answer),
+                _ => return Ok(reply),
             }
             uri = join(&uri, location)
                 .ok_or_else(|| Fault::Request(format!("failed to parse Location header {}", go::quote(location))))?;
@@ -286,7 +286,7 @@ impl Call<'_> {
         Err(Fault::Request(format!("stopped after {REDIRECTS} redirects")))
     }
 
-    async fn exchange(&self, config: &ClientConfig, uri: &Uri, method: &Method, body: Bytes) -> Result<Answer, Fault> {
+    async fn exchange(&self, config: &ClientConfig, uri: &Uri, method: &Method, body: Bytes) -> Result<Reply, Fault> {
         let default_port = if uri.scheme_str() == Some("http") { 80 } else { 443 };
         let (host, port) = (uri.host().unwrap_or_default().to_owned(), uri.port_u16().unwrap_or(default_port));
         let peer = match &config.target {
@@ -304,9 +304,9 @@ impl Call<'_> {
         let sent = timeout_at(self.deadline, self.transport.send(&peer, self.resolver, &request)).await;
         let (response, connection) = sent.map_err(|_| Fault::Deadline)?.map_err(Fault::Request)?;
         let read = timeout_at(self.deadline, collect(response)).await;
-        let answer = read.map_err(|_| Fault::Body("context deadline exceeded".to_owned()))?.map_err(Fault::Body)?;
+        let reply = read.map_err(|_| Fault::Body("context deadline exceeded".to_owned()))?.map_err(Fault::Body)?;
         self.transport.keep(connection);
-        Ok(answer)
+        Ok(reply)
     }
 }
 
@@ -326,7 +326,7 @@ fn request(uri: &Uri, method: &Method, body: Bytes) -> Result<Request<Full<Bytes
     builder.body(Full::new(body))
 }
 
-async fn collect(response: Response<Incoming>) -> Result<Answer, String> {
+async fn collect(response: Response<Incoming>) -> Result<Reply, String> {
     let (parts, mut body) = response.into_parts();
     let mut bytes = BytesMut::new();
     while let Some(frame) = body.frame().await {
@@ -335,19 +335,19 @@ async fn collect(response: Response<Incoming>) -> Result<Answer, String> {
             other => other.to_owned(),
         })?;
         if let Ok(data) = frame.into_data() {
-            if bytes.len() + data.len() > MAX_ANSWER {
-                return Err(format!("the response exceeds {MAX_ANSWER} bytes"));
+            if bytes.len() + data.len() > MAX_RESPONSE {
+                return Err(format!("the response exceeds {MAX_RESPONSE} bytes"));
             }
             bytes.extend_from_slice(&data);
         }
     }
-    Ok(Answer { status: parts.status, headers: parts.headers, body: bytes.freeze() })
+    Ok(Reply { status: parts.status, headers: parts.headers, body: bytes.freeze() })
 }
 
 /// Returns the seconds after which the webhook requests a retry.
-fn retry_after(answer: &Answer) -> Option<u64> {
-    let busy = answer.status == StatusCode::TOO_MANY_REQUESTS || answer.status.is_server_error();
-    answer.headers.get(RETRY_AFTER).filter(|_| busy)?.to_str().ok()?.parse().ok()
+fn retry_after(reply: &Reply) -> Option<u64> {
+    let busy = reply.status == StatusCode::TOO_MANY_REQUESTS || reply.status.is_server_error();
+    reply.headers.get(RETRY_AFTER).filter(|_| busy)?.to_str().ok()?.parse().ok()
 }
 
 /// Where a redirect leads.
@@ -358,45 +358,45 @@ fn join(base: &Uri, location: &str) -> Option<Uri> {
         other if other.starts_with("//") => format!("https:{other}"),
         path if path.starts_with('/') => format!("https://{authority}{path}"),
         relative => {
-            let folder = base.path().rsplit_once('/').map_or("", |(folder, _)| folder);
-            format!("https://{authority}{folder}/{relative}")
+            let directory = base.path().rsplit_once('/').map_or("", |(directory, _)| directory);
+            format!("https://{authority}{directory}/{relative}")
         }
     };
     target.parse().ok()
 }
 
 /// Decodes the review in a response.
-fn read(answer: &Answer, kind: &'static Review) -> Result<Value, String> {
-    let content_type = answer.headers.get(CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or_default();
-    if !(200..=206).contains(&answer.status.as_u16()) {
-        return Err(refusal(answer, content_type));
+fn read(reply: &Reply, kind: &'static Review) -> Result<Value, String> {
+    let content_type = reply.headers.get(CONTENT_TYPE).and_then(|v| v.to_str().ok()).unwrap_or_default();
+    if !(200..=206).contains(&reply.status.as_u16()) {
+        return Err(status_error(reply, content_type));
     }
-    if answer.body.is_empty() {
+    if reply.body.is_empty() {
         let content_type = if content_type.is_empty() { "application/json" } else { content_type };
-        let code = answer.status.as_u16();
+        let code = reply.status.as_u16();
         return Err(format!("0-length response with status code: {code} and content type: {content_type}"));
     }
-    review::decode(&answer.body, kind)
+    review::decode(&reply.body, kind)
 }
 
 /// Returns the error of upstream's REST client for a failure code.
-fn refusal(answer: &Answer, content_type: &str) -> String {
-    if let Some(message) = review::failure_message(&answer.body) {
+fn status_error(reply: &Reply, content_type: &str) -> String {
+    if let Some(message) = review::failure_message(&reply.body) {
         return message;
     }
     let is_text = content_type.is_empty() || content_type.trim_start().to_ascii_lowercase().starts_with("text/");
-    let body = answer.body.get(..MAX_REPEATED).unwrap_or(&answer.body);
-    let said = if is_text { String::from_utf8_lossy(body).trim().to_owned() } else { "unknown".to_owned() };
-    let text = match answer.status.as_u16() {
+    let body = reply.body.get(..MAX_REPEATED).unwrap_or(&reply.body);
+    let detail = if is_text { String::from_utf8_lossy(body).trim().to_owned() } else { "unknown".to_owned() };
+    let text = match reply.status.as_u16() {
         409 => "the server reported a conflict",
         404 => "the server could not find the requested resource",
         400 => "the server rejected our request for an unknown reason",
         401 => "the server has asked for the client to provide credentials",
-        403 | 415 => return said,
-        406 if said.is_empty() || said == "unknown" => {
+        403 | 415 => return detail,
+        406 if detail.is_empty() || detail == "unknown" => {
             "the server was unable to respond with a content type that the client supports"
         }
-        406 => return said,
+        406 => return detail,
         405 => "the server does not allow this method on the requested resource",
         422 => "the server rejected our request due to an error in our request",
         503 => "the server is currently unable to handle the request",
@@ -405,7 +405,10 @@ fn refusal(answer: &Answer, content_type: &str) -> String {
         }
         429 => "the server has received too many requests and has asked us to try again later",
         500.. => {
-            return format!("an error on the server ({}) has prevented the request from succeeding", go::quote(&said));
+            return format!(
+                "an error on the server ({}) has prevented the request from succeeding",
+                go::quote(&detail)
+            );
         }
         code => return format!("the server responded with the status code {code} but did not return more information"),
     };
@@ -448,7 +451,7 @@ mod tests {
 
     #[test]
     fn error_responses_get_upstreams_messages() {
-        let with = |code: u16, body: &'static str| Answer {
+        let with = |code: u16, body: &'static str| Reply {
             status: StatusCode::from_u16(code).unwrap(),
             headers: HeaderMap::new(),
             body: body.into(),
@@ -466,7 +469,7 @@ mod tests {
             (418, "", "x", "the server responded with the status code 418 but did not return more information"),
             (503, "", r#"{"status":"Failure","message":"m"}"#, "m"),
         ] {
-            assert_eq!(refusal(&with(code, body), content_type), expected);
+            assert_eq!(status_error(&with(code, body), content_type), expected);
         }
     }
 }

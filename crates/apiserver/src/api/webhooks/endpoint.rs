@@ -67,12 +67,12 @@ impl Endpoint {
             deadline: Instant::now() + timeout,
             authorization: authorization.zip(self.uri.authority()),
         };
-        let answer = call.post(&self.config, self.uri.clone(), body).await.map_err(|fault| match fault {
+        let reply = call.post(&self.config, self.uri.clone(), body).await.map_err(|fault| match fault {
             Fault::Request(why) | Fault::Body(why) => why,
             Fault::Deadline => "context deadline exceeded".to_owned(),
         });
-        answer
-            .map(|answer| (answer.status.as_u16(), answer.body))
+        reply
+            .map(|reply| (reply.status.as_u16(), reply.body))
             .map_err(|why| format!("Post {}: {why}", go::quote(&self.uri.to_string())))
     }
 }

@@ -31,7 +31,7 @@ pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> O
     let uncached = OnceLock::new();
     let cache = if backends.is_empty() { &catalogue.pages().groups } else { &uncached };
     let respond = |document: Value| encode(&document, negotiate(&parts.headers).is_ok_and(|format| format.yaml));
-    let answer = match steps[..] {
+    let result = match steps[..] {
         ["api"] => root(parts, &catalogue.pages().core, || aggregated::core(&catalogue), || legacy::versions(context)),
         ["apis"] => root(parts, cache, || aggregated::groups(&groups()), || legacy::groups(&groups())),
         ["api", version] => resources(&catalogue, "", version).map(respond),
@@ -42,7 +42,7 @@ pub(crate) fn respond(context: &Context, info: &RequestInfo, parts: &Parts) -> O
         ["apis", group, version] => resources(&catalogue, group, version).map(respond),
         _ => return None,
     };
-    Some(answer.unwrap_or_else(Failure::into_response))
+    Some(result.unwrap_or_else(Failure::into_response))
 }
 
 fn encode(document: &Value, yaml: bool) -> Response {

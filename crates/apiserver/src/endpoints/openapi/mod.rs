@@ -106,9 +106,9 @@ fn version_3(context: &Context, catalogue: &Catalogue, place: &str, parts: &Part
         // Go's handler responds to an unknown document with an empty body.
         return with_body(404, "text/plain; charset=utf-8", Body::Whole(Bytes::new()));
     };
-    let asked = Query::parse(parts.uri.query());
-    let asked = asked.get("hash").unwrap_or_default();
-    if !asked.is_empty() && asked != hash {
+    let requested = Query::parse(parts.uri.query());
+    let requested = requested.get("hash").unwrap_or_default();
+    if !requested.is_empty() && requested != hash {
         let mut response = with_body(301, "text/plain; charset=utf-8", Body::Whole(Bytes::new()));
         if let Ok(place) = HeaderValue::from_str(&format!("/openapi/v3/{place}?hash={hash}")) {
             response.headers_mut().insert(header::LOCATION, place);
@@ -126,7 +126,7 @@ fn version_3(context: &Context, catalogue: &Catalogue, place: &str, parts: &Part
         headers.insert(header::ETAG, tag);
     }
     headers.insert(header::VARY, HeaderValue::from_static("Accept"));
-    if asked.is_empty() {
+    if requested.is_empty() {
         headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     } else {
         // The content under a hash never changes.

@@ -194,10 +194,10 @@ impl Paths<'_> {
             operations.push(self.patch(format!("patch{name}"), &self.schema, None));
         }
         if self.can("delete") {
-            let answered =
+            let returned =
                 !self.resource.is_custom() && RETURNS_DELETED_OBJECT.contains(&self.resource.plural.as_str());
-            let answer = if answered { self.schema.clone() } else { format!("{META}Status") };
-            operations.push(self.delete("delete", format!("delete{name}"), DELETE, &["200", "202"], &answer));
+            let response_schema = if returned { self.schema.clone() } else { format!("{META}Status") };
+            operations.push(self.delete("delete", format!("delete{name}"), DELETE, &["200", "202"], &response_schema));
         }
         self.add(format!("{}/{{name}}", self.base()), operations);
     }
@@ -213,7 +213,7 @@ impl Paths<'_> {
                 let types =
                     &["application/json", "application/vnd.kubernetes.protobuf", "application/yaml", "text/plain"];
                 let mut operation = self.read(format!("read{name}"), "get", LOG, "", types, Some(sub));
-                set_answer_type(&mut operation.body, &map! { "type" => "string" });
+                set_response_type(&mut operation.body, &map! { "type" => "string" });
                 return self.add(path, vec![operation]);
             }
             _ => {}
@@ -258,7 +258,7 @@ impl Paths<'_> {
                     format!("connect{}{}{}{kind}{title}{suffix}", self.scope, word(method, true), self.namespaced());
                 let mut operation = self.read(id, "connect", parameters, "", &["*/*"], Some(sub));
                 operation.method = method;
-                set_answer_type(&mut operation.body, &map! { "type" => "string" });
+                set_response_type(&mut operation.body, &map! { "type" => "string" });
                 operations.push(operation);
             }
             self.add(format!("{path}{tail}"), operations);
@@ -343,9 +343,9 @@ impl Paths<'_> {
         id: String,
         parameters: &'static [(&'static str, &'static str)],
         codes: &[&str],
-        answer: &str,
+        response_schema: &str,
     ) -> Operation {
-        let mut operation = self.operation("delete", action, id, parameters, codes, answer, self.types, None);
+        let mut operation = self.operation("delete", action, id, parameters, codes, response_schema, self.types, None);
         let types: &[&str] = if self.resource.is_custom() { CUSTOM_TYPES } else { &["*/*"] };
         operation.body.insert("requestBody", map! { "content" => content(types, &format!("{META}DeleteOptions")) });
         operation
@@ -420,10 +420,12 @@ fn content(types: &[&str], schema: &str) -> Map {
 }
 
 /// Replaces the schema reference in an operation's responses.
-fn set_answer_type(body: &mut Map, schema: &Map) {
+fn set_response_type(body: &mut Map, schema: &Map) {
     let answers = body.get_mut("responses").and_then(Value::as_object_mut);
-    for answer in answers.into_iter().flat_map(Map::values_mut) {
-        for content in answer.get_mut("content").and_then(Value::as_object_mut).into_iter().flat_map(Map::values_mut) {
+    for response_schema in answers.into_iter().flat_map(Map::values_mut) {
+        for content in
+            response_schema.get_mut("content").and_then(Value::as_object_mut).into_iter().flat_map(Map::values_mut)
+        {
             content.set_at(&["schema"], Value::Object(schema.clone()));
         }
     }

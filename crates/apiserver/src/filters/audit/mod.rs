@@ -174,7 +174,7 @@ impl Log {
 }
 
 /// Decodes a JSON or protobuf response body.
-fn answered(bytes: &[u8]) -> Option<Value> {
+fn response_object(bytes: &[u8]) -> Option<Value> {
     json::parse(bytes).ok().or_else(|| kinds::protobuf::read(bytes).ok())
 }
 
@@ -208,7 +208,7 @@ impl Entry {
         let streams = matches!(response.body(), Body::Stream(_));
         if let Body::Whole(bytes) = response.body()
             && (code >= 400 || self.extent.level == Level::RequestResponse)
-            && let Some(object) = answered(bytes)
+            && let Some(object) = response_object(bytes)
         {
             if object.str_at(&["kind"]) == Some("Status") {
                 for key in ["status", "message", "reason", "details", "code"] {

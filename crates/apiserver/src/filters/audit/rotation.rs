@@ -73,8 +73,8 @@ impl Rotating {
             return Ok(());
         }
         let (before, after) = self.around();
-        let folder = self.path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        let mut older: Vec<String> = fs::read_dir(folder)?
+        let directory = self.path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        let mut older: Vec<String> = fs::read_dir(directory)?
             .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
             .filter(|name| {
                 let stamp = name.strip_prefix(&before).and_then(|rest| rest.strip_suffix(&after));
@@ -89,7 +89,7 @@ impl Rotating {
         for (place, name) in older.iter().enumerate() {
             let many = self.rotation.max_backups > 0 && place >= self.rotation.max_backups;
             if many || self.rotation.max_age > 0 && *name < oldest {
-                fs::remove_file(folder.join(name))?;
+                fs::remove_file(directory.join(name))?;
             }
         }
         Ok(())
@@ -121,17 +121,17 @@ mod tests {
 
     #[test]
     fn full_files_are_put_aside_and_old_ones_go() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("audit.log");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("audit.log");
         let hours = Arc::new(AtomicI64::new(0));
         let now = hours.clone();
         let clock: Clock = Arc::new(move || jiff::Timestamp::from_second(now.load(Ordering::SeqCst) * 3600).unwrap());
         let rotation = Rotation { max_size: 10, max_backups: 2, max_age: 1 };
         let mut log = Rotating::open(&path, rotation, clock.clone()).unwrap();
         let others = ["audit-note.log", "other-1970-01-01T00-00-00.000.log"];
-        others.iter().for_each(|name| fs::write(folder.path().join(name), "").unwrap());
+        others.iter().for_each(|name| fs::write(directory.path().join(name), "").unwrap());
         let names = || {
-            let mut names: Vec<String> = fs::read_dir(folder.path())
+            let mut names: Vec<String> = fs::read_dir(directory.path())
                 .unwrap()
                 .map(|entry| entry.unwrap().file_name().into_string().unwrap())
                 .filter(|name| !others.contains(&name.as_str()))
@@ -145,8 +145,8 @@ mod tests {
         }
         let first = ["audit-1970-01-01T00-00-00.000.log", "audit-1970-01-01T00-00-00.001.log", "audit.log"];
         assert_eq!(names(), first);
-        assert_eq!(fs::read_to_string(folder.path().join(first[0])).unwrap(), "12345\n678\n");
-        assert_eq!(fs::read_to_string(folder.path().join(first[1])).unwrap(), "9\n");
+        assert_eq!(fs::read_to_string(directory.path().join(first[0])).unwrap(), "12345\n678\n");
+        assert_eq!(fs::read_to_string(directory.path().join(first[1])).unwrap(), "9\n");
         drop(log);
         let mut log = Rotating::open(&path, rotation, clock.clone()).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "a line that is long\n");

@@ -222,7 +222,7 @@ mod tests {
     #[derive(Default)]
     struct Inbox {
         lists: Mutex<Vec<Bytes>>,
-        refuse: AtomicU64,
+        reject: AtomicU64,
         again: bool,
         stuck: bool,
     }
@@ -233,8 +233,8 @@ mod tests {
                 if self.stuck {
                     std::future::pending::<()>().await;
                 }
-                let refuse = self.refuse.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_ok();
-                if refuse {
+                let reject = self.reject.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |n| n.checked_sub(1)).is_ok();
+                if reject {
                     return Err(Unsent { why: "no".into(), again: self.again });
                 }
                 self.lists.lock().push(list);
@@ -281,15 +281,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn transient_failures_are_retried() {
-        for (refuse, again, arrives, lost, seconds) in
+        for (reject, again, arrives, lost, seconds) in
             [(2, true, 1, 0, 25), (4, true, 1, 0, 81), (5, true, 0, 1, 81), (1, false, 0, 1, 0)]
         {
-            let inbox = Arc::new(Inbox { refuse: AtomicU64::new(refuse), again, ..Inbox::default() });
+            let inbox = Arc::new(Inbox { reject: AtomicU64::new(reject), again, ..Inbox::default() });
             let settings = Settings { blocking: true, ..Settings::default() };
             let (webhook, began) = (Webhook::start(inbox.clone(), settings), Instant::now());
             webhook.take(EVENT).await;
             let figures = (sizes(&inbox).len(), webhook.lost(), began.elapsed().as_secs());
-            assert_eq!(figures, (arrives, lost, seconds), "{refuse} {again}");
+            assert_eq!(figures, (arrives, lost, seconds), "{reject} {again}");
         }
     }
 

@@ -255,7 +255,7 @@ impl Strategy for Builtin {
         self.resource.strategy.propagation != kinds::Propagation::Unsupported
     }
 
-    fn grace(&self, object: &Value, asked: Option<i64>) -> Option<i64> {
+    fn grace(&self, object: &Value, requested: Option<i64>) -> Option<i64> {
         if !self.resource.strategy.graceful {
             return None;
         }
@@ -266,7 +266,7 @@ impl Strategy for Builtin {
             return Some(0);
         }
         let own = object.at(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_int);
-        Some(normalize_grace(asked.or(own).unwrap_or(0)))
+        Some(normalize_grace(requested.or(own).unwrap_or(0)))
     }
 
     fn returns_deleted(&self) -> bool {

@@ -67,8 +67,8 @@ pub(crate) fn read(request: &mut Request<'_>, wanted: SubresourceKind, validatio
         _ => kinds::decode(definition, object),
     };
     let decoded = decoded.map_err(|e| cannot(&e))?;
-    let told = decoded.issues.iter().map(ToString::to_string);
-    let issues: Vec<String> = parsed.issues.into_iter().chain(told).collect();
+    let reported = decoded.issues.iter().map(ToString::to_string);
+    let issues: Vec<String> = parsed.issues.into_iter().chain(reported).collect();
     match validation {
         FieldValidation::Strict if !issues.is_empty() => return Err(cannot(&body::strict_error(&issues))),
         FieldValidation::Warn => issues.into_iter().for_each(|i| request.warnings.add(i)),

@@ -97,11 +97,11 @@ pub(crate) fn drop_repeated_owners(request: &mut Request<'_>, object: &mut Value
 
 /// Removes duplicate owner references and returns their distinct UIDs.
 fn take_repeated(owners: &mut Vec<Value>) -> Vec<String> {
-    let (mut seen, mut told, mut repeated) = (HashSet::new(), HashSet::new(), Vec::new());
+    let (mut seen, mut reported, mut repeated) = (HashSet::new(), HashSet::new(), Vec::new());
     owners.retain(|owner| {
         let is_new = seen.insert(json::to_string(owner));
         let uid = owner.str_at(&["uid"]).unwrap_or_default();
-        if !is_new && told.insert(uid.to_owned()) {
+        if !is_new && reported.insert(uid.to_owned()) {
             repeated.push(uid.to_owned());
         }
         is_new

@@ -44,20 +44,20 @@ async fn bind(request: &Request<'_>, name: &str, binding: &Value, dry_run: bool)
     let pods = pods.ok_or_else(|| Failure::from(Status::internal("the pods resource is not registered")))?;
     let key = registry::key(pods, &request.info.namespace, name);
     let time = crate::api::generated::time(request.now);
-    let mut refusal = None;
+    let mut rejection = None;
     let bound = registry
         .rewrite(&key, |pod| {
             let made = unmet(binding, pod, &key).map_or_else(|| bound(pod, binding, &time), Err);
             match made {
                 Ok(pod) => Some(pod).filter(|_| !dry_run),
                 Err(why) => {
-                    refusal = Some(why);
+                    rejection = Some(why);
                     None
                 }
             }
         })
         .await?;
-    match (refusal, bound) {
+    match (rejection, bound) {
         (Some(why), _) => {
             let resource = if why.starts_with("StorageError") { "pods" } else { "pods/binding" };
             Err(Status::conflict(Qualified { group: "", name: resource }, name, &why).into())

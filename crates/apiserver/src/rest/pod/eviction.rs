@@ -236,11 +236,11 @@ async fn remove(request: &mut Request<'_>, wanted: &DeleteOptions, version: Opti
 async fn mark(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outcome<u64> {
     let registry = request.registry;
     let time = crate::api::generated::time(request.now);
-    let mut refusal = None;
+    let mut rejection = None;
     let marked = registry
         .rewrite(key, |pod| {
-            refusal = delete::preconditions(request, pod, options).err();
-            if refusal.is_some() {
+            rejection = delete::preconditions(request, pod, options).err();
+            if rejection.is_some() {
                 return None;
             }
             let mut pod = pod.clone();
@@ -262,8 +262,8 @@ async fn mark(request: &Request<'_>, key: &str, options: &DeleteOptions) -> Outc
             Some(pod)
         })
         .await?;
-    match (refusal, marked) {
-        (Some(refusal), _) => Err(refusal),
+    match (rejection, marked) {
+        (Some(rejection), _) => Err(rejection),
         (None, None) => Err(request.not_found()),
         (None, Some((_, version))) => {
             request.committed(&request.resource, key).await;

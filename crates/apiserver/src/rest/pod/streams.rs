@@ -133,7 +133,7 @@ mod tests {
     use crate::api::response::Failure;
     use object::json;
 
-    fn refusal(pod: &str, container: &str) -> String {
+    fn rejection(pod: &str, container: &str) -> String {
         match check_container(&json::parse(pod.as_bytes()).unwrap(), container) {
             Err(Failure::Status(status)) => status.message,
             _ => String::new(),
@@ -144,10 +144,10 @@ mod tests {
     fn a_container_name_is_required_among_several() {
         let one = r#"{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a"}]}}"#;
         let two = r#"{"metadata":{"name":"p"},"spec":{"initContainers":[{"name":"i"}],"containers":[{"name":"a"},{"name":"b"}]}}"#;
-        assert_eq!(refusal(one, ""), "");
-        assert_eq!(refusal(two, "i"), "");
-        assert_eq!(refusal(two, ""), "a container name must be specified for pod p, choose one of: [i a b]");
-        assert_eq!(refusal(one, "z"), "container z is not valid for pod p");
+        assert_eq!(rejection(one, ""), "");
+        assert_eq!(rejection(two, "i"), "");
+        assert_eq!(rejection(two, ""), "a container name must be specified for pod p, choose one of: [i a b]");
+        assert_eq!(rejection(one, "z"), "container z is not valid for pod p");
     }
 
     #[test]

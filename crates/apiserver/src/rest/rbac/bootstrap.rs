@@ -318,9 +318,9 @@ mod tests {
         let mut live = wanted.clone();
         let own = json::parse(br#"[{"apiGroups":[""],"resources":["pods"],"verbs":["get"]}]"#).unwrap();
         live.set_at(&["rules"], own);
-        let mended = reconciled(Kind::ClusterRole, &live, &wanted).unwrap();
-        assert!(uncovered(&rules_of(&mended), &rules_of(&wanted)).is_empty());
-        assert_eq!(mended.get("rules").and_then(Value::as_array).unwrap()[0].str_at(&["verbs"]), None);
+        let corrected = reconciled(Kind::ClusterRole, &live, &wanted).unwrap();
+        assert!(uncovered(&rules_of(&corrected), &rules_of(&wanted)).is_empty());
+        assert_eq!(corrected.get("rules").and_then(Value::as_array).unwrap()[0].str_at(&["verbs"]), None);
         live.set_at(&["metadata", "annotations", AUTOUPDATE], Value::from("false"));
         assert!(super::reconciled(Kind::ClusterRole, &live, &wanted).is_none());
     }

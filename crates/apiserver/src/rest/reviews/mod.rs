@@ -140,7 +140,7 @@ async fn rules(request: &Request<'_>, object: &Value) -> Outcome<Value> {
 
 /// Calls the authorizer and sets its decision in the review's status.
 async fn access(request: &Request<'_>, mut object: Value) -> Value {
-    let asked = match request.resource.kind.as_str() {
+    let requested = match request.resource.kind.as_str() {
         "SelfSubjectAccessReview" => request.user.clone(),
         _ => subject(&object),
     };
@@ -150,7 +150,7 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
     let page = |key| text(["spec", "nonResourceAttributes", key]);
     let attributes = if is_page {
         Attributes {
-            user: &asked,
+            user: &requested,
             verb: page("verb"),
             group: "",
             version: "",
@@ -162,7 +162,7 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
         }
     } else {
         Attributes {
-            user: &asked,
+            user: &requested,
             verb: of("verb"),
             group: of("group"),
             // An empty version means any version. The authorizer would otherwise see a non-resource request.

@@ -160,7 +160,7 @@ impl Listener {
                     let bodiless = request.method() == http::Method::HEAD && request.version() == http::Version::HTTP_2;
                     let strip = move |body| if bodiless { Either::Right(Full::default()) } else { body };
                     respond(handler.clone(), authenticator.clone(), certified.clone(), remote, request)
-                        .map(move |answer| answer.map(|response| response.map(strip)))
+                        .map(move |reply| reply.map(|response| response.map(strip)))
                 });
                 let connection = match io {
                     Stream::Plain(io) => {

@@ -236,9 +236,9 @@ impl Chooser<'_> {
             let Some((port, number)) = own.ports.get(*index).copied() else { continue };
             let taken = match u32::try_from(number) {
                 Ok(0) => port.filter(|_| !self.updates).and_then(|port| own.of_sibling(port)),
-                asked => {
+                requested => {
                     // Ports of the service itself that differ in their protocol share one.
-                    let why = self.port_error(asked.ok(), |port| self.used.port(port) || given.contains(&port));
+                    let why = self.port_error(requested.ok(), |port| self.used.port(port) || given.contains(&port));
                     let shares = own.places.get(&number).is_some_and(|first| first < index);
                     if let Some(why) = why.filter(|_| !shares) {
                         let (list, at) = (spec.child("ports"), "nodePort");
@@ -246,7 +246,7 @@ impl Chooser<'_> {
                         let error = FieldError::invalid(&item.child(at), number, why);
                         return Err(invalid(service, error));
                     }
-                    asked.ok()
+                    requested.ok()
                 }
             };
             // Skip the node ports that later ports request.
@@ -260,14 +260,14 @@ impl Chooser<'_> {
                 port.set_at(&["nodePort"], Value::Int(i64::from(number)));
             }
         }
-        let Some(asked) = wanted.health else { return Ok(()) };
-        if asked == 0 {
+        let Some(requested) = wanted.health else { return Ok(()) };
+        if requested == 0 {
             let free = free_port(&own)?.ok_or_else(full)?;
             service.set_at(&["spec", "healthCheckNodePort"], Value::Int(i64::from(free)));
         } else if let Some(why) =
-            self.port_error(u32::try_from(asked).ok(), |port| self.used.port(port) || own.has(port))
+            self.port_error(u32::try_from(requested).ok(), |port| self.used.port(port) || own.has(port))
         {
-            let why = format!("failed to allocate requested HealthCheck NodePort {asked}: {why}");
+            let why = format!("failed to allocate requested HealthCheck NodePort {requested}: {why}");
             return Err(Status::internal(why).into());
         }
         Ok(())
@@ -399,7 +399,7 @@ mod tests {
     #[test]
     fn requested_values_must_be_free_and_in_range() {
         let used = r#"{"spec":{"clusterIPs":["10.0.0.9"],"ports":[{"nodePort":30001}]}}"#;
-        let asks = |address: &str| {
+        let requests = |address: &str| {
             format!(r#"{{"spec":{{"type":"ClusterIP","clusterIP":"{address}","clusterIPs":["{address}"]}}}}"#)
         };
         let (one, two): (&[&str], &[&str]) = (&["10.0.0.0/24"], &["10.0.0.0/24", "10.1.0.0/28"]);
@@ -417,7 +417,7 @@ mod tests {
             (one, "10.0.0.0", false, NETWORK),
             (&[], "10.0.0.8", false, NETWORK),
         ] {
-            let wrong = from_ranges(ranges, &asks(address), used, dry_run).err().unwrap_or_default();
+            let wrong = from_ranges(ranges, &requests(address), used, dry_run).err().unwrap_or_default();
             let start = format!("Invalid value: []string{{\"{address}\"}}: failed to allocate IP {address}: ");
             assert_eq!(wrong.split_once(&start).map_or("", |(_, why)| why), why, "{address}: {wrong}");
         }
