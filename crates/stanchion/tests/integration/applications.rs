@@ -425,3 +425,27 @@ fn optional_checks_reject_unserved_kinds_and_missing_parameters() {
     f.cli.fails(&app(""), "missing parameters: a.b,e");
     f.cli.ok(&app("properties: {e: 1}, inputs: [{from: x, parameterKey: a}]"));
 }
+
+#[test]
+fn flags_configure_the_deletion_guard_and_tracker_compression() {
+    let f =
+        Fixture::new(&["--manager", "--prune-confirm", "--data-bearing-kinds=ConfigMap", "--tracker-compression=none"]);
+    f.cli.fails("manager --data-bearing-kinds configmaps", "must be a kind");
+    f.cli.ok(&format!("{} --wait", f.app("1", "")));
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let request = Request::new("GET", "/apis/core.oam.dev/v1beta1/resourcetrackers/app-v1-default");
+    let tracker = runtime.block_on(Client::new(f.server.target.clone()).send(&request)).unwrap();
+    assert!(String::from_utf8_lossy(&tracker.body).contains(r#""managedResources":[{"#));
+
+    let up =
+        f.file("{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: app}, spec: {components: []}}");
+    assert!(f.cli.ok(&up.replace("app up", "app diff")).contains("# ConfigMap default/facts would be held"));
+    f.cli.ok(&format!("{up} --wait"));
+    let held = f.json("app prune app");
+    let uid = held.as_array().unwrap()[0].str_at(&["uid"]).unwrap();
+    assert!(f.cli.ok("app status app").contains(&format!("Held objects:\n\n  ConfigMap default/facts (UID {uid})")));
+    f.cli.fails("app prune app --approve other", "holds no object with UID other");
+    f.cli.fails(&format!("app prune app --approve {uid} --release {uid}"), "cannot be both");
+    assert_eq!(f.cli.ok(&format!("app prune app --release {uid}")), format!("{uid} released\n"));
+    f.cli.until("app prune app -o json", "[]");
+}

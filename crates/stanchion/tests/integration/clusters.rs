@@ -167,12 +167,15 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     let tree = f.ok("app status app --tree");
     assert!(tree.contains("america") && !tree.contains("us "), "{tree}");
 
-    // Labels decide where it is.
+    // A cluster that leaves the selection keeps its objects until the next version.
     assert!(f.ok("cluster labels add america tier=test,zone=1").contains("cluster america labeled"));
+    assert_eq!(facts(&f.us).0, "3");
+    let (is_up, said) = f.up("4", "--wait");
+    assert!(is_up, "{said}");
     until_facts(&f.us, "");
     f.ok("cluster labels add america tier=prod");
     assert!(f.ok("cluster labels add america tier=prod").contains("cluster america not labeled"));
-    until_facts(&f.us, "3");
+    until_facts(&f.us, "4");
     assert!(f.ok("cluster labels del america zone").contains("cluster america unlabeled"));
     assert!(f.ok("cluster alias america Amerika").contains("cluster america has the alias Amerika"));
     f.fails("cluster labels del america zone", "has no label zone");
@@ -190,7 +193,7 @@ fn three_clusters_are_joined_lost_found_renamed_and_detached() {
     assert!(f.ok("cluster detach america --orphan").contains("1 object orphaned"));
     f.until("app status app", "not found in namespace");
     f.us.restart_in_place().unwrap();
-    assert_eq!(facts(&f.us).0, "3");
+    assert_eq!(facts(&f.us).0, "4");
     let list = f.ok("cluster list -o json");
     assert!(!list.contains("america") && list.contains(r#""name":"local""#), "{list}");
 }

@@ -160,8 +160,18 @@ impl World {
 
 #[tokio::test]
 async fn only_edits_and_approvals_delete_data() {
-    let random = std::env::var("MODEL_SEED").map_or(test_seed::vary(3), |other| other.parse().unwrap());
-    let hub = Hub::new(&["eu", "us"], Rules::default()).await;
+    let seed = std::env::var("MODEL_SEED").map_or(test_seed::vary(3), |other| other.parse().unwrap());
+    check(seed, Rules::default()).await;
+}
+
+#[tokio::test]
+#[should_panic(expected = "was deleted")]
+async fn without_the_guard_the_model_detects_a_loss() {
+    check(3, Rules { is_enabled: false, ..Rules::default() }).await;
+}
+
+async fn check(random: u64, rules: Rules) {
+    let hub = Hub::new(&["eu", "us"], rules).await;
     hub.define(WANTED, NAMED).await;
     let (seen, may_go, must_go) = Default::default();
     let story = vec![format!("seed {random}")];
