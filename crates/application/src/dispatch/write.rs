@@ -209,6 +209,12 @@ impl Writer<'_> {
         let stage = if is_applied { Stage::Keep } else { stage };
         let rights = self.policies.rights(desired);
         let access = three_way::access(live.as_ref(), self.owner, rights, &described(id)).map_err(Error::Denied)?;
+        let live = match live {
+            Some(live) if stage == Stage::Update && access == Access::Write(None) && !dry_run => {
+                Some(self.stop_sharing(cluster, id, live).await.map_err(failed)?)
+            }
+            live => live,
+        };
         let (wanted, declared) = match access {
             // No watch tells of what does not carry the labels: it is asked for each time.
             Access::Look => return Ok((Applied::Done { written: false }, None)),
@@ -281,6 +287,18 @@ impl Writer<'_> {
             self.fleet.journal.note_drift(self.owner, drift);
         }
         Ok((if is_made { Applied::Made } else { Applied::Done { written: is_changed } }, Some(written)))
+    }
+
+    /// Removes the annotation that lets other Applications join, unless one already has. Returns the live object.
+    async fn stop_sharing(&self, cluster: &dyn Cluster, id: &Identity, live: Value) -> client::Result<Value> {
+        if live.annotation(names::SHARED_BY) != Some(self.owner) {
+            return Ok(live);
+        }
+        let patch = map! { "metadata" => map! {
+            "resourceVersion" => live.meta_str("resourceVersion"),
+            "annotations" => map! { names::SHARED_BY => Value::Null },
+        } };
+        cluster.patch(id, &Patch::Merge(patch.into()), &patching(false)).await
     }
 
     /// The live object of an entry, if the application owns or shares it.

@@ -207,6 +207,23 @@ async fn applications_share_an_object_and_hand_it_over() {
     assert_eq!(f.data("a").await, "");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removing_the_policy_ends_sharing_unless_others_have_joined() {
+    let f = Fixture::new().await;
+    let policy =
+        "policies: [{name: s, type: shared-resource, properties: {rules: [{selector: {resourceNames: [a, b]}}]}}]";
+    let both = [component("one", "a", "{k: '1'}"), component("two", "b", "{k: '1'}")];
+    f.apply("first", "{}", &with(&both, policy)).await;
+    f.ready("first").await;
+    f.apply("second", "{}", &with(&both[1..], policy)).await;
+    f.ready("second").await;
+    f.apply("first", "{}", &with(&both, "policies: []")).await;
+    f.ready("first").await;
+    for (name, sharers) in [("a", None), ("b", Some("default/first,default/second"))] {
+        assert_eq!(f.get(&CONFIG_MAPS, name).await.unwrap().annotation(names::SHARED_BY), sharers);
+    }
+}
+
 #[tokio::test]
 async fn a_steady_application_writes_nothing() {
     let f = Fixture::new().await;
