@@ -5,7 +5,6 @@ Needs etcd, kube-apiserver 1.33 and openssl on PATH, and PyYAML. All servers are
 
 import argparse
 import json
-import os
 import re
 import subprocess
 import sys
@@ -17,17 +16,7 @@ from . import servers
 from .manifests import read
 from .report import Report
 from .run import Run, install_crds
-
-ROOT = Path(__file__).resolve().parents[2]
-
-
-def built(variable: str, *target: str) -> str:
-    """Return the binary that an environment variable names, or else build the Cargo target."""
-    if path := os.environ.get(variable):
-        return path
-    command = ["cargo", "build", "--message-format=json-render-diagnostics", *target]
-    messages = map(json.loads, subprocess.check_output(command, cwd=ROOT).splitlines())
-    return str([m["executable"] for m in messages if m.get("executable")][-1])
+from .servers import ROOT, built
 
 
 def diff(args: argparse.Namespace, directory: Path, stack: ExitStack) -> int:

@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -11,6 +12,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 Json = dict[str, Any]
+ROOT = Path(__file__).resolve().parents[2]
 PROTOBUF = "application/vnd.kubernetes.protobuf"
 MEDIA_TYPES = {
     "json": "application/json-patch+json",
@@ -63,6 +65,15 @@ class Server:
 
     def get(self, path: str) -> Response:
         return self.send({"send": f"GET {path}"})
+
+
+def built(variable: str, *target: str) -> str:
+    """Return the binary that an environment variable names, or else build the Cargo target."""
+    if path := os.environ.get(variable):
+        return path
+    command = ["cargo", "build", "--message-format=json-render-diagnostics", *target]
+    messages = map(json.loads, subprocess.check_output(command, cwd=ROOT).splitlines())
+    return str([m["executable"] for m in messages if m.get("executable")][-1])
 
 
 def free_port() -> int:

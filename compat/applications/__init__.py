@@ -1,0 +1,1 @@
+"""A differential test of Applications against KubeVela. The entry point is compat/kubevela."""
