@@ -63,7 +63,7 @@ impl Transport for Faulty {
                 if self.model.below(4) == 0 {
                     self.model.act().await;
                 }
-                return match self.model.below(30) {
+                return match self.model.below(15) {
                     0 => Err(Error::Transport("the connection was reset".to_owned())),
                     _ => self.inner.send(request).await,
                 };
@@ -253,6 +253,7 @@ async fn no_target_outlives_its_permit() {
     for permit in model.admin.api(&PERMITS).list("default", &ListParams::default()).await.unwrap().items {
         let expiry = history(&permit).iter().position(|step| step.str_at(&["type"]) == Some("Expired")).map(|i| i + 1);
         let confirmed = model.expired.lock().get(permit.name()).copied().or(expiry);
+        println!("{:?}", history(&permit).iter().filter_map(|step| step.str_at(&["type"])).collect::<Vec<_>>());
         assert_eq!([expiry, confirmed], [Some(history(&permit).len()); 2], "{}", json::to_string(&permit));
     }
 }

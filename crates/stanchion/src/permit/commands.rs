@@ -292,6 +292,11 @@ impl Session {
         loop {
             if let Some(digest) = digest {
                 let permit = api.get(&self.namespace, name).await?;
+                // An approval can adjust the request, and so change its digest.
+                if !matches!(phase(&permit), Phase::New | Phase::Created | Phase::Requested | Phase::Pending) {
+                    let message = format!("resourcepermit/{name} is {}, and not waiting for review", phase(&permit));
+                    return Err(Error::Content(message));
+                }
                 if request_digest(&permit) != digest {
                     return Err(Error::Content(format!(
                         "resourcepermit/{name} is not the request that was reviewed; review it again: \

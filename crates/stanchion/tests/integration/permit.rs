@@ -187,9 +187,11 @@ fn an_approval_with_a_digest_covers_only_the_reviewed_request() {
     assert!(f.refused(&reviewed).contains("resourcepermit/p is not the request that was reviewed"));
     assert!(f.permit("list").contains("Requested"));
 
-    let approved = f.run(&format!("permit {}", approval()).split(' ').collect::<Vec<_>>(), "");
+    let reviewed = approval();
+    let approved = f.run(&format!("permit {reviewed}").split(' ').collect::<Vec<_>>(), "");
     assert_eq!(approved.out, "resourcepermit/p approved\n");
     assert_eq!(approved.err, "approved for bob, duration 30m:\n  ConfigMap default/cm-y\n  Secret default/s-y\n");
+    assert!(f.refused(&reviewed).contains("and not waiting for review"));
 }
 
 #[test]

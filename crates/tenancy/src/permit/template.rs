@@ -146,7 +146,8 @@ impl PermitTemplate {
         };
         match self.max_duration {
             Some(max) if length > max || length.is_zero() => {
-                Err(format!("duration: must be at most {}", duration::to_text(max)))
+                let hint = if length.is_zero() { "; an omitted or zero duration is unlimited" } else { "" };
+                Err(format!("duration: must be at most {}{hint}", duration::to_text(max)))
             }
             _ => Ok(()),
         }

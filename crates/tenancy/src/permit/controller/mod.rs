@@ -168,7 +168,8 @@ impl Step<'_> {
     async fn expire(&self) -> Result<Option<Duration>, Error> {
         let steps = [(Phase::Expired, "ExpiredBySystem", "", &system())];
         if let Err(error) = self.become_phase(phase(self.permit), &steps, Map::new()).await {
-            self.release().await?;
+            // The inventory stays as it is, because the deadline of an unfinished activation depends on it.
+            self.release_targets().await?;
             return Err(error);
         }
         Ok(Some(Duration::ZERO))
@@ -337,18 +338,24 @@ impl Step<'_> {
         Ok(retry)
     }
 
-    /// Deletes or orphans all targets. Returns when to try again if some remain.
+    /// Deletes or orphans all targets.
+    async fn release_targets(&self) -> Result<Outcome, Error> {
+        let outcome = self.run(Vec::new(), Extent::Whole).await?;
+        if outcome.release_failures == 0 || recorded_account(self.permit).is_none() {
+            return Ok(outcome);
+        }
+        // Revoking the execution account's permissions must not extend the permit.
+        let (parent, inventory) = (parent(self.permit), outcome.items);
+        let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+        self.shared.keeper.reconcile(&self.shared.client, run, self.writer).await
+    }
+
+    /// Releases all targets and records the result. Returns when to try again if some remain.
     async fn release(&self) -> Result<Option<Duration>, Error> {
         if block::list(self.permit, &["status", "processedItems"]).is_empty() {
             return Ok(None);
         }
-        let mut outcome = self.run(Vec::new(), Extent::Whole).await?;
-        // Revoking the execution account's permissions must not extend the permit.
-        if outcome.release_failures > 0 && recorded_account(self.permit).is_some() {
-            let (parent, inventory) = (parent(self.permit), outcome.items);
-            let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-            outcome = self.shared.keeper.reconcile(&self.shared.client, run, self.writer).await?;
-        }
+        let outcome = self.release_targets().await?;
         self.writer.inventory(&outcome.items).await?;
         if let Err(message) = problems(&outcome) {
             self.writer.status(map! { "conditions" => self.conditions(Some(false), "Failed", &message) }).await?;
