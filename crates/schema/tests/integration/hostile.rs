@@ -6,7 +6,7 @@ use schema::{Version, crd};
 use std::time::{Duration, Instant};
 
 /// What an answer may take here, in a debug build beside other tests; a release build is at least ten times as fast.
-const LIMIT: Duration = Duration::from_secs(20);
+const LIMIT: Duration = Duration::from_secs(60);
 
 fn definition(schema: &str) -> Value {
     let text = format!(

@@ -2,7 +2,7 @@
 
 use crate::hostile::support::*;
 use compat::client::{Client, Request};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 const DEPTH: usize = 10_000;
 const PLACES: [&str; 4] = [CONFIG_MAPS, FOOS, DEFINITIONS, "/api/v1/namespaces"];
@@ -251,7 +251,7 @@ async fn what_three_megabytes_hold_is_answered_soon() {
         if std::env::var_os("STANCHION_HOSTILE_VERBOSE").is_some() {
             println!("{took:?} {} for {start} … {end}", response.code);
         }
-        assert!(took < Duration::from_secs(10), "{took:?} for {start} … {end}");
+        assert!(took < super::support::LIMIT, "{took:?} for {start} … {end}");
     }
     well(&server).await;
 }

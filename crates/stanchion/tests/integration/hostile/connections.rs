@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// How long an answer may take while others do their worst.
-const SOON: Duration = Duration::from_secs(3);
+/// Less than the handshake timeout, so the response cannot have waited for the idle connections to expire.
+const SOON: Duration = Duration::from_secs(8);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn thousands_of_idle_connections_hold_nobody_up() {

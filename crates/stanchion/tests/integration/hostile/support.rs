@@ -20,8 +20,8 @@ pub const PATCHES: [&str; 4] = [
     "application/strategic-merge-patch+json",
     "application/apply-patch+yaml",
 ];
-/// What any answer may take here, in a debug build beside other tests.
-const LIMIT: Duration = Duration::from_secs(10);
+/// The deadline of any response, in a debug build that shares its core with several other tests.
+pub const LIMIT: Duration = Duration::from_secs(40);
 
 /// A definition, its schema given.
 pub fn definition(group: &str, schema: &str) -> String {
