@@ -77,11 +77,12 @@ def test_only_an_explicit_act_lifts_the_confinement(c: Cluster) -> None:
     assert not is_confined(c, key)
     status = c.send("PATCH", path(app) + "/status", {"status": {"status": "x"}}, "lift", "application/merge-patch+json")
     assert "not confined" in status.message, status
-    assert c.patch("Application", key, {"spec": {"components": [objects(new("ConfigMap", "default/lifted"))]}}, "lift").ok
+    response = c.patch("Application", key, {"spec": {"components": [objects(new("ConfigMap", "default/lifted"))]}}, "lift")
+    assert "this edit confines" in response.warnings, response
     eventually(lambda: "system:stanchion:tenant:lift" in outcome(c, app))
     for actor in ("lift", "operator", ""):
-        assert c.patch("Application", key, {"metadata": {"labels": {CONFINED: None}}, "spec": {"policies": [take_over()]}}, actor).ok
-        assert is_confined(c, key)
+        response = c.patch("Application", key, {"metadata": {"labels": {CONFINED: None}}, "spec": {"policies": [take_over()]}}, actor)
+        assert response.ok and is_confined(c, key) and (UNCONFINE in response.warnings) == (actor != "lift"), response
     generation = c.get("Application", key)["metadata"]["generation"]
     for actor, reviewed, is_lifted in [("lift", generation, False), ("operator", generation - 1, False), ("operator", generation, True)]:
         assert not c.get("ConfigMap", "default/lifted")
@@ -161,6 +162,8 @@ def test_a_managed_cluster_has_to_allow_the_tenant_twice(c: Cluster) -> None:
         remote.start_server().apply(new("Namespace", "far-1"))
         data = {"endpoint": f"https://127.0.0.1:{remote.port}", "token": remote.tokens["admin"]}
         label = {"cluster.core.oam.dev/cluster-credential-type": "ServiceAccountToken"}
+        join = [stanchion(), "cluster", "join", remote.kubeconfig("admin"), f"--kubeconfig={c.kubeconfig('admin')}", "--cluster-namespace=far-1"]
+        assert "belongs to tenant far" in subprocess.run(join, capture_output=True, text=True, timeout=90, check=False).stderr
         encoded = {key: base64.b64encode(value.encode()).decode() for key, value in data.items()}
         c.apply(new("Namespace", "vela-system"), new("Secret", "vela-system/eu", label, data=encoded))
         app = application("far-1/a", objects(new("ConfigMap", "c")), policies=[topology("far-1", "eu")])
@@ -228,6 +231,9 @@ def test_flags_limit_every_application_and_a_start_lists_the_unconfined(_: Clust
         deploy(c, application("default/step", workflow=step("apply-object", value=new("Secret", "s"))), expected="--allow-resource-types")
         component = {"name": "c", "type": "ref-objects", "properties": {"objects": [reference]}}
         deploy(c, application("default/copy", component), expected="--ref-objects-available-scope")
+        deploy(c, application("old-1/call", workflow=step("request", url=f"https://127.0.0.1:{c.port}")), "old", "a confined Application can connect")
+        c.apply(new("Namespace", "vela-system", {TENANT: "old"}))
         c.stop("server")
         c.start_server("--manager")
+        eventually(lambda: "a reserved namespace belongs to a tenant" in (c.directory / "server.log").read_text())
         eventually(lambda: 'applications="old-1/plain"' in (c.directory / "server.log").read_text())

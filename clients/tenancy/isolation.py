@@ -197,7 +197,7 @@ def test_no_route_gives_an_owner_more_than_direct_requests(c: Cluster) -> None:
             eventually(lambda obj=obj: bool(c.send("GET", path(obj)).body["status"]))  # type: ignore[misc]
         if c.create(last, "route").ok and route != "direct":
             parents.append(last)
-    readers = {}
+    readers: dict[tuple[str, str], Json] = {}
     for place in ("route-2", "routed-1", "default"):
         source = new("ConfigMap", f"{place}/from-{place}", data={"by": f"content of {place}"})
         c.apply(source)

@@ -54,6 +54,6 @@ pub mod internal {
 
     /// Admission for the record that confines an Application.
     pub mod confinement {
-        pub use crate::admission::confinement::{concerns, ignored_identity, mutate, validate};
+        pub use crate::admission::confinement::{concerns, mutate, validate, warnings};
     }
 }

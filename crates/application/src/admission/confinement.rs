@@ -91,12 +91,25 @@ pub fn validate(request: &Request<'_>, object: &Value, author: Author) -> Result
     }
 }
 
-/// Returns a warning if a confined Application names an identity. With `authenticates`, admission sets the user name itself.
-pub fn ignored_identity(application: &Value, authenticates: bool) -> Option<String> {
-    let keys = [Some(names::SERVICE_ACCOUNT), (!authenticates).then_some(names::USERNAME)];
-    let key = keys.into_iter().flatten().find(|key| application.annotation(key).is_some_and(|it| !it.is_empty()))?;
-    is_confined(application)
-        .then(|| format!("the annotation {key} has no effect: a confined Application is deployed as its tenant"))
+/// Returns the warnings for a write of an Application. With `authenticates`, admission sets the user name itself.
+pub fn warnings(request: &Request<'_>, application: &Value, author: Author, authenticates: bool) -> Vec<String> {
+    if !is_confined(application) {
+        return Vec::new();
+    }
+    let change = match (author, request.old.map(is_confined)) {
+        (Author::Member, Some(false)) => {
+            Some("this edit confines the Application: it now has only the tenant's permissions".to_owned())
+        }
+        (Author::Administrator, Some(true)) => {
+            Some(format!("the Application stays confined until you set the annotation {UNCONFINE} to its generation"))
+        }
+        _ => None,
+    };
+    let keys = [Some(names::SERVICE_ACCOUNT), (!authenticates).then_some(names::USERNAME)].into_iter().flatten();
+    let ignored = keys
+        .filter(|key| application.annotation(key).is_some_and(|value| !value.is_empty()))
+        .map(|key| format!("the annotation {key} has no effect: a confined Application is deployed as its tenant"));
+    ignored.chain(change).collect()
 }
 
 /// Returns whether a request is for an Application or a kind that Applications are rendered from.

@@ -1,4 +1,4 @@
-//! Recording and cleaning up the objects of confined Applications.
+//! What a confined Application may record, clean up and connect to.
 //!
 //! Clean-up falls back to the manager's permissions, because the tenant's may be gone. A tracker entry therefore has to prove
 //! that the Application was allowed to write the object. Its labels prove nothing, since members can set them.
@@ -22,6 +22,14 @@ impl Writer<'_> {
     pub(crate) fn check_restrictions(&self, object: &Identity) -> Result<(), String> {
         let namespace = self.owner.split_once('/').unwrap_or_default().0;
         self.fleet.limits().restrictions.check_object(namespace, object)
+    }
+
+    /// Checks that the Application may open connections. They start in the manager's network, not in the tenant's.
+    pub(crate) fn check_egress(&self) -> Result<(), &'static str> {
+        match self.is_confined() && !crate::egress::has_allow_list() {
+            true => Err("a confined Application can connect only to the destinations in --workflow-egress-allow"),
+            false => Ok(()),
+        }
     }
 
     /// Returns a cluster in which recorded objects can be released, whatever permissions the tenant has left.

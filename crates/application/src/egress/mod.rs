@@ -29,6 +29,11 @@ pub fn set_policy(policy: Policy) {
     *POLICY.write() = policy;
 }
 
+/// Returns whether an administrator has listed the allowed destinations.
+pub(crate) fn has_allow_list() -> bool {
+    !POLICY.read().is_empty()
+}
+
 /// Why an outgoing call failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {

@@ -59,6 +59,10 @@ impl Policy {
             || self.targets(port).any(|target| matches!(target, Target::Name(pattern) if matches(pattern, host)))
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     fn targets(&self, port: u16) -> impl Iterator<Item = &Target> {
         self.0.iter().filter(move |rule| rule.port.is_none_or(|only| only == port)).map(|rule| &rule.target)
     }

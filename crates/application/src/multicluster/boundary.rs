@@ -60,7 +60,7 @@ impl Fleet {
     }
 
     /// Checks that an actor may use a cluster.
-    pub(super) fn admit(&self, cluster: &str, actor: Option<&Actor>) -> Result<(), String> {
+    pub(crate) fn admit(&self, cluster: &str, actor: Option<&Actor>) -> Result<(), String> {
         let Some(actor) = actor.filter(|actor| actor.is_confined()) else { return Ok(()) };
         let Some(Tenant { name, clusters, .. }) = actor.tenant() else {
             return Err("the Application is confined to a tenant, but the manager knows no tenant of its namespace; \

@@ -167,9 +167,10 @@ impl Admission {
             self.tenancy.validate_request(request, object, context).await?;
         }
         if let Some(object) = object.filter(|object| self.confines() && confinement::concerns(request, object)) {
-            confinement::validate(request, object, author(&self.tenancy, request).await?)?;
+            let author = author(&self.tenancy, request).await?;
+            confinement::validate(request, object, author)?;
             if is_application(request) {
-                context.warnings.extend(confinement::ignored_identity(object, self.authenticates));
+                context.warnings.extend(confinement::warnings(request, object, author, self.authenticates));
             }
         }
         if let Some(object) = object.filter(|_| self.families.applications) {

@@ -130,6 +130,7 @@ impl Session<'_, '_, '_> {
             Io::ListClusters => {
                 let mut clusters = self.writer.fleet.select(&[]);
                 clusters.retain(|name| !matches!(name.as_str(), "" | "local"));
+                clusters.retain(|name| self.writer.fleet.admit(name, self.writer.actor).is_ok());
                 named("outputs", named("clusters", clusters.into()))
             }
             Io::CreateConfig => self.create_config(arguments).await.map(|()| Value::Null)?,
