@@ -10,5 +10,6 @@ mod hostile;
 mod namespaces;
 mod permit_model;
 mod permits;
+mod replicas;
 mod replications;
 mod tables;

@@ -412,15 +412,10 @@ impl<'a> Record<'a> {
 
     async fn patch(&self, patch: Value, params: &PatchParams) -> Result<(), Error> {
         let (namespace, name) = (self.object.namespace(), self.object.name());
-        match self.api.patch(namespace, name, &Patch::Merge(patch), params).await {
-            Ok(mut written) => {
-                *self.status.lock() = written.remove_at(&["status"]);
-                Ok(())
-            }
-            // It went meanwhile.
-            Err(error) if error.is_not_found() => Ok(()),
-            Err(error) => Err(error),
-        }
+        // NotFound must stop the reconciliation: nothing would ever delete the objects of a parent that is gone.
+        let mut written = self.api.patch(namespace, name, &Patch::Merge(patch), params).await?;
+        *self.status.lock() = written.remove_at(&["status"]);
+        Ok(())
     }
 }
 

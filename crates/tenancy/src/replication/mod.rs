@@ -1,6 +1,8 @@
 //! TenantResource and GlobalTenantResource: what their objects say.
 
 pub(crate) mod controller;
+mod failures;
+mod held;
 pub mod targets;
 
 use crate::resources::block::{Block, list};

@@ -1,0 +1,169 @@
+//! Races that need control over a replica's connection. Admission alternates between the leader and a replica whose
+//! watches lag.
+
+use crate::common::{Managed, PATIENCE};
+use apiserver::Server;
+use apiserver::admission::{Admission, Attributes, Step};
+use apiserver::auth::UserInfo;
+use bytes::Bytes;
+use client::resources::CONFIG_MAPS;
+use client::{BoxFuture, Client, DeleteParams, Error, Response, Transport};
+use controllers::InProcess;
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use object::{Value, yaml};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+use tenancy::api::{GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES};
+use tokio::task::JoinSet;
+
+/// Sends each request to the next replica.
+struct Balancer([Managed; 2], AtomicUsize);
+
+impl Admission for Balancer {
+    fn validate<'a>(
+        &'a self,
+        server: &'a Server,
+        attributes: Attributes<'a>,
+        object: Option<&'a Value>,
+        warnings: &'a mut Vec<String>,
+    ) -> Step<'a, ()> {
+        let turn = if attributes.user.name == "alice" { self.1.fetch_add(1, Ordering::SeqCst) } else { 0 };
+        self.0[turn % 2].validate(server, attributes, object, warnings)
+    }
+
+    fn concerns(&self, _: &apiserver::catalogue::Resource) -> bool {
+        true
+    }
+}
+
+/// A connection whose watches of Ingresses never deliver an event.
+struct Lagging(Arc<dyn Transport>);
+
+impl Transport for Lagging {
+    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
+        let uri = request.uri().to_string();
+        Box::pin(async move {
+            let response = self.0.send(request).await?;
+            let is_stalled = uri.contains("/ingresses?") && uri.contains("watch=");
+            Ok(if is_stalled { response.map(|_| futures_util::stream::pending().boxed()) } else { response })
+        })
+    }
+}
+
+/// A connection on which a replication is deleted just before its finalizer is added.
+struct Preempted(Arc<dyn Transport>);
+
+impl Transport for Preempted {
+    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
+        Box::pin(async move {
+            let path = request.uri().path();
+            if request.method() == "PATCH" && path.ends_with("/globaltenantresources/brief") {
+                self.0.send(http::Request::delete(path).body(Bytes::new()).unwrap()).await?;
+            }
+            self.0.send(request).await
+        })
+    }
+}
+
+/// Returns an administrator's client, and the leader's task. The tenant has the namespaces `a0` and `a1`.
+async fn start() -> (Client, JoinSet<()>) {
+    let replicas = [manager::Admission::default(), manager::Admission::default()];
+    let admission = Arc::new(Balancer(replicas.clone().map(Managed::new), AtomicUsize::new(0)));
+    let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+    let server = Server::new(store, apiserver::Options { admission, ..apiserver::Options::default() }).await.unwrap();
+    let client = |name: &str| {
+        let user = UserInfo { name: name.into(), groups: vec!["system:masters".into()], ..UserInfo::default() };
+        Client::new(Arc::new(InProcess::new(server.clone(), user)))
+    };
+    let (admin, own) = (client("alice"), client(&manager::Options::default().user));
+    manager::kinds::install(&own).await.unwrap();
+    let [leader, follower] =
+        replicas.map(|admission| manager::Options { admission, install: false, ..Default::default() });
+    manager::Manager::open(own.wrap_transport(|inner| Arc::new(Lagging(inner))), follower).await.unwrap();
+    let mut tasks = JoinSet::new();
+    tasks.spawn(
+        manager::Manager::open(own.wrap_transport(|inner| Arc::new(Preempted(inner))), leader).await.unwrap().run(),
+    );
+    let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {
+        ingressOptions: {hostnameCollisionScope: Cluster}, rules: [{quota: [{name: q, hard: {configmaps: 5}}]}]}}";
+    create(&admin, tenant.to_owned()).await.unwrap();
+    for name in ["a0", "a1"] {
+        let metadata = format!("{{name: {name}, labels: {{capsule.clastix.io/tenant: a}}}}");
+        create(&admin, format!("{{apiVersion: v1, kind: Namespace, metadata: {metadata}}}")).await.unwrap();
+    }
+    let is_measured = |quota: Value| quota.at(&["status", "namespaceCount"]) == Some(&Value::Int(2));
+    until(async || admin.api(&GLOBAL_QUOTAS).get("", "a-q").await.is_ok_and(is_measured)).await;
+    (admin, tasks)
+}
+
+async fn create(client: &Client, text: String) -> client::Result<Value> {
+    let object = yaml::parse(text.as_bytes()).unwrap();
+    let field = |key| object.str_at(&[key]).unwrap();
+    let resource = client.resource_of(field("apiVersion"), field("kind")).await?.unwrap();
+    client.api(&resource).create(object.namespace(), &object).await
+}
+
+async fn until(condition: impl AsyncFn() -> bool) {
+    for _ in 0..PATIENCE {
+        if condition().await {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(25)).await;
+    }
+    panic!("timed out");
+}
+
+#[tokio::test]
+async fn a_quota_holds_across_replicas() {
+    let (admin, _leader) = start().await;
+    let map =
+        |i: usize| format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: c{i}, namespace: a{}}}}}", i % 2);
+    let created: Vec<Value> = join_all((0..16).map(|i| create(&admin, map(i)))).await.into_iter().flatten().collect();
+    assert_eq!(created.len(), 5);
+    let (namespace, name) = (created[0].namespace(), created[0].name());
+    admin.api(&CONFIG_MAPS).delete(namespace, name, &DeleteParams::default()).await.unwrap();
+    until(async || create(&admin, map(16)).await.is_ok()).await;
+    for i in [17, 18] {
+        assert!(create(&admin, map(i)).await.unwrap_err().to_string().contains("current=5"));
+    }
+}
+
+#[tokio::test]
+async fn a_replica_with_a_stale_cache_finds_a_hostname_whose_reservation_was_dropped() {
+    let (admin, _leader) = start().await;
+    let ingress = |name: String, host: usize| {
+        let paths = "[{path: /, pathType: Prefix, backend: {service: {name: s, port: {number: 80}}}}]";
+        let spec = format!("{{rules: [{{host: h{host}.example, http: {{paths: {paths}}}}}]}}");
+        format!(
+            "{{apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: {{name: {name}, namespace: a0}}, spec: {spec}}}"
+        )
+    };
+    for host in 0..8 {
+        create(&admin, ingress(format!("first{host}"), host)).await.unwrap();
+    }
+    for attempt in 0..16 {
+        let error = create(&admin, ingress(format!("second{attempt}"), attempt / 2)).await.unwrap_err();
+        assert!(error.to_string().contains("already used"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_parent_that_is_deleted_before_it_has_a_finalizer_creates_nothing() {
+    let (admin, _leader) = start().await;
+    let parent = |object: &str| {
+        let block = format!("{{rawItems: [{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {object}}}}}]}}");
+        format!(
+            "{{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {{name: brief}},
+              spec: {{resources: [{block}]}}}}"
+        )
+    };
+    let parents = admin.api(&GLOBAL_TENANT_RESOURCES);
+    // A key is reconciled by one worker at a time, so the second deletion proves that the first attempt has ended.
+    for object in ["first", "second"] {
+        create(&admin, parent(object)).await.unwrap();
+        until(async || parents.find("", "brief").await.unwrap().is_none()).await;
+    }
+    assert_eq!(admin.api(&CONFIG_MAPS).find("a0", "first").await.unwrap(), None);
+}
