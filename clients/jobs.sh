@@ -10,13 +10,16 @@ client_jobs() {
     local page script minor major programs
     job tenancy/webhooks "$client_needs $control_plane_needs" clients/tenancy/run webhooks
     job tenancy/embedded "$client_needs" clients/tenancy/run
+    job tenancy/inherited "$client_needs" clients/tenancy/run inherited
     job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
     job go/client go clients/go/run
     job kube-rs "" clients/kube-rs/run
     for page in README.md docs/*.md; do
-        programs=$(sed -nE 's/^(\$|>|<!-- run:) //p' "$page" | grep -owE 'curl|etcd|etcdctl|helm|node |openssl|venv' | sort -u) || true
-        [ "$page" = docs/SUMMARY.md ] || job "docs/${page#docs/}" "$client_needs ${programs/venv/python3-venv}" docs/run "${page#docs/}"
+        grep -qE '^(\$|<!-- run:) ' "$page" || continue
+        programs=$(sed -nE 's/^(\$|>|<!-- run:) //p' "$page" | grep -owE 'curl|etcd|helm|node|openssl|venv' | sort -u) || true
+        job "docs/${page#docs/}" "$client_needs ${programs/venv/python3-venv}" docs/run "${page#docs/}"
     done
+    job kubevela/recorded python3 compat/kubevela replay
     job docs/index "$client_needs" docs/run --index
     job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
     job node/client "node npm" clients/node/run

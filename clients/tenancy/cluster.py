@@ -21,15 +21,19 @@ TENANT = "capsule.clastix.io/tenant"
 MANAGER = "system:serviceaccount:capsule-system:capsule"
 VERSIONS = {
     CAPSULE: "Tenant TenantOwner TenantResource GlobalTenantResource GlobalResourceQuota CapsuleConfiguration RuleStatus "
-    "ResourcePermit ResourcePermitTemplate",
+    "ResourcePool QuantityLedger ResourcePermit ResourcePermitTemplate",
     RBAC: "Role RoleBinding ClusterRole ClusterRoleBinding",
+    "apiextensions.k8s.io/v1": "CustomResourceDefinition",
+    "core.oam.dev/v1beta1": "Application ApplicationRevision ComponentDefinition PolicyDefinition ResourceTracker",
+    "core.oam.dev/v1alpha1": "Policy Workflow",
     "apps/v1": "Deployment",
     "autoscaling/v2": "HorizontalPodAutoscaler",
     "networking.k8s.io/v1": "NetworkPolicy Ingress IngressClass",
     "storage.k8s.io/v1": "StorageClass",
     "scheduling.k8s.io/v1": "PriorityClass",
     "authorization.k8s.io/v1": "SelfSubjectAccessReview",
-    "admissionregistration.k8s.io/v1": "ValidatingWebhookConfiguration MutatingWebhookConfiguration",
+    "admissionregistration.k8s.io/v1": "ValidatingWebhookConfiguration MutatingWebhookConfiguration "
+    "ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding",
 }
 MERGE, APPLY = "application/merge-patch+json", "application/apply-patch+yaml"
 TIMEOUT = float(os.environ.get("TENANCY_TIMEOUT", "90"))
@@ -153,10 +157,10 @@ class Cluster(contextlib.ExitStack):
         eventually(lambda: bool(self.get("ClusterRole", "admin")["rules"]))
         return self
 
-    def start_manager(self) -> None:
+    def start_manager(self, *flags: str) -> None:
         """Starts `stanchion manager` with webhooks."""
         address = f"127.0.0.1:{free_port()}"
-        self.spawn("manager", stanchion(), "manager", "--leader-elect=false", f"--webhook-listen={address}", f"--webhook-url=https://{address}")
+        self.spawn("manager", stanchion(), "manager", "--leader-elect=false", f"--webhook-listen={address}", f"--webhook-url=https://{address}", *flags)
         probe = new("Namespace", "stanchion-admission-probe")
         eventually(lambda: "reserved" in self.create(probe, dry_run=True).message, seconds=300)
 
@@ -189,7 +193,7 @@ class Cluster(contextlib.ExitStack):
         response = connection.getresponse()
         text = response.read()
         self.connections.idle = connection
-        return Response(response.status, json.loads(text) if text.startswith(b"{") else {}, response.getheader("Warning", ""))
+        return Response(response.status, json.loads(text) if text.startswith(b"{") else {"text": text.decode(errors="replace")}, response.getheader("Warning", ""))
 
     def get(self, kind: str, key: str = "") -> Json:
         """Returns an object or a list, or an empty dictionary."""

@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import (
+    TENANT,
     Cluster,
     Json,
     binding,
@@ -161,3 +162,56 @@ def test_orphan_takes_effect_without_a_reconciliation(c: Cluster) -> None:
     assert c.delete("GlobalTenantResource", "kept").ok
     eventually(lambda: c.get("GlobalTenantResource", "kept"), {})
     assert "ownerReferences" not in c.get("ConfigMap", "kept-1/data")["metadata"]
+
+
+def test_one_namespace_does_not_stop_the_others(c: Cluster) -> None:
+    c.tenant("mixed", 2)
+    team = {"template": 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: team}\ndata:\n  team: {{ dig "annotations" "team" "none" .namespace.metadata }}'}
+    c.reconcile(replication("mixed", "mixed", {"rawItems": [new("ConfigMap", "old")]}, {"generators": [team]}))
+    assert c.patch("Namespace", "mixed-1", {"metadata": {"annotations": {"team": "web: shop"}}}).ok
+    eventually(lambda: c.condition("GlobalTenantResource", "mixed").startswith("namespace mixed-1: spec.resources[1]: "))
+
+    def present(namespace: str) -> list[str]:
+        return [name for name in ("old", "new", "team") if c.get("ConfigMap", f"{namespace}/{name}")]
+
+    c.apply(replication("mixed", "mixed", {"rawItems": [new("ConfigMap", "new")]}, {"generators": [team]}))
+    eventually(lambda: c.condition("GlobalTenantResource", "mixed").startswith("namespace mixed-1: "))
+    assert (present("mixed-1"), present("mixed-2")) == (["old", "team"], ["new", "team"])
+    assert c.patch("Namespace", "mixed-1", {"metadata": {"annotations": None}}).ok
+    eventually(lambda: c.condition("GlobalTenantResource", "mixed"), "reconciled")
+    assert present("mixed-1") == ["new", "team"]
+
+
+def test_an_administrator_restores_a_protected_object(c: Cluster) -> None:
+    c.tenant("backup")
+    c.reconcile(replication("backup", "backup", {"rawItems": [new("Secret", "key")]}))
+    saved = new("Secret", "backup-1/key", c.get("Secret", "backup-1/key")["metadata"]["labels"])
+    assert c.delete("GlobalTenantResource", "backup").ok
+    eventually(lambda: c.get("GlobalTenantResource", "backup"), {})
+    assert "set by the controller only" in c.create(saved, "backup").message
+    assert c.create(saved).ok
+
+
+def test_a_recreated_parent_reports_an_orphan_that_it_cannot_adopt(c: Cluster) -> None:
+    c.tenant("again")
+
+    def parent(condition: str, **policy: str) -> Json:
+        block = {"policy": {"deletion": "Orphan", "condition": condition, **policy}, "rawItems": [new("ConfigMap", "ring", data={"a": "1"})]}
+        return replication("again", "again", block)
+
+    due = "object == null || !has(object.data)"
+    c.reconcile(parent(due))
+    assert c.delete("GlobalTenantResource", "again").ok
+    eventually(lambda: c.get("GlobalTenantResource", "again"), {})
+    c.apply(parent(due))
+    eventually(lambda: "cannot be adopted" in str(c.get("GlobalTenantResource", "again")["status"]["processedItems"]))
+    c.reconcile(parent("object == null"))
+    c.reconcile(parent(due, creation="Merge"))
+
+
+def test_objects_follow_their_namespace_to_another_tenant(c: Cluster) -> None:
+    c.tenant("giver")
+    c.tenant("taker")
+    c.apply(new("ConfigMap", "giver-1/note"))
+    assert c.patch("Namespace", "giver-1", {"metadata": {"labels": {TENANT: "taker"}}}).ok
+    eventually(lambda: set(c.get("ConfigMap", "giver-1/note")["metadata"]["labels"].values()), {"taker"})

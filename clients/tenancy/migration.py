@@ -4,6 +4,7 @@ import json
 import pathlib
 import time
 
+import inherited
 from cluster import MERGE, Cluster, Json, eventually, new, path, replication, user
 
 RECORDED = pathlib.Path(__file__).with_name("migration.jsonl")
@@ -85,8 +86,8 @@ def check_adoption(c: Cluster, before: list[Json]) -> None:
 
 def test_capsules_objects_are_adopted(_: Cluster) -> None:
     with Cluster() as c:
-        c.start("embedded").stop("server")
-        restore(c.start_server())
+        inherited.install(c.start_server())
+        restore(c)
         before = snapshot(c)
         c.start_manager()
         check_adoption(c, before)
