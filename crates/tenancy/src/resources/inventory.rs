@@ -15,10 +15,7 @@ pub const RANDOM: &str = "-random";
 /// Returns a parent's items, except those in a namespace that is terminating or gone. These count as deleted, because the
 /// execution account loses its permissions there.
 pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<Vec<Item>, Error> {
-    let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
-    for item in items.iter_mut().filter(|item| item.origin.ends_with(RANDOM)) {
-        item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
-    }
+    let mut items = stored_items(parent);
     let mut suspects: BTreeSet<_> = items.iter().map(|item| item.identity.namespace.clone()).collect();
     suspects.retain(|name| {
         object::names::dns1123_label(name).is_empty() && tenancy.namespace(name).is_none_or(|n| is_terminating(&n))
@@ -30,6 +27,14 @@ pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<
         }
     }
     Ok(items)
+}
+
+fn stored_items(parent: &Value) -> Vec<Item> {
+    let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
+    for item in items.iter_mut().filter(|item| item.origin.ends_with(RANDOM)) {
+        item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
+    }
+    items
 }
 
 /// Marks the items of blocks that now specify `Orphan`, even if that edit was never reconciled.
@@ -55,5 +60,17 @@ pub fn honor_orphans(spec: &Value, items: &mut [Item]) {
         if is_orphan {
             item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_item_with_random_content_is_orphaned() {
+        let parent = object::json::parse(include_bytes!("inventory.fixture.json")).unwrap();
+        let deletions: Vec<_> = stored_items(&parent).iter().map(|item| Some(item.state.policy?.deletion)).collect();
+        assert_eq!(deletions, [Some(Deletion::Orphan), None]);
     }
 }
