@@ -52,7 +52,7 @@ impl Forecast {
         let fate = if rules.is_enabled { "held" } else { "deleted" };
         for entry in current.entries.iter().filter(|entry| !entry.deleted && !today.contains(&entry.key())) {
             let object = located(entry);
-            if let Some(namespace) = today.destination(&entry.key()) {
+            if let Some(namespace) = today.destination(&entry.key(), &current.entries) {
                 let sentence = format!("{object} would move to namespace {namespace} with the next version");
                 forecast.held.push(format!("{sentence}, and the old object would be {fate}"));
             } else if today.is_complete && rules.bears_data(&entry.identity.object()) {

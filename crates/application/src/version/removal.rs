@@ -39,9 +39,11 @@ impl Rendering {
         self.keys.iter().any(|it| is_namesake(it, key) && (namespace.is_empty() || it.object.namespace == *namespace))
     }
 
-    /// Returns the namespace in which the rendering has an object instead of its own.
-    pub fn destination(&self, key: &ResourceKey) -> Option<&str> {
-        let moved = self.keys.iter().find(|it| is_namesake(it, key)).filter(|_| !self.contains(key));
+    /// Returns the namespace in which the rendering has an object instead of its own. A copy that was `delivered`
+    /// together with the object does not replace it.
+    pub fn destination(&self, key: &ResourceKey, delivered: &[Entry]) -> Option<&str> {
+        let is_new = |it: &ResourceKey| delivered.iter().all(|entry| entry.key() != *it);
+        let moved = self.keys.iter().find(|it| is_namesake(it, key) && is_new(it)).filter(|_| !self.contains(key));
         moved.map(|it| it.object.namespace.as_str())
     }
 }
@@ -68,7 +70,12 @@ impl Renderer<'_> {
     ) -> Result<(), Error> {
         let bears_data = |item: &Item| rules.bears_data(&item.entry.identity.object());
         let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true };
-        let may_have_moved = |item: &Item| wanted.destination(&item.entry.key()).is_some();
+        let trackers = &garbage.trackers;
+        let has_moved = |rendering: &Rendering, item: &Item| {
+            let tracker = item.tracker.and_then(|index| trackers.get(index));
+            rendering.destination(&item.entry.key(), tracker.map_or(&[], |(it, _)| &it.entries)).is_some()
+        };
+        let may_have_moved = |item: &Item| has_moved(&wanted, item);
         let mut revisions = BTreeMap::<String, Vec<usize>>::new();
         for (index, item) in garbage.items.iter().enumerate().filter(|_| rules.is_enabled) {
             if item.is_candidate() && item.cause == Cause::Unexplained && (bears_data(item) || may_have_moved(item)) {
@@ -97,7 +104,7 @@ impl Renderer<'_> {
             for index in indices {
                 let Some(item) = garbage.items.get_mut(index) else { continue };
                 let key = item.entry.key();
-                if may_have_moved(item) && recorded.as_ref().unwrap_or(&before).destination(&key).is_some() {
+                if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;
                 } else if (before.contains(&key) || removed.contains(item.entry.component.as_str()))
                     && !after.contains(&key)

@@ -357,6 +357,20 @@ async fn a_cluster_label_deletes_nothing_and_restarts_no_terminated_workflow() {
 }
 
 #[tokio::test]
+async fn a_copy_in_another_namespace_does_not_make_a_deselected_object_moved() {
+    let hub = Hub::new(&["eu", "us"], Rules::default()).await;
+    hub.define(WANTED, NAMED).await;
+    let other = "{name: other, type: topology, properties: {clusters: [us], namespace: other}}";
+    let version = |properties| with(&[db("a", properties)], &format!("policies: [{PROD}, {other}]"));
+    hub.deploy("{}", &version("")).await;
+    hub.label("us", "typo").await;
+    hub.has_event("ClusterDeselected").await;
+    hub.deploy("{}", &version("value: 1")).await;
+    hub.expect("eu/default/a-data, us/default/a-data, us/other/a-data; held us/default/a-data NotRemovedByEdit").await;
+    assert_eq!(hub.clusters["us"].api(&CONFIG_MAPS).find("default", "a").await.unwrap(), None);
+}
+
+#[tokio::test]
 async fn a_namespace_stays_while_it_holds_wanted_objects() {
     let hub = Hub::new(&[], Rules::default()).await;
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: home}}";
