@@ -10,6 +10,7 @@ from .cases import Result, Sequence
 UNEXPLAINED = "unexplained"
 PHASE = "phase"
 REVISION = "app.oam.dev/appRevision"
+RETAINING = ("onAppDelete", "never")
 SELECTED_LABELS = {"componentNames": "app.oam.dev/component", "traitTypes": "trait.oam.dev/type"}
 
 
@@ -45,13 +46,15 @@ class Comparison:
         """Yield each difference with its class."""
         classes = {
             "added-label": self.is_added_label,
-            "step-metadata": self.is_step_metadata,
+            "inherited-metadata": self.is_inherited_metadata,
             "object-role": self.is_object_role,
             "removed-key": self.is_removed_key,
             "held": self.is_held,
             "skipped-update": self.is_skipped_update,
             "repeated-place": self.is_repeated_place,
+            "overridden-trait": self.is_overridden_trait,
             "late-rule": self.is_late_rule,
+            "removed-rule": self.is_removed_rule,
             "own-cluster": self.is_own_cluster,
             "unmatched-override": self.is_unmatched_override,
         }
@@ -70,8 +73,10 @@ class Comparison:
         labels = "workload.oam.dev/type", "app.oam.dev/replicaKey"
         return d.kubevela is None and d.field in [("labels", label) for label in labels]
 
-    def is_step_metadata(self, d: Difference) -> bool:
-        return d.kubevela is None and d.place.endswith("-note") and d.field[:1] in (("labels",), ("annotations",))
+    def is_inherited_metadata(self, d: Difference) -> bool:
+        """KubeVela gives less metadata to the objects of steps and of PostDispatch traits, such as `expose`."""
+        is_affected = d.place.endswith(("-note", f"/Service/{self.sequence.name}-site"))
+        return is_affected and d.kubevela is None and d.field[:1] in (("labels",), ("annotations",))
 
     def is_object_role(self, d: Difference) -> bool:
         labels = "app.oam.dev/resourceType", "trait.oam.dev/resource", "trait.oam.dev/type"
@@ -79,8 +84,9 @@ class Comparison:
         return is_second and d.field in [("labels", label) for label in labels]
 
     def is_removed_key(self, d: Difference) -> bool:
-        """Stanchion removed a key from a ConfigMap, and KubeVela did not."""
-        if "/ConfigMap/" not in d.place or len(d.field) != 2 or d.stanchion is not None:
+        """Stanchion removed a key. KubeVela has no record of those in a ConfigMap or in an object that it replaced."""
+        was_replaced = d.place.endswith(("-web", "-db")) and "'op': 'replace'" in str(self.specs(d)[:-1])
+        if not ("/ConfigMap/" in d.place or was_replaced) or len(d.field) != 2 or d.stanchion is not None:
             return False
         earlier = [result.objects.get(d.place, {}) for result in self.stanchion[: d.edit]]
         return any(d.field[1] in item.get(d.field[0], {}) for item in earlier)
@@ -95,7 +101,7 @@ class Comparison:
         is_deselected = any(edit.deselect == cluster for edit in self.sequence.edits[: d.edit + 1])
         return kind == "PersistentVolumeClaim" and is_reported and is_deselected
 
-    def is_protected(self, place: str, item: Json, specs: list[Json]) -> bool:
+    def is_protected(self, place: str, item: Json, specs: list[Json], strategies: tuple[str, ...] = RETAINING) -> bool:
         """Return whether a rule in one of the specs keeps an object beyond its version."""
         _, _, kind, name = place.split("/")
         values = {"resourceTypes": kind, "resourceNames": name}
@@ -103,7 +109,7 @@ class Comparison:
         rules = [
             rule for spec in specs for policy in spec["policies"] for rule in policy["properties"].get("rules", [])
         ]
-        selectors = [rule["selector"] for rule in rules if rule.get("strategy") in ("onAppDelete", "never")]
+        selectors = [rule["selector"] for rule in rules if rule.get("strategy") in strategies]
         return any(all(values[key] in names for key, names in selector.items()) for selector in selectors)
 
     def is_skipped_update(self, d: Difference) -> bool:
@@ -111,15 +117,14 @@ class Comparison:
         if not d.field:
             return False
         a, b = (side[d.edit].objects[d.place] for side in (self.kubevela, self.stanchion))
-        old, new = (item.get("labels", {}).get(REVISION, "") for item in (a, b))
-        return "" < old < new and self.is_protected(d.place, a, self.specs(d)[:-1])
+        return 0 < version_of(a) < version_of(b) and self.is_protected(d.place, a, self.specs(d)[:-1])
 
     def is_repeated_place(self, d: Difference) -> bool:
         """Two steps deployed to the object's place with different overrides."""
         if d.field[:1] not in (("spec",), ("data",)):
             return False
         cluster, namespace, _, _ = d.place.split("/")
-        spec = self.specs(d)[-1]
+        spec = self.specs(d)[version_of(self.stanchion[d.edit].objects[d.place]) - 1]
         places = {
             p["name"]
             for p in spec["policies"]
@@ -129,15 +134,32 @@ class Comparison:
         used = [set(step["properties"]["policies"]) for step in steps if step["type"] == "deploy"]
         return len({frozenset(names - places) for names in used if names & places}) > 1
 
+    def is_overridden_trait(self, d: Difference) -> bool:
+        """KubeVela renders PostDispatch traits, such as `expose`, without the overrides."""
+        is_overridden = any("'type': 'expose'" in str(spec["policies"]) for spec in self.specs(d))
+        return is_overridden and d.place.endswith(f"/Service/{self.sequence.name}-site") and d.stanchion is not None
+
     def is_late_rule(self, d: Difference) -> bool:
-        """Stanchion kept an object under a rule that came with the version that removed it."""
+        """Stanchion kept an object under a `never` rule that came with the version that removed it."""
         if d.field or d.place == PHASE or d.kubevela is not None:
             return False
         versions = [index for index, result in enumerate(self.kubevela[: d.edit]) if d.place in result.objects]
         if not versions:
             return False
         removal = self.specs(d._replace(edit=versions[-1] + 1))[-1]
-        return self.is_protected(d.place, d.stanchion, [removal])
+        return self.is_protected(d.place, d.stanchion, [removal], ("never",))
+
+    def is_removed_rule(self, d: Difference) -> bool:
+        """Stanchion deleted an object that it had applied again after its rule was removed."""
+        if d.field or d.place == PHASE or d.stanchion is not None:
+            return False
+        earlier = [result.objects[d.place] for result in self.stanchion[: d.edit] if d.place in result.objects]
+        if not earlier:
+            return False
+        version = version_of(earlier[-1])
+        specs = self.specs(d)
+        was_protected = self.is_protected(d.place, d.kubevela, specs[: max(0, version - 1)])
+        return was_protected and not self.is_protected(d.place, d.kubevela, specs[version - 1 : version])
 
     def has_failed(self, d: Difference, reason: str) -> bool:
         """Return whether KubeVela's workflow failed for a reason. That also shifts when later objects are created."""
@@ -153,6 +175,11 @@ class Comparison:
     def is_unmatched_override(self, d: Difference) -> bool:
         """KubeVela added a component without a type for an override that matched nothing."""
         return self.has_failed(d, "load template from component definition []")
+
+
+def version_of(item: Json) -> int:
+    """Return the number of the revision that applied an object, or 0."""
+    return int(item.get("labels", {}).get(REVISION, "0").rpartition("v")[2])
 
 
 def covers(topology: Json, cluster: str, namespace: str) -> bool:
