@@ -62,6 +62,8 @@ impl Reconciler for Tenants {
             spaces.push(space);
             errors.extend(result.err());
         }
+        // A binding keeps the name that an earlier release gave it only if the cache shows it.
+        self.bindings.cache.synced().await;
         let desired: Vec<Value> = namespaces
             .iter()
             .flat_map(|n| bindings::desired(shared, &self.bindings, &tenant, n, &owners, &promotions))
