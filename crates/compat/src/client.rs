@@ -12,8 +12,8 @@ use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-/// How long an answer may take, a watch's end included.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The deadline of a response or of a watch's end, in a debug build that shares its core with several other tests.
+const PATIENCE: Duration = Duration::from_secs(90);
 /// How much is read from a connection at once, in bytes. TLS by itself reads four kilobytes at a time.
 const READS: usize = 32 * 1024;
 /// How many headers an answer may have; warnings are a header each.

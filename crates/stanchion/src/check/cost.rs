@@ -129,6 +129,9 @@ mod tests {
     #[test]
     fn numbers_and_shares_are_readable() {
         assert_eq!((number(999), number(1000), number(1234567)), ("999".into(), "1,000".into(), "1,234,567".into()));
-        assert_eq!((share(5_000_000, 10_000_000), share(1, 10_000_000)), ("50.00 %".into(), "under 0.01 %".into()));
+        assert_eq!(
+            (share(5_000_000, 10_000_000), share(1, 10_000_000)),
+            ("50.00 % of".into(), "under 0.01 % of".into())
+        );
     }
 }
