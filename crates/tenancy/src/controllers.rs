@@ -279,9 +279,12 @@ fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
             let ready = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(status::is_ready);
             if ready(&change.old) != ready(&change.new) {
                 let (namespace, name) = (change.object().namespace().to_owned(), change.object().name().to_owned());
-                let of = if namespace.is_empty() { &shared.global_tenant_resources } else { &shared.tenant_resources };
-                // The cache tells changes while it holds its lock for writing no longer: it may be read here.
-                for other in of.in_namespace(&namespace) {
+                // The cache has released its write lock before it notifies subscribers.
+                let siblings = match namespace.is_empty() {
+                    true => shared.global_tenant_resources.list(),
+                    false => shared.tenant_resources.in_namespace(&namespace),
+                };
+                for other in siblings {
                     if replication::depends_on(&other).any(|d| d == name) {
                         shared.enqueue(&client::cache::key(&other));
                     }

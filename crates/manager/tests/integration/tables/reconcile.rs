@@ -160,6 +160,22 @@ async fn objects_are_shared_as_in_2_8() {
     .await;
 }
 
+/// It runs alone, because the Tenants and namespaces of other rows would trigger the dependent too.
+#[tokio::test]
+async fn a_global_replication_runs_when_its_dependency_becomes_ready() {
+    let f = Fixture::new().await;
+    check(&f, &[
+        ("2.9 a dependency that becomes ready, and is gone", &[
+            GlobalFails("{resyncPeriod: 1h, dependsOn: [{name: NAME-first}], resources: [{rawItems: [{MAP}]}]}", "dependency NAME-first not found"),
+            Foreign("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: NAME-first}, spec: {resources: [{generators: [{template: '{{ fail \"x\" }}'}]}]}}"),
+            GlobalSays("{status: {conditions: [{status: 'False', message: '~not '}, {}]}}"),
+            Foreign("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: NAME-first}, spec: {resources: []}}"),
+            Is("ConfigMap wind-a/NAME", "{}"),
+        ]),
+    ])
+    .await;
+}
+
 #[tokio::test]
 async fn runs_are_set_off_as_in_2_9() {
     let f = Fixture::new().await;
@@ -192,13 +208,6 @@ async fn runs_are_set_off_as_in_2_9() {
             Is("ConfigMap NAME-own/NAME", "{}"),
             Edit("capsule.clastix.io/v1beta2/Tenant NAME", "metadata: {labels: {row: null}}"),
             Is("ConfigMap NAME-own/NAME", GONE),
-        ]),
-        ("2.9 a dependency that becomes ready, and is gone", &[
-            GlobalFails("{resyncPeriod: 1h, dependsOn: [{name: NAME-first}], resources: [{rawItems: [{MAP}]}]}", "dependency NAME-first not found"),
-            Foreign("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: NAME-first}, spec: {resources: [{generators: [{template: '{{ fail \"x\" }}'}]}]}}"),
-            GlobalSays("{status: {conditions: [{status: 'False', message: '~not '}, {}]}}"),
-            Foreign("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: NAME-first}, spec: {resources: []}}"),
-            Is("ConfigMap wind-a/NAME", "{}"),
         ]),
         ("2.9 cordoned: nothing applied, nothing pruned", &[
             Declare("resources: [{rawItems: [{MAP}]}]"),
