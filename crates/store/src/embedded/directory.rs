@@ -14,7 +14,7 @@ pub(super) const MAX_REVISION: Revision = i64::MAX as Revision;
 
 /// Keeps other processes out. The lock file also excludes releases that do not lock the directory.
 pub(super) struct Lock {
-    _directory: File,
+    directory: File,
     file: Option<File>,
 }
 
@@ -53,9 +53,19 @@ impl Lock {
             opened => Some(opened.map_err(failed("open", &path))?),
         };
         match file.as_ref().map_or(Ok(()), File::try_lock) {
-            Ok(()) => Ok(Lock { _directory: directory, file }),
+            Ok(()) => Ok(Lock { directory, file }),
             Err(TryLockError::WouldBlock) => Err(locked()),
             Err(TryLockError::Error(error)) => Err(failed("lock", &path)(error)),
+        }
+    }
+}
+
+impl Drop for Lock {
+    /// Closing is not enough: a child that another thread is starting shares the lock until it executes its program.
+    fn drop(&mut self) {
+        for handle in self.file.iter().chain([&self.directory]) {
+            // If this fails, closing still releases the lock.
+            _ = handle.unlock();
         }
     }
 }
