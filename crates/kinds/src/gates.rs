@@ -2,10 +2,12 @@
 //!
 //! As in kube-apiserver, these settings apply to the whole process. Set them once, before serving requests.
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use object::internal::version::{self, FeatureGate};
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 macro_rules! gates {
-    ($($(#[$doc:meta])* $name:ident = $default:literal,)*) => {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
         /// A feature gate that this crate implements in both positions.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
@@ -17,50 +19,48 @@ macro_rules! gates {
             /// Every gate, with its name in `--feature-gates`.
             pub const ALL: &[(&str, Gate)] = &[$((stringify!($name), Gate::$name),)*];
         }
-
-        static ENABLED: AtomicU32 = AtomicU32::new(0 $(| ($default as u32) << Gate::$name as u32)*);
     };
 }
 
 gates! {
     /// `clusterTrustBundle` in projected volumes.
-    ClusterTrustBundleProjection = false,
+    ClusterTrustBundleProjection,
     /// `strategy` and `preferredHolder` of Leases.
-    CoordinatedLeaderElection = false,
+    CoordinatedLeaderElection,
     /// `resourceClaims` of Pods.
-    DynamicResourceAllocation = false,
+    DynamicResourceAllocation,
     /// `image` volumes.
-    ImageVolume = false,
+    ImageVolume,
     /// `managedBy` of Jobs.
-    JobManagedBy = true,
+    JobManagedBy,
     /// `podReplacementPolicy` of Jobs.
-    JobPodReplacementPolicy = true,
+    JobPodReplacementPolicy,
     /// `matchLabelKeys` in topology spread constraints.
-    MatchLabelKeysInPodTopologySpread = true,
+    MatchLabelKeysInPodTopologySpread,
     /// `sleep` in lifecycle hooks.
-    PodLifecycleSleepAction = true,
+    PodLifecycleSleepAction,
     /// A `sleep` of 0 seconds.
-    PodLifecycleSleepActionAllowZero = true,
+    PodLifecycleSleepActionAllowZero,
     /// `procMount: Unmasked`.
-    ProcMountType = true,
+    ProcMountType,
     /// Lowering the storage request of a PersistentVolumeClaim, and its `allocatedResources`.
-    RecoverVolumeExpansionFailure = true,
+    RecoverVolumeExpansionFailure,
     /// Underscores and `.` in DNS search domains.
-    RelaxedDNSSearchValidation = true,
+    RelaxedDNSSearchValidation,
     /// Any printable ASCII character except `=` in environment variable names.
-    RelaxedEnvironmentVariableValidation = true,
+    RelaxedEnvironmentVariableValidation,
     /// `seLinuxChangePolicy` of Pods.
-    SELinuxChangePolicy = true,
+    SELinuxChangePolicy,
     /// `seLinuxChangePolicy: MountOption`.
-    SELinuxMount = false,
+    SELinuxMount,
     /// `seLinuxMount` of CSIDrivers.
-    SELinuxMountReadWriteOncePod = true,
+    SELinuxMountReadWriteOncePod,
     /// `supplementalGroupsPolicy` of Pods.
-    SupplementalGroupsPolicy = true,
+    SupplementalGroupsPolicy,
     /// `hostUsers` of Pods.
-    UserNamespacesSupport = true,
+    UserNamespacesSupport,
     /// `volumeAttributesClassName` of PersistentVolumes and their claims.
-    VolumeAttributesClass = false,
+    VolumeAttributesClass,
 }
 
 static ALLOW_PRIVILEGED: AtomicBool = AtomicBool::new(true);
@@ -68,17 +68,20 @@ static ALLOW_PRIVILEGED: AtomicBool = AtomicBool::new(true);
 impl Gate {
     /// Returns whether the gate is enabled in this process.
     pub fn is_enabled(self) -> bool {
-        ENABLED.load(Ordering::Relaxed) & (1 << self as u32) != 0
+        self.state().is_some_and(FeatureGate::is_enabled)
     }
 
     /// Enables or disables the gate for this process.
     pub fn set(self, enabled: bool) {
-        let bit = 1 << self as u32;
-        if enabled {
-            ENABLED.fetch_or(bit, Ordering::Relaxed);
-        } else {
-            ENABLED.fetch_and(!bit, Ordering::Relaxed);
+        if let Some(state) = self.state() {
+            state.set(enabled);
         }
+    }
+
+    fn state(self) -> Option<&'static FeatureGate> {
+        static STATES: LazyLock<Vec<Option<&FeatureGate>>> =
+            LazyLock::new(|| Gate::ALL.iter().map(|(name, _)| version::gate(name)).collect());
+        STATES.get(self as usize).copied().flatten()
     }
 
     /// Removes the field at `path` if the gate is disabled and `old` does not use the field yet.

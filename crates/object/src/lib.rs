@@ -33,9 +33,19 @@ pub mod status;
 mod told;
 pub mod url;
 mod value;
+mod version;
 pub mod webhook;
 pub mod yaml;
 
 pub use status::Status;
 pub use told::Told;
 pub use value::{Map, Value};
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    /// The Kubernetes version of this process, its feature gates and its behaviors.
+    pub mod version {
+        pub use crate::version::*;
+    }
+}
