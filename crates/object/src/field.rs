@@ -211,7 +211,9 @@ pub struct FieldError {
 
 impl FieldError {
     fn new(kind: ErrorKind, path: &Path<'_>, value: Option<Shown>, detail: impl Into<String>) -> Self {
-        FieldError { kind, field: path.to_string(), value, detail: detail.into() }
+        let error = FieldError { kind, field: path.to_string(), value, detail: detail.into() };
+        crate::error_limit::charge(&error);
+        error
     }
 
     /// `Required value: DETAIL`

@@ -22,6 +22,7 @@
 //! The crate knows nothing of HTTP, storage, kinds or schemas.
 
 pub mod duration;
+mod error_limit;
 pub mod field;
 pub mod go;
 pub mod json;
@@ -44,6 +45,10 @@ pub use value::{Map, Value};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    /// One limit on the errors of all validators.
+    pub mod error_limit {
+        pub use crate::error_limit::{MAX_BYTES, limited, tentative};
+    }
     /// The Kubernetes version of this process, its feature gates and its behaviors.
     pub mod version {
         pub use crate::version::*;

@@ -1,8 +1,10 @@
 //! `metadata`: its rules, the same for every kind (apimachinery's `ValidateObjectMeta`), and short ways to its fields.
 
+use crate::error_limit::limited;
 use crate::field::{FieldError, Path, Shown};
 use crate::names::{self, NameCheck};
 use crate::{Map, Value, go};
+use std::collections::HashSet;
 
 /// The most bytes that the keys and values of all annotations may take together.
 pub const MAX_ANNOTATIONS: usize = 256 * 1024;
@@ -54,6 +56,10 @@ impl Value {
 ///
 /// `namespaced` is the kind's scope, `name_check` its rule for names. `meta` is the decoded metadata: types are right.
 pub fn validate(meta: &Map, namespaced: bool, name_check: NameCheck, path: &Path<'_>) -> Vec<FieldError> {
+    limited(|| errors(meta, namespaced, name_check, path))
+}
+
+fn errors(meta: &Map, namespaced: bool, name_check: NameCheck, path: &Path<'_>) -> Vec<FieldError> {
     let mut out = Vec::new();
     let text = |key: &str| meta.get(key).and_then(Value::as_str).unwrap_or_default();
     let (name, generate_name, namespace) = (text("name"), text("generateName"), text("namespace"));
@@ -87,10 +93,14 @@ pub fn validate(meta: &Map, namespaced: bool, name_check: NameCheck, path: &Path
 
 /// Checks the changes of `metadata` as every update does. Both are decoded.
 pub fn validate_update(new: &Map, old: &Map, path: &Path<'_>) -> Vec<FieldError> {
+    limited(|| update_errors(new, old, path))
+}
+
+fn update_errors(new: &Map, old: &Map, path: &Path<'_>) -> Vec<FieldError> {
     let mut out = Vec::new();
     if present(old.get("deletionTimestamp")) {
-        let (new, old) = (strings(new.get("finalizers")), strings(old.get("finalizers")));
-        let mut added: Vec<&str> = new.into_iter().filter(|f| !old.contains(f)).collect();
+        let old: HashSet<&str> = strings(old.get("finalizers")).into_iter().collect();
+        let mut added: Vec<&str> = strings(new.get("finalizers")).into_iter().filter(|f| !old.contains(f)).collect();
         added.sort_unstable();
         added.dedup();
         if !added.is_empty() {
@@ -343,6 +353,13 @@ mod tests {
         ] {
             assert_eq!(check(text), [error], "{text}");
         }
+    }
+
+    #[test]
+    fn errors_that_repeat_a_long_list_stop_at_the_limit() {
+        let owners = vec![r#"{"apiVersion":"v1","kind":"K","name":"n","uid":"u","controller":true}"#; 5000].join(",");
+        let errors = check(&format!(r#"{{"name":"a","namespace":"b","ownerReferences":[{owners}]}}"#));
+        assert!(errors.len() < 5 && errors.last().unwrap().contains("too many errors"));
     }
 
     #[test]

@@ -112,8 +112,10 @@ impl Status {
         Self::conflict(resource, name, why)
     }
 
-    /// 422 `Foo.example.com "a" is invalid: ERRORS`, one cause for each error.
+    /// 422 `Foo.example.com "a" is invalid: ERRORS`, one cause for each error, up to about 1 MiB of them.
     pub fn invalid(kind: Qualified<'_>, name: &str, errors: &[FieldError]) -> Self {
+        let truncated = crate::error_limit::truncated(errors);
+        let errors = truncated.as_deref().unwrap_or(errors);
         let message = match errors {
             [] => format!("{kind} {} is invalid", crate::go::quote(name)),
             _ => format!("{kind} {} is invalid: {}", crate::go::quote(name), aggregate(errors)),

@@ -184,7 +184,7 @@ pub fn plain(code: u16, text: impl Into<String>) -> Response {
 pub struct Warnings(Vec<String>);
 
 /// How many characters the warnings of a response may have in total before each is cut to [`CUT_WARNING`].
-const MAX_WARNINGS: usize = 4096;
+pub(crate) const MAX_WARNINGS: usize = 4096;
 /// The number of characters to which warnings are cut.
 const CUT_WARNING: usize = 256;
 

@@ -24,7 +24,8 @@ pub(crate) fn check(node: &Node, value: &Value, old: Option<&Value>, prefix: &Pa
 /// Checks a default. Upstream forgets then that an int-or-string has types.
 pub(crate) fn check_default(node: &Node, value: &Value, prefix: &Path<'_>) -> Vec<FieldError> {
     let checker = Checker { prefix, int_or_string: "", room: Cell::new(MAX_TEXT) };
-    without_silent(checker.value(node, value, None, &Place::Root).errors)
+    let check = || without_silent(checker.value(node, value, None, &Place::Root).errors);
+    object::internal::error_limit::tentative(check)
 }
 
 /// Leaves out the errors for whose texts there was no room.

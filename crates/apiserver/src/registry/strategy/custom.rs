@@ -313,10 +313,13 @@ fn counts(key: &str, skip_status: bool) -> bool {
 
 /// Returns warnings for new finalizers that are not qualified names with a domain.
 fn finalizer_warnings(object: &Value, old: &Value) -> Vec<String> {
-    let known = old.meta_list("finalizers");
+    let known: BTreeSet<&str> = old.meta_list("finalizers").into_iter().collect();
     let added: BTreeSet<&str> = object.meta_list("finalizers").into_iter().filter(|f| !known.contains(f)).collect();
     let mut out = Vec::new();
     for finalizer in added {
+        if out.len() >= crate::api::response::MAX_WARNINGS {
+            break;
+        }
         let mut say = |why: &str| out.push(format!("metadata.finalizers: {}: {why}", go::quote(finalizer)));
         names::qualified_name(finalizer).iter().for_each(|why| say(why));
         if !metadata::is_qualified_finalizer(finalizer) {

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::error_limit::limited;
 use std::borrow::Cow;
 
 /// Names the form in which this program stores built-in kinds; it changes when their decoding or defaults do.
@@ -147,14 +148,14 @@ impl Strategy for Builtin {
     }
 
     fn validate(&self, object: &Value) -> Checked {
-        let hints = (self.resource.strategy.warnings)(object, None);
-        let mut errors = self.resource.validate_with(object, &mut WrittenExpressions::default());
+        let mut errors = limited(|| self.resource.validate_with(object, &mut WrittenExpressions::default()));
         self.add_certificate_errors(object, None, &mut errors);
+        let hints = if errors.is_empty() { (self.resource.strategy.warnings)(object, None) } else { Vec::new() };
         Checked { errors, hints, ..Checked::default() }
     }
 
     fn validate_update(&self, object: &Value, old: &Value, part: Part) -> Checked {
-        let mut errors = match part {
+        let mut errors = limited(|| match part {
             Part::Main | Part::Scale => {
                 self.resource.validate_update_with(object, old, &mut WrittenExpressions::default())
             }
@@ -163,9 +164,10 @@ impl Strategy for Builtin {
             Part::Other("approval") => kinds::approval::validate(object, old),
             Part::Finalize => kinds::finalize::validate(object, old),
             Part::Status | Part::Other(_) => self.resource.validate_status(object, old),
-        };
+        });
         self.add_certificate_errors(object, Some(old), &mut errors);
         let hints = match part {
+            _ if !errors.is_empty() => Vec::new(),
             // Upstream changes a scale through the object itself.
             Part::Main | Part::Scale => (self.resource.strategy.warnings)(object, Some(old)),
             Part::Status => (self.resource.strategy.status_warnings)(object),

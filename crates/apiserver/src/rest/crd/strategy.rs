@@ -7,6 +7,7 @@ use crate::registry::strategy::{Checked, Part, ScalePaths, Strategy, Writer, sto
 use crate::rest::builtin::Builtin;
 use jiff::Timestamp;
 use object::Value;
+use object::internal::error_limit::limited;
 use schema::crd;
 use std::borrow::Cow;
 
@@ -75,14 +76,14 @@ impl Strategy for Definitions {
     }
 
     fn validate(&self, object: &Value) -> Checked {
-        Checked { errors: crd::validate(object), ..Checked::default() }
+        Checked { errors: limited(|| crd::validate(object)), ..Checked::default() }
     }
 
     fn validate_update(&self, object: &Value, old: &Value, part: Part) -> Checked {
-        let errors = match part {
+        let errors = limited(|| match part {
             Part::Status => crd::validate_status_update(object, old),
             _ => crd::validate_update(object, old),
-        };
+        });
         Checked { errors, ..Checked::default() }
     }
 

@@ -38,7 +38,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
         "TokenReview" => token(request, object).await?,
         "SelfSubjectRulesReview" => rules(request, &object).await?,
         kind => {
-            let errors = validation::invalid(kind, &object);
+            let errors = object::internal::error_limit::limited(|| validation::invalid(kind, &object));
             if !errors.is_empty() {
                 let nameless = Qualified { group: AUTHORIZATION, name: "" };
                 return Err(Status::invalid(nameless, "", &errors).into());
