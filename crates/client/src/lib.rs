@@ -45,6 +45,7 @@ pub mod events;
 pub mod failures;
 pub mod kubeconfig;
 mod params;
+mod priority;
 pub mod queue;
 mod queue_metrics;
 mod rate_limit;
@@ -69,3 +70,9 @@ pub use watch::{Watch, WatchEvent};
 
 /// Tells the time; tests bring their own.
 pub type Clock = std::sync::Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
+
+/// Items that other crates of this workspace need. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::priority::{Priority, Urgency};
+}

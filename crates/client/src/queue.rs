@@ -1,24 +1,30 @@
 //! A work queue of keys.
 //!
-//! As client-go's: a key that waits is in it once; a key that is being worked on comes back only when that work is
-//! done; a key whose work failed waits twice as long each time. Beyond that keys may be in lanes ([`Queue::fair`]), which
-//! take turns, and of which each keeps only so many workers busy.
+//! As in client-go, a waiting key is queued once, a key is never processed by two workers, and failures back off
+//! exponentially. In addition, keys can be in lanes ([`Queue::fair`]), which are served in turn and use a limited number
+//! of workers each. Urgent keys are served before background keys, which still get a share of the turns.
 
+mod lanes;
+
+use crate::priority::{Priority, Urgency};
 use crate::queue_metrics::{Measures, Times};
+use lanes::Lanes;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// The first wait of a key whose work failed (client-go's default).
+/// The backoff after the first failure of a key (client-go's default).
 pub const FIRST_WAIT: Duration = Duration::from_millis(5);
-/// The longest wait (client-go's default).
+/// The longest backoff (client-go's default).
 pub const LONGEST_WAIT: Duration = Duration::from_secs(1000);
-/// A time that no clock comes to; whoever waits longer comes early, looks, and waits again.
+/// Longer delays are shortened to this one, so that they cannot overflow an `Instant`.
 const NEVER: Duration = Duration::from_secs(366 * 24 * 3600);
+/// The number of consecutive urgent keys after which a background key is served.
+const URGENT_STREAK: u32 = 7;
 
 /// A work queue; clones are the same queue. Time is tokio's, which tests can stop.
 pub struct Queue<K = String> {
@@ -100,28 +106,77 @@ impl<K: Clone + Eq + Hash> Queue<K> {
         self.shared.lane.as_ref().map_or_else(Lane::default, |lane| lane(key))
     }
 
-    /// There is work for a key.
+    /// Adds an urgent key.
     pub fn add(&self, key: K) {
+        self.add_with(key, Priority::Urgent);
+    }
+
+    /// Adds a key. One that is queued already keeps the higher of the two priorities.
+    #[doc(hidden)]
+    pub fn add_with(&self, key: K, priority: Priority) {
         let lane = self.lane(&key);
-        self.shared.keys.lock().add(key, lane, Instant::now());
+        self.shared.keys.lock().add(key, lane, priority, Instant::now());
         self.shared.changed.notify_one();
     }
 
-    /// There will be work for a key. Of several times the earliest counts.
+    /// Adds an urgent key after a delay. Of several delays for one key, the one that ends first takes effect.
     pub fn after(&self, key: K, wait: Duration) {
+        self.after_with(key, wait, Priority::Urgent);
+    }
+
+    /// Adds a key after a delay. A background delay never replaces an urgent one.
+    #[doc(hidden)]
+    pub fn after_with(&self, key: K, wait: Duration, priority: Priority) {
         if wait.is_zero() {
-            return self.add(key);
+            return self.add_with(key, priority);
         }
         let lane = self.lane(&key);
         {
             let mut keys = self.shared.keys.lock();
             keys.retries += 1;
-            keys.add_at(key, lane, Instant::now() + wait.min(NEVER));
+            keys.add_at(key, lane, priority, Instant::now() + wait.min(NEVER));
         }
         self.shared.changed.notify_one();
     }
 
-    /// The work for a key failed: again after a while, the longer the more often.
+    /// Lowers the queued keys that `is_selected` accepts to the background priority.
+    #[doc(hidden)]
+    pub fn demote(&self, is_selected: impl Fn(&K) -> bool) {
+        let queued = |keys: &Keys<K>| -> Vec<(K, u64)> {
+            keys.dirty.iter().map(|(key, dirty)| (key.clone(), dirty.additions)).collect()
+        };
+        let mut selected = queued(&self.shared.keys.lock());
+        selected.retain(|(key, _)| is_selected(key));
+        let mut keys = self.shared.keys.lock();
+        for (key, additions) in selected {
+            // A key that was added again in the meantime has changed since `is_selected` saw it.
+            if keys.dirty.get(&key).is_some_and(|dirty| dirty.additions == additions) {
+                keys.set_priority(&key, Priority::Background);
+            }
+        }
+    }
+
+    /// Limits the number of background keys that are processed at a time, so that a worker stays free for urgent ones.
+    #[doc(hidden)]
+    pub fn limit_background(&self, workers: usize) {
+        self.shared.keys.lock().background_limit = workers.max(1);
+    }
+
+    /// Returns the priority of a key that is being processed. It rises when the key is added as urgent again.
+    #[doc(hidden)]
+    pub fn urgency(&self, key: &K) -> Urgency {
+        let keys = self.shared.keys.lock();
+        keys.busy.get(key).map_or_else(|| Urgency::new(Priority::Urgent), |busy| busy.urgency.clone())
+    }
+
+    /// Stops counting a key that is being processed against the limits on workers.
+    #[doc(hidden)]
+    pub fn release_worker(&self, key: &K) {
+        self.shared.keys.lock().release_worker(key);
+        self.shared.changed.notify_one();
+    }
+
+    /// Adds a key again after a failure, with exponential backoff.
     pub fn retry(&self, key: K) {
         let failures = self.shared.keys.lock().fail(&key);
         let factor = 1u32.checked_shl(failures).unwrap_or(u32::MAX);
@@ -146,7 +201,7 @@ impl<K: Clone + Eq + Hash> Queue<K> {
                 let mut keys = self.shared.keys.lock();
                 let key = if keys.closed { None } else { keys.take(Instant::now()) };
                 // Others may wait, for the end or for what is left.
-                if keys.closed || key.is_some() && (!keys.ready.turns.is_empty() || keys.next_due().is_some()) {
+                if keys.closed || key.is_some() && (keys.has_turn() || keys.next_due().is_some()) {
                     self.shared.changed.notify_one();
                 }
                 if keys.closed || key.is_some() {
@@ -180,16 +235,16 @@ impl<K: Clone + Eq + Hash> Queue<K> {
 
     /// How many keys are ready.
     pub fn len(&self) -> usize {
-        self.shared.keys.lock().ready.count
+        self.shared.keys.lock().len()
     }
 
     /// What was measured so far.
     pub fn measures(&self) -> Measures {
         let now = Instant::now();
         let keys = self.shared.keys.lock();
-        let running = || keys.busy.values().map(|(since, _)| now.saturating_duration_since(*since));
+        let running = || keys.busy.values().map(|busy| now.saturating_duration_since(busy.since));
         Measures {
-            depth: keys.ready.count,
+            depth: keys.len(),
             adds: keys.adds,
             retries: keys.retries,
             waited: keys.waited,
@@ -205,17 +260,20 @@ impl<K: Clone + Eq + Hash> Queue<K> {
     }
 }
 
-/// The keys of a queue, without the waiting.
+/// The state of a queue.
 struct Keys<K> {
-    ready: Ready<K>,
-    /// All that are to be worked on, even those that are being worked on now; since when, and in which lane.
-    dirty: HashMap<K, (Instant, Lane)>,
-    /// What is being worked on, since when, and in which lane.
-    busy: HashMap<K, (Instant, Arc<str>)>,
-    /// When keys come in, with a number that keeps equal times apart.
-    waiting: BTreeMap<(Instant, u64), (K, Lane)>,
-    due: HashMap<K, (Instant, u64)>,
-    number: u64,
+    urgent: Lanes<K>,
+    background: Lanes<K>,
+    background_limit: usize,
+    /// The number of urgent keys that were served since the last background key.
+    streak: u32,
+    /// The keys to process, including those that have to wait for their current run to end.
+    dirty: HashMap<K, Dirty>,
+    busy: HashMap<K, Busy>,
+    /// The delayed keys, by time and sequence number.
+    waiting: BTreeMap<Due, (K, Lane, Priority)>,
+    due: HashMap<(K, bool), Due>,
+    sequence: u64,
     failures: HashMap<K, u32>,
     closed: bool,
     adds: u64,
@@ -224,82 +282,36 @@ struct Keys<K> {
     worked: Times,
 }
 
-/// The keys that can be worked on, lane by lane.
-struct Ready<K> {
-    lanes: HashMap<Arc<str>, InLane<K>>,
-    /// The lanes that have a key and may have another worker, in the order in which they get one.
-    turns: VecDeque<Arc<str>>,
-    /// How many keys there are.
-    count: usize,
+type Due = (Instant, u64);
+
+struct Dirty {
+    since: Instant,
+    lane: Lane,
+    priority: Priority,
+    /// The position in its lane.
+    sequence: u64,
+    additions: u64,
 }
 
-/// One lane; there is none without keys.
-struct InLane<K> {
-    /// In the order in which they are worked on.
-    keys: VecDeque<K>,
-    busy: usize,
-    width: usize,
-    /// Whether it is among the turns.
-    takes_turns: bool,
-}
-
-impl<K> Default for Ready<K> {
-    fn default() -> Self {
-        Ready { lanes: HashMap::new(), turns: VecDeque::new(), count: 0 }
-    }
-}
-
-impl<K> Ready<K> {
-    fn push(&mut self, key: K, lane: Lane) {
-        let Lane { name, width } = lane;
-        let new = || InLane { keys: VecDeque::new(), busy: 0, width, takes_turns: false };
-        let lane = self.lanes.entry(name.clone()).or_insert_with(new);
-        lane.width = width.max(1);
-        lane.keys.push_back(key);
-        self.count += 1;
-        self.settle(name);
-    }
-
-    fn pop(&mut self) -> Option<(K, Arc<str>)> {
-        let name = self.turns.pop_front()?;
-        let lane = self.lanes.get_mut(&name)?;
-        lane.takes_turns = false;
-        let key = lane.keys.pop_front()?;
-        lane.busy += 1;
-        self.count -= 1;
-        self.settle(name.clone());
-        Some((key, name))
-    }
-
-    /// The work on a key of a lane is over.
-    fn free(&mut self, name: Arc<str>) {
-        if let Some(lane) = self.lanes.get_mut(&name) {
-            lane.busy = lane.busy.saturating_sub(1);
-            self.settle(name);
-        }
-    }
-
-    /// Gives a lane that changed its turn, if it is to have one; forgets one that is empty.
-    fn settle(&mut self, name: Arc<str>) {
-        let Some(lane) = self.lanes.get_mut(&name) else { return };
-        if lane.keys.is_empty() && lane.busy == 0 {
-            self.lanes.remove(&name);
-        } else if !lane.takes_turns && !lane.keys.is_empty() && lane.busy < lane.width {
-            lane.takes_turns = true;
-            self.turns.push_back(name);
-        }
-    }
+struct Busy {
+    since: Instant,
+    /// The lane in which the key occupies a worker.
+    worker: Option<(Priority, Arc<str>)>,
+    urgency: Urgency,
 }
 
 impl<K> Default for Keys<K> {
     fn default() -> Self {
         Keys {
-            ready: Ready::default(),
+            urgent: Lanes::default(),
+            background: Lanes::default(),
+            background_limit: usize::MAX,
+            streak: 0,
             dirty: HashMap::new(),
             busy: HashMap::new(),
             waiting: BTreeMap::new(),
             due: HashMap::new(),
-            number: 0,
+            sequence: 0,
             failures: HashMap::new(),
             closed: false,
             adds: 0,
@@ -311,60 +323,116 @@ impl<K> Default for Keys<K> {
 }
 
 impl<K: Clone + Eq + Hash> Keys<K> {
-    fn add(&mut self, key: K, lane: Lane, now: Instant) {
-        if self.dirty.contains_key(&key) {
-            return;
-        }
-        self.adds += 1;
-        self.dirty.insert(key.clone(), (now, lane.clone()));
-        if !self.busy.contains_key(&key) {
-            self.ready.push(key, lane);
+    fn lanes(&mut self, priority: Priority) -> &mut Lanes<K> {
+        match priority {
+            Priority::Urgent => &mut self.urgent,
+            Priority::Background => &mut self.background,
         }
     }
 
-    fn add_at(&mut self, key: K, lane: Lane, at: Instant) {
-        if let Some(held) = self.due.get(&key).copied() {
-            if held.0 <= at {
-                return;
-            }
-            self.waiting.remove(&held);
+    fn len(&self) -> usize {
+        self.urgent.len() + self.background.len()
+    }
+
+    fn has_turn(&self) -> bool {
+        self.urgent.has_turn() || self.has_background_turn()
+    }
+
+    fn has_background_turn(&self) -> bool {
+        self.background.has_turn() && self.background.busy() < self.background_limit
+    }
+
+    fn add(&mut self, key: K, lane: Lane, priority: Priority, now: Instant) {
+        let busy = self.busy.get(&key);
+        if let Some(busy) = busy.filter(|_| priority == Priority::Urgent) {
+            busy.urgency.raise();
         }
-        self.number += 1;
-        self.waiting.insert((at, self.number), (key.clone(), lane));
-        self.due.insert(key, (at, self.number));
+        if let Some(dirty) = self.dirty.get_mut(&key) {
+            dirty.additions += 1;
+            if priority > dirty.priority {
+                self.set_priority(&key, priority);
+            }
+            return;
+        }
+        self.adds += 1;
+        self.sequence += 1;
+        let sequence = self.sequence;
+        if busy.is_none() {
+            self.lanes(priority).push(key.clone(), lane.clone(), sequence);
+        }
+        self.dirty.insert(key, Dirty { since: now, lane, priority, sequence, additions: 0 });
+    }
+
+    fn set_priority(&mut self, key: &K, priority: Priority) {
+        let Some(dirty) = self.dirty.get_mut(key) else { return };
+        let (before, lane, sequence) =
+            (std::mem::replace(&mut dirty.priority, priority), dirty.lane.clone(), dirty.sequence);
+        if let Some(key) = self.lanes(before).remove(&lane.name, sequence) {
+            self.lanes(priority).push(key, lane, sequence);
+        }
+    }
+
+    fn add_at(&mut self, key: K, lane: Lane, priority: Priority, at: Instant) {
+        let is_urgent = priority == Priority::Urgent;
+        let is_earlier = |is_urgent| self.due.get(&(key.clone(), is_urgent)).is_some_and(|due| due.0 <= at);
+        if is_earlier(true) || is_earlier(is_urgent) {
+            return;
+        }
+        let replaces_background = !is_earlier(false);
+        for (is_urgent, is_replaced) in [(true, is_urgent), (false, replaces_background)] {
+            if is_replaced && let Some(due) = self.due.remove(&(key.clone(), is_urgent)) {
+                self.waiting.remove(&due);
+            }
+        }
+        self.sequence += 1;
+        self.waiting.insert((at, self.sequence), (key.clone(), lane, priority));
+        self.due.insert((key, is_urgent), (at, self.sequence));
     }
 
     fn take(&mut self, now: Instant) -> Option<K> {
         while let Some(first) = self.waiting.first_entry().filter(|e| e.key().0 <= now) {
-            let (key, lane) = first.remove();
-            self.due.remove(&key);
-            self.add(key, lane, now);
+            let (key, lane, priority) = first.remove();
+            self.due.remove(&(key.clone(), priority == Priority::Urgent));
+            self.add(key, lane, priority, now);
         }
-        let (key, lane) = self.ready.pop()?;
-        if let Some((since, _)) = self.dirty.remove(&key) {
-            self.waited.observe(now.saturating_duration_since(since));
+        let is_background = self.has_background_turn() && (!self.urgent.has_turn() || self.streak >= URGENT_STREAK);
+        let priority = if is_background { Priority::Background } else { Priority::Urgent };
+        let (key, lane) = self.lanes(priority).pop()?;
+        self.streak = if is_background || self.background.len() == 0 { 0 } else { self.streak.saturating_add(1) };
+        if let Some(dirty) = self.dirty.remove(&key) {
+            self.waited.observe(now.saturating_duration_since(dirty.since));
         }
-        self.busy.insert(key.clone(), (now, lane));
+        let busy = Busy { since: now, worker: Some((priority, lane)), urgency: Urgency::new(priority) };
+        self.busy.insert(key.clone(), busy);
         Some(key)
     }
 
-    /// Whether a key is ready that was not before.
+    fn release_worker(&mut self, key: &K) {
+        if let Some((priority, lane)) = self.busy.get_mut(key).and_then(|busy| busy.worker.take()) {
+            self.lanes(priority).free(lane);
+        }
+    }
+
+    /// Ends the run of a key. Returns whether any key is ready.
     fn done(&mut self, key: &K, now: Instant) -> bool {
-        if let Some((since, lane)) = self.busy.remove(key) {
-            self.worked.observe(now.saturating_duration_since(since));
-            self.ready.free(lane);
+        self.release_worker(key);
+        if let Some(busy) = self.busy.remove(key) {
+            self.worked.observe(now.saturating_duration_since(busy.since));
+            if let Some(dirty) = self.dirty.get_mut(key) {
+                self.sequence += 1;
+                dirty.sequence = self.sequence;
+                let (priority, lane, sequence) = (dirty.priority, dirty.lane.clone(), dirty.sequence);
+                self.lanes(priority).push(key.clone(), lane, sequence);
+            }
         }
-        if let Some((_, lane)) = self.dirty.get(key) {
-            self.ready.push(key.clone(), lane.clone());
-        }
-        !self.ready.turns.is_empty()
+        self.has_turn()
     }
 
     fn next_due(&self) -> Option<Instant> {
         self.waiting.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Counts a failure; gives how many there were before.
+    /// Counts a failure. Returns the number of earlier ones.
     fn fail(&mut self, key: &K) -> u32 {
         let failures = self.failures.entry(key.clone()).or_default();
         *failures += 1;
@@ -373,146 +441,4 @@ impl<K: Clone + Eq + Hash> Keys<K> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn a_key_is_there_once_and_comes_back_after_its_work() {
-        let queue: Queue<&str> = Queue::default();
-        queue.add("a");
-        queue.add("a");
-        queue.add("b");
-        assert_eq!(queue.next().await, Some("a"));
-        queue.add("a");
-        assert_eq!(queue.next().await, Some("b"));
-        assert!(queue.is_empty());
-        queue.done(&"a");
-        assert_eq!(queue.next().await, Some("a"));
-        queue.close();
-        assert_eq!(queue.next().await, None);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_lane_full_of_keys_keeps_no_other_waiting() {
-        let lane = |key: &String| Lane { name: key.split('/').next().unwrap_or_default().into(), width: 2 };
-        let queue = Queue::fair(lane);
-        (0..100).for_each(|i| queue.add(format!("a/{i}")));
-        queue.add("b/0".to_owned());
-        queue.after("c/0".to_owned(), Duration::from_secs(1));
-        tokio::time::advance(Duration::from_secs(2)).await;
-        let mut taken = Vec::new();
-        for _ in 0..4 {
-            taken.push(queue.next().await.unwrap());
-        }
-        assert_eq!(taken, ["a/0", "b/0", "c/0", "a/1"]);
-        // The lane has as many workers as it may have, however many are free.
-        assert!(tokio::time::timeout(Duration::from_secs(60), queue.next()).await.is_err());
-        assert_eq!(queue.len(), 98);
-        queue.add("a/0".to_owned());
-        queue.done(&"a/0".to_owned());
-        assert_eq!(queue.next().await.as_deref(), Some("a/2"));
-        queue.add("b/1".to_owned());
-        queue.done(&"a/1".to_owned());
-        assert_eq!(queue.next().await.as_deref(), Some("b/1"));
-        assert_eq!(queue.next().await.as_deref(), Some("a/3"));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn all_keys_of_all_lanes_are_worked_on_once() {
-        let lane = |key: &u32| Lane { name: (key % 7).to_string().into(), width: (key % 3) as usize };
-        let queue = Queue::fair(lane);
-        let workers: Vec<_> = (0..5)
-            .map(|_| {
-                let queue = queue.clone();
-                tokio::spawn(async move {
-                    let mut done = Vec::new();
-                    while let Some(key) = queue.next().await {
-                        tokio::time::sleep(Duration::from_millis(u64::from(key % 5))).await;
-                        done.push(key);
-                        queue.done(&key);
-                    }
-                    done
-                })
-            })
-            .collect();
-        (0..500).for_each(|key| queue.add(key));
-        while !queue.is_empty() {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-        queue.close();
-        let mut all = Vec::new();
-        for worker in workers {
-            all.extend(worker.await.unwrap());
-        }
-        all.sort_unstable();
-        assert_eq!(all, (0..500).collect::<Vec<_>>());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn waits_and_work_are_measured() {
-        let queue: Queue<&str> = Queue::default();
-        queue.add("a");
-        queue.add("a");
-        queue.after("b", Duration::from_secs(60));
-        tokio::time::advance(Duration::from_secs(2)).await;
-        let key = queue.next().await.unwrap();
-        tokio::time::advance(Duration::from_secs(3)).await;
-        let running = queue.measures();
-        assert_eq!((running.unfinished.as_secs(), running.longest.as_secs(), running.depth), (3, 3, 0));
-        queue.done(&key);
-        let measures = queue.measures();
-        assert_eq!((measures.adds, measures.retries, measures.unfinished.as_secs()), (1, 1, 0));
-        assert_eq!((measures.waited.sum.as_secs(), measures.worked.sum.as_secs()), (2, 3));
-        assert_eq!((measures.waited.count(), measures.worked.count()), (1, 1));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn of_several_times_the_earliest_counts() {
-        let queue: Queue<&str> = Queue::default();
-        let start = Instant::now();
-        queue.after("a", Duration::from_secs(5));
-        queue.after("a", Duration::from_secs(2));
-        queue.after("a", Duration::from_secs(9));
-        queue.after("b", Duration::MAX);
-        assert_eq!(queue.next().await, Some("a"));
-        assert_eq!(start.elapsed().as_secs(), 2);
-        queue.done(&"a");
-        assert!(tokio::time::timeout(Duration::from_secs(60), queue.next()).await.is_err());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_busy_worker_keeps_no_time_from_others() {
-        let queue: Queue<&str> = Queue::default();
-        let worker = || {
-            let queue = queue.clone();
-            tokio::spawn(async move { (queue.next().await, Instant::now()) })
-        };
-        let (first, second) = (worker(), worker());
-        tokio::task::yield_now().await;
-        let start = Instant::now();
-        queue.after("later", Duration::from_secs(1));
-        tokio::task::yield_now().await;
-        queue.add("now");
-        let mut taken = [first.await.unwrap(), second.await.unwrap()];
-        taken.sort_by_key(|(_, at)| *at);
-        assert_eq!(taken.map(|(key, at)| (key, (at - start).as_secs())), [(Some("now"), 0), (Some("later"), 1)]);
-        queue.close();
-        assert_eq!((worker().await.unwrap().0, worker().await.unwrap().0), (None, None));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn failures_wait_longer_each_time() {
-        let queue: Queue<&str> = Queue::default();
-        for expected in [5, 10, 20, 40] {
-            let start = Instant::now();
-            queue.retry("a");
-            assert_eq!(queue.next().await, Some("a"));
-            queue.done(&"a");
-            assert_eq!(start.elapsed().as_millis(), expected);
-        }
-        assert_eq!(queue.failures(&"a"), 4);
-        queue.forget(&"a");
-        assert_eq!(queue.failures(&"a"), 0);
-    }
-}
+mod tests;

@@ -8,3 +8,10 @@ pub mod metrics;
 pub mod runner;
 pub mod status;
 mod synced;
+mod worker;
+
+/// Items that other crates of this workspace need. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::worker::{release_worker, resync_after};
+}

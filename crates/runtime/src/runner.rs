@@ -1,11 +1,14 @@
 //! The controller runner: workers, retries with backoff, periodic resyncs and error reporting.
 
 use crate::metrics::{self, Metrics};
-use crate::synced;
+use crate::worker::{Job, Waiting};
+use crate::{status, synced};
 use client::cache::Monitor;
 use client::decode::check_readable;
+use client::internal::Priority;
 use client::{Cache, Error, Lane, Queue};
 use futures_util::FutureExt;
+use object::Value;
 use std::hash::Hash;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -27,6 +30,13 @@ pub trait Reconciler: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns whether an object that exists when the runner starts only needs to be verified. It is then reconciled with
+    /// the background priority.
+    #[doc(hidden)]
+    fn can_wait(&self, object: &Value) -> bool {
+        status::is_observed(object) && !status::is_deleted(object)
+    }
+
     /// Reconciles one key, and returns the delay after which to reconcile it again. Calls for the same key never overlap.
     /// Errors are retried with exponential backoff.
     fn sync(&self, key: &str) -> impl Future<Output = Result<Option<Duration>, Error>> + Send;
@@ -41,14 +51,35 @@ pub fn run<R: Reconciler>(
     metrics: &Metrics,
 ) {
     metrics.queue(R::NAME, queue);
+    queue.limit_background(workers.saturating_sub(1));
+    let sources = reconciler.sources();
+    queue.demote(|key| sources.iter().find_map(|cache| cache.get_key(key)).is_some_and(|it| reconciler.can_wait(&it)));
+    let waiting = Waiting::default();
     for _ in 0..workers {
-        let (reconciler, queue, metrics) = (reconciler.clone(), queue.clone(), metrics.clone());
-        tasks.spawn(work(R::NAME, queue.clone(), String::clone, move |key: String| {
-            let failures = queue.failures(&key);
-            reconcile(reconciler.clone(), key, failures, metrics.clone())
-        }));
+        tasks.spawn(serve(reconciler.clone(), queue.clone(), metrics.clone(), waiting.clone()));
     }
     tasks.spawn(resync(reconciler, queue.clone()));
+}
+
+/// Runs one worker until the queue is closed. A reconciliation that releases the worker continues in a task of its own.
+async fn serve<R: Reconciler>(reconciler: Arc<R>, queue: Queue, metrics: Metrics, waiting: Waiting) {
+    let mut released = JoinSet::new();
+    while let Some(key) = queue.next().await {
+        let job = Arc::new(Job::releasable(&waiting));
+        let sync = reconcile(reconciler.clone(), key.clone(), queue.failures(&key), metrics.clone());
+        let mut run = Box::pin(process(R::NAME, queue.clone(), key.clone(), key.clone(), job.clone(), sync));
+        tokio::select! {
+            biased;
+            () = &mut run => {}
+            () = job.released.notified() => {
+                queue.release_worker(&key);
+                released.spawn(run);
+            }
+        }
+        while released.try_join_next().is_some() {}
+        tokio::task::yield_now().await;
+    }
+    released.join_all().await;
 }
 
 /// Runs one worker until the queue is closed. A panic fails only the current key. `describe` names a key's object in logs.
@@ -62,22 +93,38 @@ pub async fn work<K, F>(
     F: Future<Output = Result<Option<Duration>, Error>>,
 {
     while let Some(key) = queue.next().await {
-        let span = tracing::info_span!("reconcile", controller, object = describe(&key));
-        match catch_panic(sync(key.clone())).instrument(span).await {
+        let (object, sync) = (describe(&key), sync(key.clone()));
+        process(controller, queue.clone(), key, object, Arc::default(), sync).await;
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Runs one reconciliation with the priority of its key, and schedules the next.
+fn process<K: Clone + Eq + Hash>(
+    controller: &'static str,
+    queue: Queue<K>,
+    key: K,
+    object: String,
+    job: Arc<Job>,
+    sync: impl Future<Output = Result<Option<Duration>, Error>>,
+) -> impl Future<Output = ()> {
+    let span = tracing::info_span!("reconcile", controller, object);
+    queue.urgency(&key).scope(job.scope(catch_panic(sync))).instrument(span).map(move |outcome| {
+        match outcome {
             Ok(again) => {
                 queue.forget(&key);
                 if let Some(wait) = again {
-                    queue.after(key.clone(), wait);
+                    let priority = if job.is_resync(wait) { Priority::Background } else { Priority::Urgent };
+                    queue.after_with(key.clone(), wait, priority);
                 }
             }
             Err(error) => {
-                report(controller, &describe(&key), queue.failures(&key), &error);
+                report(controller, &object, queue.failures(&key), &error);
                 queue.retry(key.clone());
             }
         }
         queue.done(&key);
-        tokio::task::yield_now().await;
-    }
+    })
 }
 
 async fn reconcile<R: Reconciler>(
@@ -138,7 +185,9 @@ async fn resync<R: Reconciler>(reconciler: Arc<R>, queue: Queue) {
     let Some(period) = monitor.and_then(Monitor::sync_period) else { return };
     loop {
         tokio::time::sleep(period).await;
-        sources.iter().flat_map(|cache| cache.list()).for_each(|object| queue.add(client::cache::key(&object)));
+        for object in sources.iter().flat_map(|cache| cache.list()) {
+            queue.add_with(client::cache::key(&object), Priority::Background);
+        }
     }
 }
 
@@ -154,4 +203,56 @@ pub fn compute<T>(work: impl FnOnce() -> T) -> T {
 /// Returns the fair-queuing lane of a `NAMESPACE/NAME` key, so that a backlog in one namespace does not delay the others.
 pub fn namespace_lane(key: &str) -> Lane {
     key.split_once('/').map_or_else(Lane::default, |(namespace, _)| Lane { name: namespace.into(), ..Lane::default() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::worker::{release_worker, resync_after};
+    use tokio::sync::mpsc;
+
+    /// Reports each run. Keys in the namespace `slow` wait forever if they can release their worker.
+    struct Reporter(mpsc::UnboundedSender<(String, Priority)>);
+
+    impl Reconciler for Reporter {
+        const NAME: &'static str = "test";
+
+        async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+            if key.starts_with("slow/") && release_worker("slow") {
+                std::future::pending::<()>().await;
+            }
+            self.0.send((key.to_owned(), Priority::current())).unwrap();
+            let delay = Duration::from_millis(1);
+            Ok(match key {
+                "resync" => Some(resync_after(delay)),
+                "deadline" => Some(delay),
+                _ => None,
+            })
+        }
+    }
+
+    /// Returns the first runs of one worker that end.
+    async fn runs(keys: impl IntoIterator<Item = String>, count: usize) -> Vec<(String, Priority)> {
+        let (mut tasks, queue, (sender, mut receiver)) = (JoinSet::new(), Queue::default(), mpsc::unbounded_channel());
+        keys.into_iter().for_each(|key| queue.add(key));
+        run(&mut tasks, Arc::new(Reporter(sender)), &queue, 1, &Metrics::default());
+        let mut runs = Vec::new();
+        while runs.len() < count {
+            runs.extend(receiver.recv().await);
+        }
+        runs
+    }
+
+    #[tokio::test]
+    async fn a_limited_number_of_reconciliations_wait_without_a_worker() {
+        let keys = (0..17).map(|index| format!("slow/{index}")).chain(["other".to_owned()]);
+        assert_eq!(runs(keys, 2).await.into_iter().map(|(key, _)| key).collect::<Vec<_>>(), ["slow/16", "other"]);
+    }
+
+    #[tokio::test]
+    async fn a_resync_runs_in_the_background_and_a_deadline_does_not() {
+        for (key, priority) in [("resync", Priority::Background), ("deadline", Priority::Urgent)] {
+            assert_eq!(runs([key.to_owned()], 2).await[1].1, priority);
+        }
+    }
 }
