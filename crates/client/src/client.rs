@@ -1,6 +1,7 @@
 //! The client: what all requests have in common.
 
 use crate::cache::Monitor;
+use crate::connection::Dedicated;
 use crate::decode;
 use crate::discovery::Discovery;
 use crate::error::{self, Error, Result};
@@ -21,6 +22,7 @@ pub struct Client {
     monitor: Option<Monitor>,
     /// The identity to impersonate cannot be sent, so no request may be.
     invalid_identity: bool,
+    is_dedicated: bool,
 }
 
 impl std::fmt::Debug for Client {
@@ -56,6 +58,7 @@ impl Client {
             discovery: Arc::default(),
             monitor: None,
             invalid_identity: false,
+            is_dedicated: false,
         };
         client.with_user_agent(concat!("stanchion/", env!("CARGO_PKG_VERSION")))
     }
@@ -108,6 +111,11 @@ impl Client {
         Client { transport: wrap(self.transport.clone()), ..self.clone() }
     }
 
+    /// Returns a client whose requests use a connection that other requests cannot congest.
+    pub(crate) fn dedicated(&self) -> Client {
+        Client { is_dedicated: true, ..self.clone() }
+    }
+
     /// The requests about one resource.
     pub fn api(&self, resource: &Resource) -> Api {
         Api { client: self.clone(), resource: resource.clone() }
@@ -117,6 +125,12 @@ impl Client {
     /// again; what is not, is.
     pub async fn resource_of(&self, api_version: &str, kind: &str) -> Result<Option<Resource>> {
         self.discovery.find(self, api_version, kind).await
+    }
+
+    /// Returns the resource of a kind in the most preferred version that serves it. Always queries the server.
+    #[doc(hidden)]
+    pub async fn preferred_resource(&self, group: &str, kind: &str) -> Result<Option<Resource>> {
+        self.discovery.preferred(self, group, kind).await
     }
 
     /// What stands at a path of the server, such as `/version`.
@@ -156,13 +170,21 @@ impl Client {
         if call.body.is_some() {
             request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(call.content_type));
         }
+        if self.is_dedicated {
+            request.extensions_mut().insert(Dedicated);
+        }
+        let uri = request.uri().clone();
         let response = self.transport.send(request).await?;
         let code = response.status().as_u16();
         if code < 400 {
             return Ok(response);
         }
         let body = collect(response).await?;
-        Err(error::status_of_body(code, &body).into())
+        let error = Error::from(error::status_of_body(code, &body));
+        if error.is_unserved() {
+            self.discovery.forget(uri.path());
+        }
+        Err(error)
     }
 }
 

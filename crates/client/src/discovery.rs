@@ -1,14 +1,15 @@
-//! Which resources a server has: asked once a group version, and again when a kind is unknown.
+//! API discovery. A group version is cached until a kind is unknown in it, or one of its resources is no longer served.
 
 use crate::client::Client;
-use crate::resource::{Resource, root};
+use crate::resource::{ESCAPED, Resource, root};
 use crate::{Error, Result};
 use object::Value;
 use parking_lot::RwLock;
+use percent_encoding::utf8_percent_encode;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// What discovery told, by `apiVersion`.
+/// The discovered resources, by `apiVersion`.
 #[derive(Debug, Default)]
 pub(crate) struct Discovery(RwLock<HashMap<String, Arc<Vec<Resource>>>>);
 
@@ -18,6 +19,36 @@ impl Discovery {
         if let Some(found) = known.and_then(|k| k.iter().find(|r| r.kind == kind).cloned()) {
             return Ok(Some(found));
         }
+        self.refresh(client, api_version, kind).await
+    }
+
+    /// Returns the resource of a kind in the first version of its group that serves it.
+    pub(crate) async fn preferred(&self, client: &Client, group: &str, kind: &str) -> Result<Option<Resource>> {
+        if group.is_empty() {
+            return self.refresh(client, "v1", kind).await;
+        }
+        let found = match client.get_path(&format!("/apis/{}", utf8_percent_encode(group, ESCAPED))).await {
+            Err(error) if error.is_not_found() => return Ok(None),
+            found => found?,
+        };
+        let versions = found.get("versions").and_then(Value::as_array).unwrap_or_default();
+        for api_version in versions.iter().filter_map(|version| version.str_at(&["groupVersion"])) {
+            if let Some(resource) = self.refresh(client, api_version, kind).await? {
+                return Ok(Some(resource));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Removes the group version of a request path from the cache.
+    pub(crate) fn forget(&self, path: &str) {
+        let mut parts = path.split('/').skip(1);
+        if let (Some("apis"), Some(group), Some(version)) = (parts.next(), parts.next(), parts.next()) {
+            self.0.write().remove(&format!("{group}/{version}"));
+        }
+    }
+
+    async fn refresh(&self, client: &Client, api_version: &str, kind: &str) -> Result<Option<Resource>> {
         let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
         let list = match client.get_path(&root(group, version)).await {
             Ok(list) => list,

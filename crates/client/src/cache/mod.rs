@@ -12,6 +12,7 @@ use object::Value;
 use object::selector::Labels;
 use objects::Objects;
 use parking_lot::{Mutex, RwLock};
+use reflector::Versions;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -143,11 +144,23 @@ impl Cache {
 
     /// Opens a cache like [`Cache::open`], which keeps of each object what `reduce` leaves. Indexes see it so, too.
     pub fn open_reduced(api: Api, selection: Selection, reduce: fn(&mut Value)) -> Arc<Cache> {
+        let versions = if selection.metadata_only { Versions::Any } else { Versions::Fixed };
+        Cache::start(api, selection, reduce, versions)
+    }
+
+    /// Opens a cache like [`Cache::open`] that switches to another version when its own is no longer served. The reader
+    /// must understand every version. A cache of metadata always does this.
+    #[doc(hidden)]
+    pub fn open_any_version(api: Api, selection: Selection) -> Arc<Cache> {
+        Cache::start(api, selection, |_| {}, Versions::Any)
+    }
+
+    fn start(api: Api, selection: Selection, reduce: fn(&mut Value), versions: Versions) -> Arc<Cache> {
         let shared = Shared::new();
         if let Some(monitor) = api.client().monitor() {
             monitor.register(&shared);
         }
-        let task = tokio::spawn(reflector::run(api.clone(), selection, reduce, shared.clone()));
+        let task = tokio::spawn(reflector::run(api.clone(), selection, reduce, versions, shared.clone()));
         Arc::new(Cache { shared, api: Some(api), task: Some(task.abort_handle()) })
     }
 

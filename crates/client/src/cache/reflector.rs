@@ -25,7 +25,14 @@ const STALLED: Duration = Duration::from_secs(330);
 /// Removes the parts of an object that need not be cached.
 type Reduce = fn(&mut Value);
 
-pub(super) async fn run(api: Api, selection: Selection, reduce: Reduce, shared: Arc<Shared>) {
+/// The API versions that a cache can hold.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Versions {
+    Fixed,
+    Any,
+}
+
+pub(super) async fn run(api: Api, selection: Selection, reduce: Reduce, versions: Versions, shared: Arc<Shared>) {
     let monitor = api.client().monitor().cloned();
     let resource = api.resource();
     let name = format!("{}.{}", resource.plural, resource.group).trim_end_matches('.').to_owned();
@@ -33,7 +40,9 @@ pub(super) async fn run(api: Api, selection: Selection, reduce: Reduce, shared: 
         Reflector { api, name, monitor, selection, reduce, shared, wait: FIRST_WAIT, failures: 0, is_missing: false };
     loop {
         if let Err(error) = reflector.list_and_watch().await {
-            reflector.failed(&error);
+            if !(versions == Versions::Any && error.is_unserved() && reflector.switch_version().await) {
+                reflector.failed(&error);
+            }
             reflector.back_off().await;
         }
     }
@@ -73,6 +82,16 @@ impl Reflector {
             }
         };
         within(period.map(|period| period.max(2 * ESTABLISHED)), follow).await.unwrap_or(Ok(()))
+    }
+
+    /// Switches to another served version of the resource. Returns whether there is one.
+    async fn switch_version(&mut self) -> bool {
+        let (client, old) = (self.api.client(), self.api.resource());
+        let found = client.preferred_resource(&old.group, &old.kind).await.ok().flatten();
+        let Some(new) = found.filter(|new| new != old) else { return false };
+        tracing::info!(resource = self.name, old = %old.version, new = %new.version, "the served version changed");
+        self.api = client.api(&new);
+        true
     }
 
     /// Follows one watch to its end, advancing `version`.

@@ -90,11 +90,11 @@ enum End<T> {
 }
 
 impl Election {
-    /// A candidate for the lease of this name, for which `api` is [`LEASES`](crate::resources::LEASES). Its identity is
-    /// one that no other candidate has, such as the name of the machine and something random.
+    /// Returns a candidate for a Lease; `api` is that of [`LEASES`](crate::resources::LEASES). The identity must be unique,
+    /// such as the host name with a random suffix. The candidate uses a connection of its own.
     pub fn new(api: Api, namespace: &str, name: &str, identity: &str, timing: Timing) -> Self {
         Election {
-            api,
+            api: api.client().dedicated().api(api.resource()),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             identity: identity.to_owned(),

@@ -31,6 +31,11 @@ impl Record {
         }
     }
 
+    /// Returns the duration that the holder promised to observe, if the Lease has one.
+    fn duration(&self) -> Option<Duration> {
+        u64::try_from(self.duration_seconds).ok().filter(|seconds| *seconds > 0).map(Duration::from_secs)
+    }
+
     /// A lease that says this. What else stands in the one that is there stays.
     pub(super) fn write_to(&self, lease: &Value) -> Value {
         let mut lease = lease.clone();
@@ -77,7 +82,8 @@ pub(super) fn next(
 ) -> Option<Record> {
     let mut next = Record {
         holder: identity.to_owned(),
-        duration_seconds: i64::try_from(lease.as_secs()).unwrap_or(i64::MAX),
+        // Rounded up, because other candidates wait only this long.
+        duration_seconds: i64::try_from(lease.as_millis().div_ceil(1000)).unwrap_or(i64::MAX),
         acquired: now.to_owned(),
         renewed: now.to_owned(),
         transitions: 0,
@@ -86,7 +92,7 @@ pub(super) fn next(
     if held.holder == identity {
         next.acquired.clone_from(&held.acquired);
         next.transitions = held.transitions;
-    } else if held.holder.is_empty() || unchanged >= lease {
+    } else if held.holder.is_empty() || unchanged >= held.duration().unwrap_or(lease) {
         next.transitions = held.transitions.saturating_add(1);
     } else {
         return None;
@@ -131,6 +137,17 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_candidate_waits_for_the_duration_in_the_lease() {
+        for (duration_seconds, silent, is_taken) in [(60, 59, false), (60, 60, true), (5, 5, true), (0, 14, false)] {
+            let held = Record { duration_seconds, ..held("b") };
+            let next = next("a", LEASE, Some(&held), Duration::from_secs(silent), "now");
+            assert_eq!(next.is_some(), is_taken, "{duration_seconds} {silent}");
+        }
+        let written = next("a", Duration::from_millis(1500), None, Duration::ZERO, "now").unwrap();
+        assert_eq!(written.duration_seconds, 2);
     }
 
     #[test]

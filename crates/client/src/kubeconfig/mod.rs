@@ -6,11 +6,14 @@ mod exec;
 mod files;
 mod impersonation;
 mod model;
+mod tls_files;
 
 pub use credentials::{Credential, Credentials};
 pub use error::ConfigError;
 pub use exec::Exec;
 pub use impersonation::Impersonation;
+#[doc(hidden)]
+pub use tls_files::TlsFiles;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use model::{Cluster, File, User};
@@ -64,13 +67,20 @@ impl std::fmt::Debug for Kubeconfig {
 impl Kubeconfig {
     /// Loads a context, or the current one, from one file.
     pub fn read(path: &Path, context: Option<&str>) -> Result<Self, ConfigError> {
-        Self::resolve(files::merge(&[path.to_owned()])?, context)
+        Ok(Self::load(Some(path), context)?.0)
     }
 
     /// Loads a context from the files of `KUBECONFIG` or from `~/.kube/config`. Without such files, uses the Pod's
     /// ServiceAccount.
     pub fn discover(context: Option<&str>) -> Result<Self, ConfigError> {
-        match files::default_paths().as_slice() {
+        Ok(Self::load(None, context)?.0)
+    }
+
+    /// Loads a context like [`Kubeconfig::read`], or without a path like [`Kubeconfig::discover`]. Also returns the files
+    /// of its certificates.
+    #[doc(hidden)]
+    pub fn load(path: Option<&Path>, context: Option<&str>) -> Result<(Self, TlsFiles), ConfigError> {
+        match path.map_or_else(files::default_paths, |path| vec![path.to_owned()]).as_slice() {
             [] if context.is_none() => Self::in_cluster(),
             [] => Err(ConfigError::NotFound),
             paths => Self::resolve(files::merge(paths)?, context),
@@ -103,22 +113,23 @@ impl Kubeconfig {
         builder.with_client_auth_cert(chain, key).map_err(|e| failed("client certificate", &e))
     }
 
-    fn in_cluster() -> Result<Self, ConfigError> {
+    fn in_cluster() -> Result<(Self, TlsFiles), ConfigError> {
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty()).ok_or(ConfigError::NotFound);
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         let directory = Path::new(SERVICE_ACCOUNT);
-        Ok(Kubeconfig {
+        let config = Kubeconfig {
             server: format!("https://{host}:{port}"),
             authority: read(&directory.join("ca.crt"))?,
             token: read_trimmed(&directory.join("token"))?,
             token_file: Some(directory.join("token")),
             namespace: read_trimmed(&directory.join("namespace"))?,
             ..Kubeconfig::default()
-        })
+        };
+        Ok((config, TlsFiles { authority: Some(directory.join("ca.crt")), ..TlsFiles::default() }))
     }
 
-    fn resolve(file: File, context: Option<&str>) -> Result<Self, ConfigError> {
+    fn resolve(file: File, context: Option<&str>) -> Result<(Self, TlsFiles), ConfigError> {
         let missing = |entry: &str, name: &str| ConfigError::Invalid(format!("{entry} {name:?} does not exist"));
         let name = context.or(file.current_context.as_deref());
         let name = name.ok_or_else(|| ConfigError::invalid("current-context is not set"))?;
@@ -133,7 +144,14 @@ impl Kubeconfig {
             entry => entry.and_then(|entry| entry.user).unwrap_or_default(),
         };
         let namespace = context.namespace.unwrap_or_else(|| "default".to_owned());
-        Kubeconfig { cluster: context.cluster, namespace, ..Self::of_cluster(cluster)? }.with_user(user)
+        let path =
+            |data: &Option<String>, file: &Option<String>| file.as_ref().filter(|_| data.is_none()).map(PathBuf::from);
+        let files = TlsFiles {
+            authority: path(&cluster.certificate_authority_data, &cluster.certificate_authority),
+            certificate: path(&user.client_certificate_data, &user.client_certificate),
+            key: path(&user.client_key_data, &user.client_key),
+        };
+        Ok((Kubeconfig { cluster: context.cluster, namespace, ..Self::of_cluster(cluster)? }.with_user(user)?, files))
     }
 
     fn of_cluster(cluster: Cluster) -> Result<Self, ConfigError> {
@@ -247,7 +265,7 @@ users:
             std::fs::write(directory.path().join(name), text).unwrap();
             directory.path().join(name)
         });
-        Kubeconfig::resolve(files::merge(&paths[..2])?, context)
+        Ok(Kubeconfig::resolve(files::merge(&paths[..2])?, context)?.0)
     }
 
     #[test]

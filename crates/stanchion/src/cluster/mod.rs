@@ -10,6 +10,7 @@ pub use resources::{Cluster, Found};
 
 use clap::Args;
 use client::Client;
+use client::kubeconfig::TlsFiles;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -53,8 +54,8 @@ impl ClusterArgs {
 
     /// Returns a client, which connects on first use, and the default namespace.
     pub fn session(&self) -> Result<(Client, String), Failure> {
-        let config = self.config()?;
-        Ok((Client::new(Arc::new(Connection::new(&config)?)), config.namespace))
+        let (config, files) = self.load()?;
+        Ok((Client::new(Arc::new(Connection::reloading(&config, files)?)), config.namespace))
     }
 
     /// Returns a client, which connects on first use.
@@ -62,12 +63,9 @@ impl ClusterArgs {
         Ok(self.session()?.0)
     }
 
-    /// Returns the kubeconfig with the flags applied.
-    pub fn config(&self) -> Result<Kubeconfig, Failure> {
-        let mut config = match &self.kubeconfig {
-            Some(path) => Kubeconfig::read(path, self.context.as_deref())?,
-            None => Kubeconfig::discover(self.context.as_deref())?,
-        };
+    /// Returns the kubeconfig with the flags applied, and the files of its certificates.
+    fn load(&self) -> Result<(Kubeconfig, TlsFiles), Failure> {
+        let (mut config, files) = Kubeconfig::load(self.kubeconfig.as_deref(), self.context.as_deref())?;
         if let Some(user) = self.user.as_ref().filter(|user| !user.is_empty()) {
             config.impersonation.user.clone_from(user);
         }
@@ -80,6 +78,6 @@ impl ClusterArgs {
         if let Some(namespace) = &self.namespace {
             config.namespace.clone_from(namespace);
         }
-        Ok(config)
+        Ok((config, files))
     }
 }

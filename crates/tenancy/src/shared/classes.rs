@@ -66,7 +66,7 @@ impl Classes {
                     self.0
                         .write()
                         .entry(class.name)
-                        .or_insert_with(|| Cache::open(client.api(&resource), Selection::default()));
+                        .or_insert_with(|| Cache::open_any_version(client.api(&resource), Selection::default()));
                 }
                 None => _ = self.0.write().remove(class.name),
             }
