@@ -2,9 +2,12 @@
 //! webhook configurations ([`registration`]) specify.
 
 mod chain;
+mod explicit;
 pub mod registration;
 pub mod review;
 
 pub use chain::Admission;
+#[doc(hidden)]
+pub use explicit::ExplicitRules;
 pub use runtime::admission::Request;
 pub use tenancy::admission::Context;

@@ -48,8 +48,16 @@ webhookService:
   # Configure kube-apiserver to present the certificate first.
   clientCA: ""
   clientNames: [kube-apiserver]
-  # If set, a NetworkPolicy allows only these ranges to reach the webhook port.
+  # If either list is set, a NetworkPolicy allows only these ranges and Pods to reach the webhook port.
   allowedCIDRs: []
+  # Each entry has a namespaceSelector, a podSelector or both.
+  allowedCallers: []
+  # A replica becomes ready only after the API server has reached it.
+  verifyReachability: true
+  # List resources instead of wildcards in the webhook rules. Writes to other resources then bypass admission.
+  explicitRules: false
+  # Resources to list in addition to the defaults, such as certificates.cert-manager.io.
+  extraResources: []
 # Serves /healthz, /readyz and /metrics.
 healthCheck:
   port: 9440
@@ -85,6 +93,12 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+# Use the node's network if the API server cannot reach Pod addresses. Both ports must then be free on the nodes.
+hostNetwork: false
+# Defaults to ClusterFirstWithHostNet with hostNetwork.
+dnsPolicy: ""
+# The Deployment's strategy. By default a new Pod starts before an old one stops; with hostNetwork, afterwards.
+strategy: {}
 podAnnotations: {}
 priorityClassName: ""
 nodeSelector: {}

@@ -1,5 +1,6 @@
 //! The admission chain: tenancy, then Applications.
 
+use super::ExplicitRules;
 use crate::boundary::author;
 use crate::families::Families;
 use application::admission::{Checks, definitions, identity, is_application};
@@ -27,7 +28,10 @@ pub struct Admission {
     pub(crate) families: Families,
     /// Supervises the caches, once the manager is opening.
     pub(crate) monitor: Arc<OnceLock<Monitor>>,
+    explicit_rules: Option<ExplicitRules>,
     webhook_problem: Arc<Mutex<Option<String>>>,
+    /// Why the API server is not known to reach this replica, if that is required.
+    probe_problem: Arc<Mutex<Option<String>>>,
 }
 
 impl Admission {
@@ -51,6 +55,12 @@ impl Admission {
     #[doc(hidden)]
     pub fn with_prune_rules(self, prune_rules: Rules) -> Self {
         Admission { prune_rules, ..self }
+    }
+
+    /// Replaces the wildcards in the webhook rules. Writes to other resources then bypass admission.
+    #[doc(hidden)]
+    pub fn with_explicit_rules(self, explicit_rules: Option<ExplicitRules>) -> Self {
+        Admission { explicit_rules, ..self }
     }
 
     /// Keeps a namespace whose content the manager trusts out of all tenants.
@@ -87,7 +97,7 @@ impl Admission {
     pub fn readiness(&self) -> Result<(), String> {
         let mut problems = self.monitor.get().map(Monitor::problems).unwrap_or_default();
         problems.extend(if self.is_ready() {
-            self.webhook_problem.lock().clone()
+            self.webhook_problem.lock().clone().or_else(|| self.probe_problem.lock().clone())
         } else {
             Some("the manager is starting".to_owned())
         });
@@ -96,6 +106,10 @@ impl Admission {
 
     pub(crate) fn set_webhook_problem(&self, problem: Option<String>) {
         *self.webhook_problem.lock() = problem;
+    }
+
+    pub(crate) fn set_probe_problem(&self, problem: Option<String>) {
+        *self.probe_problem.lock() = problem;
     }
 
     /// Returns the mutating and validating webhooks that select the writes for this chain.
@@ -119,6 +133,10 @@ impl Admission {
                 &["*/status"],
                 user,
             ));
+        }
+        if let Some(rules) = &self.explicit_rules {
+            rules.apply(&mut mutating);
+            rules.apply(&mut validating);
         }
         (mutating, validating)
     }

@@ -42,7 +42,7 @@ pub enum Endpoint {
 }
 
 impl Endpoint {
-    fn client_config(&self, path: &str, authorities: &str) -> Value {
+    pub(crate) fn client_config(&self, path: &str, authorities: &str) -> Value {
         let bundle = STANDARD.encode(authorities);
         match self {
             Endpoint::Service { namespace, name, port } => {
@@ -89,7 +89,7 @@ pub(crate) fn configurations(
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }
 
-fn configuration(resource: &Resource, webhooks: Vec<Value>) -> Value {
+pub(crate) fn configuration(resource: &Resource, webhooks: Vec<Value>) -> Value {
     let mut configuration = Value::from(map! {
         "apiVersion" => resource.api_version(), "kind" => &*resource.kind, "webhooks" => webhooks,
     });

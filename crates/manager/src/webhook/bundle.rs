@@ -106,9 +106,12 @@ impl Bundle {
             return self.successor(now).map(Some);
         }
         if !by_newest && (now - self.since >= TRUSTED || served.is_none())
-            || by_newest && !served.is_some_and(|c| is_good(&c))
+            || by_newest && !served.as_ref().is_some_and(is_good)
         {
-            return self.clone().issue(names, now).map(Some);
+            // Replicas with other flags may need the present names. Those are dropped when the certificate nears its end.
+            let mut all = served.filter(|c| c.ends - now > CERTIFICATE[1]).map(|c| c.names).unwrap_or_default();
+            all.retain(|name| !names.contains(name));
+            return self.clone().issue(&[names, &all].concat(), now).map(Some);
         }
         if by_newest && now - self.since >= FORGOTTEN && facts(&self.authorities).len() > 1 {
             let authorities = first(&self.authorities).to_owned();
@@ -217,6 +220,15 @@ mod tests {
         assert!(broken.renewed(&names(), now).unwrap().is_some());
         let broken = Bundle { authority_key: "x".to_owned(), ..bundle };
         assert_eq!(read(&broken.renewed(&names(), now).unwrap().unwrap()), (1, true));
+    }
+
+    #[test]
+    fn replicas_with_different_names_agree_on_one_certificate() {
+        let (now, other) = (OffsetDateTime::now_utc(), ["other".to_owned()]);
+        let both = Bundle::new(&names(), now).unwrap().renewed(&other, now).unwrap().unwrap();
+        assert_eq!((both.renewed(&names(), now).unwrap(), both.renewed(&other, now).unwrap()), (None, None));
+        let renewed = both.renewed(&other, now + Duration::days(61)).unwrap().unwrap();
+        assert_eq!(facts(&renewed.certificate)[0].names, other);
     }
 
     #[test]

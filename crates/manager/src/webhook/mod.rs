@@ -2,6 +2,8 @@
 
 mod bundle;
 mod client_auth;
+mod precedence;
+mod probe;
 mod registrar;
 mod server;
 
@@ -12,8 +14,10 @@ use crate::probes::anonymous;
 use crate::{Admission, Error, Metrics};
 use apiserver::http::{Listener, Tls};
 use client::Client;
+use probe::Probe;
 use registrar::Registrar;
 use server::{Reviewer, ServingCertificate};
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,6 +56,8 @@ pub struct Config {
 /// A running webhook server. Dropping it stops the server and leaves the webhook configurations in place.
 pub struct Webhooks {
     registrar: Arc<Registrar>,
+    probe: Arc<Probe>,
+    probe_endpoint: Option<Endpoint>,
     tasks: JoinSet<()>,
     _stop: watch::Sender<bool>,
 }
@@ -80,16 +86,37 @@ impl Webhooks {
         let tls = Arc::new(Tls::new(server::tls(served, clients.as_ref())?));
         let listener = Listener::bind(address, Some(tls), anonymous()).await.map_err(|e| Error::Listen(address, e))?;
         let (stop, stopped) = watch::channel(false);
-        let handler = Arc::new(Reviewer { admission: admission.clone(), metrics: metrics.clone(), clients });
+        let probe = Arc::new(Probe::new());
+        let handler = Arc::new(Reviewer {
+            admission: admission.clone(),
+            metrics: metrics.clone(),
+            clients,
+            probe: probe.clone(),
+        });
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             listener.serve(handler, stopped, DRAIN).await;
         });
-        Ok(Webhooks { registrar, tasks, _stop: stop })
+        Ok(Webhooks { registrar, probe, probe_endpoint: None, tasks, _stop: stop })
+    }
+
+    /// Makes readiness wait until the API server has reached this replica through `endpoint`, which must include unready
+    /// replicas. Call this before [`Webhooks::register`]; the certificate must cover the endpoint's name.
+    #[doc(hidden)]
+    pub fn require_probe(&mut self, endpoint: Endpoint) {
+        self.probe_endpoint = Some(endpoint);
     }
 
     /// Starts maintaining the certificate and the webhook configurations, for a manager that authenticates as `user`.
     pub fn register(&mut self, user: &str) {
+        if let Some(endpoint) = self.probe_endpoint.clone() {
+            self.tasks.spawn(self.registrar.clone().probe(self.probe.clone(), endpoint, user.to_owned()));
+        }
         self.tasks.spawn(self.registrar.clone().run(user.to_owned()));
     }
+}
+
+/// Returns a string that is unique, but not secret.
+fn random_token() -> String {
+    format!("{:016x}", RandomState::new().hash_one(std::process::id()))
 }

@@ -1,15 +1,18 @@
 //! Rotates the webhook certificate and corrects drift in the webhook configurations.
 
 use super::bundle::Bundle;
+use super::precedence::{Action, CHALLENGE, Precedence, VARIANT};
+use super::probe::{self, Probe};
 use super::server::ServingCertificate;
 use super::{Config, NamespacedName};
-use crate::admission::registration::{MUTATING, NAME, VALIDATING, configurations, is_as_wanted};
+use crate::admission::registration::{Endpoint, MUTATING, NAME, VALIDATING, configurations, is_as_wanted};
 use crate::{Admission, Error};
 use client::cache::Selection;
 use client::resources::{NAMESPACES, SECRETS};
 use client::{Cache, Client, DeleteParams, Patch, PatchParams, Resource};
-use object::{Value, map};
+use object::{Value, json, map};
 use parking_lot::Mutex;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenancy::api::MANAGER;
@@ -18,6 +21,9 @@ use tokio::sync::Notify;
 
 const RESYNC: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_secs(5);
+const PROBE_RETRY: Duration = Duration::from_secs(2);
+/// How long failed probes are expected, because a new Pod is not in its Service yet.
+const PROBE_GRACE: Duration = Duration::from_secs(10);
 /// How often a conflicting write of the Secret is attempted.
 const TRIES: usize = 10;
 const CLUSTER_ROLES: Resource =
@@ -31,6 +37,13 @@ pub struct Registrar {
     served: Arc<ServingCertificate>,
     /// The last bundle read, from which a deleted Secret is recreated.
     last: Mutex<Option<Bundle>>,
+}
+
+/// What a replica remembers between reconciliations.
+struct State {
+    variant: String,
+    precedence: Precedence,
+    backoff: Backoff,
 }
 
 impl Registrar {
@@ -93,34 +106,111 @@ impl Registrar {
         Ok(Some(Value::Array(vec![reference.into()])))
     }
 
-    /// Returns whether a configuration had to be written.
-    async fn configure(&self, bundle: &Bundle, user: &str) -> Result<bool, client::Error> {
-        let mut is_written = false;
-        let owners = self.owner_references().await?;
-        for (resource, mut wanted) in configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission)
+    /// Maintains the configurations unless another replica takes precedence. Returns when to reconcile again.
+    async fn configure(&self, bundle: &Bundle, user: &str, state: &mut State) -> Result<Duration, client::Error> {
+        // Read in the opposite order of the writes, so that the variant is never older than the mutating webhooks.
+        let mutating = self.client.api(&MUTATING).find("", NAME).await?;
+        let validating = self.client.api(&VALIDATING).find("", NAME).await?;
+        let was_superseded = state.precedence.is_superseded();
+        match state.precedence.decide(&state.variant, validating.as_ref(), Instant::now()) {
+            Action::Maintain => {}
+            Action::Challenge => return self.set_challenge(super::random_token().into()).await.map(|()| RETRY),
+            Action::Wait(wait) => {
+                if !was_superseded {
+                    tracing::info!("a replica that started later has registered other webhooks; leaving them in place");
+                }
+                return Ok(wait);
+            }
+        }
+        // A superseded replica responds only after it has registered its own variant again.
+        if !state.precedence.is_superseded() && validating.as_ref().is_some_and(|it| it.annotation(CHALLENGE).is_some())
         {
-            let api = self.client.api(&resource);
+            self.set_challenge(Value::Null).await?;
+        }
+        if let Some(wait) = state.backoff.remaining() {
+            return Ok(wait);
+        }
+        let owners = self.owner_references().await?;
+        let [wanted_mutating, mut wanted_validating] =
+            configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission);
+        wanted_validating.1.set_at(&["metadata", "annotations", VARIANT], state.variant.as_str().into());
+        let mut is_written = false;
+        for ((resource, mut wanted), live) in [(wanted_validating, validating), (wanted_mutating, mutating)] {
             if let Some(owners) = &owners {
                 wanted.set_at(&OWNERS, owners.clone());
             }
-            let live = api.find("", NAME).await?;
-            if let Some(live) = live.as_ref().filter(|live| !self.admission.families.tenancy && guards_namespaces(live))
-            {
-                // The binding that lets tenant owners write namespaces is owned by this configuration, and must go with it.
-                api.delete("", NAME, &DeleteParams::background().with_uid(live.meta_str("uid"))).await?;
-            }
-            if live.is_some_and(|live| is_as_wanted(&live, &wanted) && live.at(&OWNERS) == owners.as_ref()) {
-                continue;
-            }
-            is_written = true;
-            let apply = Patch::Apply { object: wanted.clone(), manager: MANAGER.to_owned(), force: true };
-            if !is_as_wanted(&api.patch("", NAME, &apply, &PatchParams::default()).await?, &wanted) {
-                // Applying does not remove the selectors and conditions of other field managers.
-                let params = PatchParams { field_manager: MANAGER.to_owned(), ..PatchParams::default() };
-                api.patch("", NAME, &Patch::Merge(wanted), &params).await?;
+            if !live.as_ref().is_some_and(|live| is_as_wanted(live, &wanted) && live.at(&OWNERS) == owners.as_ref()) {
+                self.write(&resource, live.as_ref(), wanted).await?;
+                is_written = true;
             }
         }
-        Ok(is_written)
+        if state.precedence.is_superseded() {
+            tracing::info!("the replica that registered other webhooks has stopped; restored this replica's webhooks");
+        }
+        state.precedence.registered();
+        if is_written {
+            state.backoff.note_write();
+        }
+        Ok(RESYNC)
+    }
+
+    async fn write(&self, resource: &Resource, live: Option<&Value>, wanted: Value) -> Result<(), client::Error> {
+        let api = self.client.api(resource);
+        if let Some(live) = live.filter(|live| !self.admission.families.tenancy && guards_namespaces(live)) {
+            // The binding that lets tenant owners write namespaces is owned by this configuration, and must go with it.
+            api.delete("", NAME, &DeleteParams::background().with_uid(live.meta_str("uid"))).await?;
+        }
+        let apply = Patch::Apply { object: wanted.clone(), manager: MANAGER.to_owned(), force: true };
+        if !is_as_wanted(&api.patch("", NAME, &apply, &PatchParams::default()).await?, &wanted) {
+            // Applying does not remove the selectors and conditions of other field managers.
+            self.merge(resource, wanted).await?;
+        }
+        Ok(())
+    }
+
+    async fn set_challenge(&self, challenge: Value) -> Result<(), client::Error> {
+        let patch = map! { "metadata" => map! { "annotations" => map! { CHALLENGE => challenge } } };
+        self.merge(&VALIDATING, patch.into()).await
+    }
+
+    async fn merge(&self, resource: &Resource, patch: Value) -> Result<(), client::Error> {
+        let params = PatchParams { field_manager: MANAGER.to_owned(), ..PatchParams::default() };
+        self.client.api(resource).patch("", NAME, &Patch::Merge(patch), &params).await.map(drop)
+    }
+
+    /// Returns a digest of everything in the configurations that depends on the version and the flags.
+    fn variant(&self, user: &str) -> String {
+        let wanted = configurations(&self.config.endpoint, "", user, &self.admission);
+        let mut hasher = DefaultHasher::new();
+        (wanted.map(|(_, configuration)| json::to_vec(&configuration)), &self.config.owner).hash(&mut hasher);
+        format!("{:016x}", hasher.finish())
+    }
+
+    /// Withholds readiness from now on, and returns the task that probes until the API server reaches this replica.
+    pub fn probe(self: Arc<Self>, probe: Arc<Probe>, endpoint: Endpoint, user: String) -> impl Future<Output = ()> {
+        self.admission.set_probe_problem(Some("the API server has not reached the webhook port yet".to_owned()));
+        async move {
+            let started = Instant::now();
+            while let Err(error) = self.probe_once(&probe, &endpoint, &user).await {
+                let problem = format!("failed to verify that the API server reaches the webhook port: {error}");
+                if started.elapsed() > PROBE_GRACE && client::failures::should_warn("webhooks", "probe") {
+                    tracing::warn!("{problem}; retrying");
+                }
+                self.admission.set_probe_problem(Some(problem));
+                tokio::time::sleep(PROBE_RETRY).await;
+            }
+            self.admission.set_probe_problem(None);
+        }
+    }
+
+    async fn probe_once(&self, probe: &Probe, endpoint: &Endpoint, user: &str) -> Result<(), client::Error> {
+        let authorities = self.last.lock().as_ref().map(|bundle| bundle.authorities.clone()).unwrap_or_default();
+        let namespace = &self.config.secret.namespace;
+        let mut registration = probe::registration(endpoint, &authorities, namespace, user);
+        if let Some(owners) = self.owner_references().await? {
+            registration.set_at(&OWNERS, owners);
+        }
+        probe.check(&self.client, namespace, registration).await
     }
 
     /// Reconciles periodically, and whenever the Secret or a webhook configuration changes.
@@ -148,17 +238,13 @@ impl Registrar {
                 cache
             })
             .collect();
-        let (mut is_registered, mut backoff) = (false, Backoff::default());
+        let mut state =
+            State { variant: self.variant(&user), precedence: Precedence::default(), backoff: Backoff::default() };
+        let mut is_registered = false;
         loop {
             let outcome = async {
                 let bundle = self.certificate().await?;
-                if let Some(wait) = backoff.remaining() {
-                    return Ok(wait);
-                }
-                if self.configure(&bundle, &user).await.map_err(Error::Configuration)? {
-                    backoff.note_write();
-                }
-                Ok::<_, Error>(RESYNC)
+                self.configure(&bundle, &user, &mut state).await.map_err(Error::Configuration)
             };
             let outcome = outcome.await;
             let wait = outcome.as_ref().copied().unwrap_or(RETRY);

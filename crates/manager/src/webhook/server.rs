@@ -2,6 +2,7 @@
 
 use super::bundle::Bundle;
 use super::client_auth::ClientAuth;
+use super::probe::{self, Probe};
 use crate::admission::registration::{MUTATE_PATH, VALIDATE_PATH};
 use crate::admission::review::{self, Step};
 use crate::probes::{health, plain_text};
@@ -65,6 +66,7 @@ pub struct Reviewer {
     pub admission: Admission,
     pub metrics: Metrics,
     pub clients: Option<ClientAuth>,
+    pub probe: Arc<Probe>,
 }
 
 impl Handler for Reviewer {
@@ -74,6 +76,7 @@ impl Handler for Reviewer {
         let step = match (request.method(), request.uri().path()) {
             (&Method::POST, MUTATE_PATH) => Step::Mutate,
             (&Method::POST, VALIDATE_PATH) => Step::Validate,
+            (&Method::POST, probe::PATH) => return self.probe.respond(request.body()),
             (&Method::GET, path) => return health(&self.admission, path),
             _ => return plain_text(StatusCode::NOT_FOUND, "404 page not found"),
         };

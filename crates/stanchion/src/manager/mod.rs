@@ -111,6 +111,7 @@ pub fn run(args: &Args) -> Result<(), Failure> {
 async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Result<(), Failure> {
     let mut stop = std::pin::pin!(stop);
     let webhook_config = args.webhooks.config()?;
+    let explicit_rules = args.webhooks.explicit_rules()?;
     let user = tokio::select! {
         user = who_am_i(&client) => user?,
         () = &mut stop => return Ok(()),
@@ -120,6 +121,7 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
     let admission = args
         .applications
         .admission()
+        .with_explicit_rules(explicit_rules)
         .with_families(Families { tenancy: enabled(Family::Tenancy), applications: enabled(Family::Applications) });
     args.election.namespace().into_iter().for_each(|namespace| admission.reserve(namespace));
     let metrics = manager::Metrics::default();
@@ -148,7 +150,12 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
         () = &mut stop => return Ok(()),
     };
     match &mut webhooks {
-        Some(webhooks) => webhooks.register(&user),
+        Some(webhooks) => {
+            if let Some((endpoint, _)) = args.webhooks.probe()? {
+                webhooks.require_probe(endpoint);
+            }
+            webhooks.register(&user);
+        }
         None => {
             tracing::warn!("admission is disabled and nothing is protected; set --webhook-service or --webhook-url")
         }

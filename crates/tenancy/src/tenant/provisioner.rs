@@ -108,8 +108,13 @@ impl Provisioner {
             return Ok(false);
         };
         let message = error.to_string();
-        // An unreachable webhook fails closed, so it is a guard too.
-        if message.contains(PROBE_REJECTED) || message.contains(&format!("webhook \"namespaces.{WEBHOOKS_NAME}")) {
+        if message.contains(PROBE_REJECTED) {
+            Ok(true)
+        } else if message.contains(&format!("webhook \"namespaces.{WEBHOOKS_NAME}")) {
+            if self.started.elapsed() > GRACE && client::failures::should_warn("webhooks", "unreachable") {
+                tracing::warn!(%error, "the API server cannot call the webhooks, and rejects writes in tenants");
+            }
+            // An unreachable webhook fails closed, so it is a guard too.
             Ok(true)
         } else if error.is_already_exists() {
             Ok(false)

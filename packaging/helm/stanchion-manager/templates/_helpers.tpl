@@ -30,3 +30,12 @@ subjects:
   name: {{ include "stanchion.serviceAccount" . }}
   namespace: {{ .Release.Namespace | quote }}
 {{- end }}
+
+{{/* Not empty if readiness depends on the probe. The value is missing in an upgrade with --reuse-values. */}}
+{{- define "stanchion.probes" -}}
+{{ if ne (toString .Values.webhookService.verifyReachability) "false" }}true{{ end }}
+{{- end }}
+
+{{- define "stanchion.probeService" -}}
+{{ include "stanchion.name" . | trunc 57 | trimSuffix "-" }}-probe
+{{- end }}

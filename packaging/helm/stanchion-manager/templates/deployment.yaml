@@ -3,13 +3,22 @@ kind: Deployment
 metadata: {{- include "stanchion.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .Values.replicaCount }}
+  {{- if .Values.strategy }}
+  strategy: {{ toJson .Values.strategy }}
+  {{- else if .Values.hostNetwork }}
+  # An additional Pod would need an additional node.
+  strategy:
+    rollingUpdate: {maxUnavailable: 1, maxSurge: 0}
+  {{- else }}
   strategy:
     rollingUpdate: {maxUnavailable: 0, maxSurge: 1}
+  {{- end }}
   selector:
     matchLabels: {{- include "stanchion.selector" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "stanchion.labels" . | nindent 8 }}
+        app.kubernetes.io/component: manager
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
       {{- with .Values.webhookService.clientCA }}
       {{- $_ := set $annotations "checksum/client-ca" (sha256sum .) }}
@@ -19,6 +28,8 @@ spec:
       serviceAccountName: {{ include "stanchion.serviceAccount" . }}
       # Service links would add variables with the manager's own prefix, STANCHION_.
       enableServiceLinks: false
+      hostNetwork: {{ .Values.hostNetwork | default false }}
+      dnsPolicy: {{ .Values.dnsPolicy | default (ternary "ClusterFirstWithHostNet" "ClusterFirst" (.Values.hostNetwork | default false)) }}
       securityContext: {{ toJson .Values.podSecurityContext }}
       {{- range $field := list "imagePullSecrets" "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
       {{- with get $.Values $field }}
@@ -44,6 +55,17 @@ spec:
         - --webhook-listen=0.0.0.0:{{ .Values.webhookService.port }}
         - --webhook-service={{ .Release.Namespace }}/{{ include "stanchion.name" . }}
         - --webhook-owner=stanchion-manager-webhooks
+        {{- if include "stanchion.probes" . }}
+        - --webhook-probe-service={{ .Release.Namespace }}/{{ include "stanchion.probeService" . }}
+        {{- end }}
+        {{- if .Values.webhookService.explicitRules }}
+        - --webhook-explicit-rules
+        {{- range .Values.webhookService.extraResources }}
+        - --webhook-extra-resources={{ . }}
+        {{- end }}
+        {{- else if .Values.webhookService.extraResources }}
+        {{- fail "webhookService.extraResources requires webhookService.explicitRules" }}
+        {{- end }}
         - --concurrent-reconciles={{ .Values.concurrentReconciles }}
         - --application-revision-limit={{ int .Values.applicationRevisionLimit }}
         - --definition-revision-limit={{ int .Values.definitionRevisionLimit }}

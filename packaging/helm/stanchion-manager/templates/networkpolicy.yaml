@@ -1,4 +1,7 @@
-{{- if .Values.webhookService.allowedCIDRs }}
+{{- if or .Values.webhookService.allowedCIDRs .Values.webhookService.allowedCallers }}
+{{- if .Values.hostNetwork }}
+{{- fail "a NetworkPolicy does not protect Pods with hostNetwork: remove webhookService.allowedCIDRs and allowedCallers, and use webhookService.clientCA or a firewall" }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "stanchion.metadata" . | nindent 2 }}
@@ -14,5 +17,8 @@ spec:
     from:
     {{- range .Values.webhookService.allowedCIDRs }}
     - ipBlock: {cidr: {{ quote . }}}
+    {{- end }}
+    {{- range .Values.webhookService.allowedCallers }}
+    - {{ toJson . }}
     {{- end }}
 {{- end }}

@@ -19,7 +19,7 @@ rules:
   verbs: [{{ $read }}]
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations, validatingwebhookconfigurations]
-  resourceNames: [stanchion-manager]
+  resourceNames: [stanchion-manager, stanchion-manager-probe]
   verbs: [create, patch, delete]
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [clusterroles]
