@@ -1,4 +1,4 @@
-//! The Common Expression Language as Kubernetes 1.33 uses it.
+//! The Common Expression Language as Kubernetes uses it.
 //!
 //! The language is that of cel-go 0.23 with its extensions and the libraries of Kubernetes, down to the text of each
 //! message, its place, and the numbers of the cost model: an expression a real API server refuses is refused here with
@@ -34,7 +34,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Nothing here knows of Kubernetes objects or schemas, reads files, or looks at a clock.
+//! The libraries follow the Kubernetes version of the process, which is 1.33 by default. Nothing here knows of
+//! Kubernetes objects or schemas, reads files, or looks at a clock.
 
 pub mod ast;
 pub mod check;

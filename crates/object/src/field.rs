@@ -1,6 +1,7 @@
 //! Errors about a part of an object, as upstream's `field` package makes and prints them.
 
-use crate::{Value, go};
+use crate::version::Behavior;
+use crate::{Value, go, json};
 use std::fmt;
 
 /// A path to a field. It borrows its parent, so that walking down an object allocates nothing; it is rendered only
@@ -138,7 +139,8 @@ impl ErrorKind {
     }
 }
 
-/// A value as an error shows it: strings quoted, numbers and booleans bare, null as `"null"`, the rest in Go's syntax.
+/// A value as an error prints it. Strings are quoted, and numbers and booleans are bare. Other values are in Go's
+/// syntax on Kubernetes 1.33, and JSON on later versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shown(String);
 
@@ -147,16 +149,35 @@ impl Shown {
     pub fn raw(text: impl Into<String>) -> Self {
         Shown(text.into())
     }
+
+    /// Returns the Go syntax or the JSON of a value, whichever the selected version prints.
+    #[doc(hidden)]
+    pub fn by_version(go_syntax: impl FnOnce() -> String, json: impl FnOnce() -> String) -> Self {
+        Shown(if Behavior::JsonValuesInErrors.is_active() { json() } else { go_syntax() })
+    }
+
+    /// Like [`Shown::by_version`], for a value whose JSON has sorted keys.
+    #[doc(hidden)]
+    pub fn go_or_json(go_syntax: impl FnOnce() -> String, value: &Value) -> Self {
+        Self::by_version(go_syntax, || json::to_string(value))
+    }
+
+    /// Returns a list of strings.
+    #[doc(hidden)]
+    pub fn strings<S: AsRef<str>>(items: &[S]) -> Self {
+        let json = || json::to_string(&Value::Array(items.iter().map(|item| item.as_ref().into()).collect()));
+        Self::by_version(|| go::string_list(items), json)
+    }
 }
 
 impl From<&Value> for Shown {
     fn from(value: &Value) -> Self {
-        Shown(match value {
-            Value::Null => "\"null\"".to_owned(),
-            Value::String(s) => go::quote(s),
-            Value::Bool(_) | Value::Int(_) | Value::Float(_) => go::plain(value),
-            Value::Array(_) | Value::Object(_) => go::syntax(value),
-        })
+        match value {
+            Value::Null => Shown::go_or_json(|| go::quote("null"), value),
+            Value::String(s) => Shown(go::quote(s)),
+            Value::Bool(_) | Value::Int(_) | Value::Float(_) => Shown(go::plain(value)),
+            Value::Array(_) | Value::Object(_) => Shown::go_or_json(|| go::syntax(value), value),
+        }
     }
 }
 
@@ -192,7 +213,7 @@ impl From<bool> for Shown {
 
 impl From<&[String]> for Shown {
     fn from(value: &[String]) -> Self {
-        Shown(go::string_list(value))
+        Shown::strings(value)
     }
 }
 
@@ -250,13 +271,18 @@ impl FieldError {
 
     /// `Too long: may not be more than MAX bytes`; a negative maximum prints `value is too long`.
     pub fn too_long(path: &Path<'_>, max: i64) -> Self {
-        let detail = if max < 0 { "value is too long".to_owned() } else { format!("may not be more than {max} bytes") };
+        let detail = if max < 0 {
+            "value is too long".to_owned()
+        } else {
+            format!("may not be more than {}", limit(max, "byte"))
+        };
         Self::new(ErrorKind::TooLong, path, None, detail)
     }
 
     /// `Too many: COUNT: must have at most MAX items`
     pub fn too_many(path: &Path<'_>, count: usize, max: i64) -> Self {
-        let detail = if max < 0 { "has too many items".to_owned() } else { format!("must have at most {max} items") };
+        let detail =
+            if max < 0 { "has too many items".to_owned() } else { format!("must have at most {}", limit(max, "item")) };
         Self::new(ErrorKind::TooMany, path, Some((count as i64).into()), detail)
     }
 
@@ -283,6 +309,18 @@ impl FieldError {
         }
         out
     }
+}
+
+/// Formats a limit with its unit: `2 items`.
+fn limit(max: i64, unit: &str) -> String {
+    let plural = if max == 1 && Behavior::SingularLimits.is_active() { "" } else { "s" };
+    format!("{max} {unit}{plural}")
+}
+
+/// Returns the detail of an error about the field `name`. Kubernetes 1.33 starts the detail with that name.
+#[doc(hidden)]
+pub fn named_detail(name: &str, detail: &str) -> String {
+    if Behavior::ConciseErrorDetails.is_active() { detail.to_owned() } else { format!("{name} {detail}") }
 }
 
 impl fmt::Display for FieldError {

@@ -1,9 +1,10 @@
 //! `metadata`: its rules, the same for every kind (apimachinery's `ValidateObjectMeta`), and short ways to its fields.
 
 use crate::error_limit::limited;
-use crate::field::{FieldError, Path, Shown};
+use crate::field::{FieldError, Path, Shown, named_detail};
 use crate::names::{self, NameCheck};
-use crate::{Map, Value, go};
+use crate::version::Behavior;
+use crate::{Map, Value, go, json};
 use std::collections::HashSet;
 
 /// The most bytes that the keys and values of all annotations may take together.
@@ -110,9 +111,16 @@ fn update_errors(new: &Map, old: &Map, path: &Path<'_>) -> Vec<FieldError> {
     }
     if new.get("resourceVersion").and_then(Value::as_str).unwrap_or_default().is_empty() {
         let version = path.child("resourceVersion");
-        out.push(FieldError::invalid(&version, Shown::raw("0x0"), "must be specified for an update"));
+        out.push(FieldError::invalid(
+            &version,
+            Shown::go_or_json(|| "0x0".to_owned(), &Value::Int(0)),
+            "must be specified for an update",
+        ));
     }
     let generation = |m: &Map| m.get("generation").and_then(Value::as_int).unwrap_or(0);
+    if generation(new) < 0 && Behavior::RequiredMetadataErrors.is_active() {
+        out.push(FieldError::invalid(&path.child("generation"), generation(new), "must be greater than or equal to 0"));
+    }
     if generation(new) < generation(old) {
         out.push(FieldError::invalid(&path.child("generation"), generation(new), "must not be decremented"));
     }
@@ -138,11 +146,11 @@ fn update_errors(new: &Map, old: &Map, path: &Path<'_>) -> Vec<FieldError> {
     out
 }
 
-/// A time as Go's `time.Time` prints itself; `"null"` where there is none.
+/// Returns a timestamp, or null, for an error.
 fn shown_time(value: Option<&Value>) -> Shown {
     match value.and_then(Value::as_str) {
         Some(s) => match s.strip_suffix('Z').and_then(|s| s.split_once('T')) {
-            Some((date, time)) => Shown::raw(format!("{date} {time} +0000 UTC")),
+            Some((date, time)) => Shown::by_version(|| format!("{date} {time} +0000 UTC"), || go::quote(s)),
             None => s.into(),
         },
         None => (&Value::Null).into(),
@@ -200,23 +208,31 @@ fn validate_owner_references(owners: &[Value], path: &Path<'_>) -> Vec<FieldErro
     let mut out = Vec::new();
     let text = |owner: &Value, key: &str| owner.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     let mut controllers: Vec<String> = Vec::new();
-    for owner in owners {
+    let reports_required = Behavior::RequiredMetadataErrors.is_active();
+    for (index, owner) in owners.iter().enumerate() {
+        let path = &if reports_required { path.index(index) } else { *path };
         let (api_version, kind) = (text(owner, "apiVersion"), text(owner, "kind"));
         let version = match api_version.split('/').collect::<Vec<_>>()[..] {
             [version] | [_, version] => version.to_owned(),
             _ => String::new(),
         };
-        if version.is_empty() {
-            out.push(FieldError::invalid(&path.child("apiVersion"), &api_version, "version must not be empty"));
+        if api_version.is_empty() && reports_required {
+            out.push(FieldError::required(&path.child("apiVersion"), "must not be empty"));
+        } else if version.is_empty() {
+            let why =
+                if reports_required { "must be <group>/<version> or <version>" } else { "version must not be empty" };
+            out.push(FieldError::invalid(&path.child("apiVersion"), &api_version, why));
         }
         for (field, value) in [("kind", &kind), ("name", &text(owner, "name")), ("uid", &text(owner, "uid"))] {
-            if value.is_empty() {
-                out.push(FieldError::invalid(&path.child(field), value, format!("{field} must not be empty")));
+            if value.is_empty() && reports_required {
+                out.push(FieldError::required(&path.child(field), "must not be empty"));
+            } else if value.is_empty() {
+                out.push(FieldError::invalid(&path.child(field), value, named_detail(field, "must not be empty")));
             }
         }
         if api_version == "v1" && kind == "Event" {
             let why = "/v1, Kind=Event is disallowed from being an owner";
-            out.push(FieldError::invalid(path, Shown::raw(owner_syntax(owner)), why));
+            out.push(FieldError::invalid(path, Shown::by_version(|| owner_syntax(owner), || owner_json(owner)), why));
         }
         if owner.get("controller").and_then(Value::as_bool) == Some(true) {
             controllers.push(format!("{kind}/{}", text(owner, "name")));
@@ -227,10 +243,27 @@ fn validate_owner_references(owners: &[Value], path: &Path<'_>) -> Vec<FieldErro
         let why = format!(
             "Only one reference can have Controller set to true. Found \"true\" in references for {first} and {second}"
         );
-        let all: Vec<String> = owners.iter().map(owner_syntax).collect();
-        out.push(FieldError::invalid(path, Shown::raw(format!("[]v1.OwnerReference{{{}}}", all.join(", "))), why));
+        out.push(FieldError::invalid(path, shown_owners(owners), why));
     }
     out
+}
+
+fn shown_owners(owners: &[Value]) -> Shown {
+    let joined = |form: fn(&Value) -> String, separator| owners.iter().map(form).collect::<Vec<_>>().join(separator);
+    Shown::by_version(
+        || format!("[]v1.OwnerReference{{{}}}", joined(owner_syntax, ", ")),
+        || format!("[{}]", joined(owner_json, ",")),
+    )
+}
+
+/// Returns an owner reference as JSON, with its fields in the order of the Go type.
+fn owner_json(owner: &Value) -> String {
+    let strings = ["apiVersion", "kind", "name", "uid"].map(|key| {
+        format!("\"{key}\":{}", json::to_string(&owner.get(key).and_then(Value::as_str).unwrap_or_default().into()))
+    });
+    let flag = |key| Some(format!("\"{key}\":{}", owner.get(key)?.as_bool()?));
+    let fields: Vec<String> = strings.into_iter().chain(flag("controller")).chain(flag("blockOwnerDeletion")).collect();
+    format!("{{{}}}", fields.join(","))
 }
 
 /// An owner reference in Go's syntax.
@@ -263,7 +296,7 @@ pub fn validate_finalizers(meta: &Map, path: &Path<'_>) -> Vec<FieldError> {
     }
     if finalizers.contains(&"orphan") && finalizers.contains(&"foregroundDeletion") {
         let why = "finalizer orphan and foregroundDeletion cannot be both set";
-        out.push(FieldError::invalid(path, Shown::raw(go::string_list(&finalizers)), why));
+        out.push(FieldError::invalid(path, Shown::strings(&finalizers), why));
     }
     out
 }
@@ -276,7 +309,12 @@ fn validate_managed_fields(meta: &Map, path: &Path<'_>) -> Vec<FieldError> {
         let text = |key: &str| entry.get(key).and_then(Value::as_str).unwrap_or_default();
         let operation = text("operation");
         if !matches!(operation, "Apply" | "Update") {
-            out.push(FieldError::invalid(&path.child("operation"), operation, "must be `Apply` or `Update`"));
+            let path = path.child("operation");
+            out.push(match (Behavior::RequiredMetadataErrors.is_active(), operation) {
+                (true, "") => FieldError::required(&path, "must not be empty"),
+                (true, _) => FieldError::not_supported(&path, operation, &["Apply", "Update"]),
+                (false, _) => FieldError::invalid(&path, operation, "must be `Apply` or `Update`"),
+            });
         }
         let fields_type = text("fieldsType");
         if !matches!(fields_type, "" | "FieldsV1") {

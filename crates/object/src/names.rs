@@ -2,6 +2,8 @@
 //!
 //! Each check gives the list of complaints; an empty list means the name is good.
 
+use crate::version::Behavior;
+
 const LABEL: &str = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
 const SUBDOMAIN: &str = r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*";
 const DNS1035: &str = "[a-z]([-a-z0-9]*[a-z0-9])?";
@@ -13,6 +15,15 @@ const QUALIFIED_TEXT: &str =
 /// `must be no more than MAX characters`
 pub fn max_length_text(max: usize) -> String {
     format!("must be no more than {max} characters")
+}
+
+/// Like [`max_length_text`], for the key or value of a label.
+fn label_length_text(max: usize) -> String {
+    if Behavior::LabelKeyErrors.is_active() {
+        format!("must be no more than {max} bytes")
+    } else {
+        max_length_text(max)
+    }
 }
 
 /// A sentence with examples and the regular expression behind it, put together as upstream does.
@@ -64,9 +75,13 @@ pub fn dns1123_label(s: &str) -> Vec<String> {
 
 /// A DNS subdomain of RFC 1123: at most 253 characters, labels joined by dots.
 pub fn dns1123_subdomain(s: &str) -> Vec<String> {
+    subdomain(s, max_length_text)
+}
+
+fn subdomain(s: &str, length_text: fn(usize) -> String) -> Vec<String> {
     let mut out = Vec::new();
     if s.len() > 253 {
-        out.push(max_length_text(253));
+        out.push(length_text(253));
     }
     if !is_subdomain(s) {
         let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character";
@@ -98,21 +113,22 @@ pub fn qualified_name(s: &str) -> Vec<String> {
             if prefix.is_empty() {
                 out.push("prefix part must be non-empty".to_owned());
             } else {
-                out.extend(dns1123_subdomain(prefix).into_iter().map(|m| format!("prefix part {m}")));
+                out.extend(subdomain(prefix, label_length_text).into_iter().map(|m| format!("prefix part {m}")));
             }
             name
         }
         _ => {
             let text = pattern_text(QUALIFIED_TEXT, QUALIFIED, &examples);
+            let subject = if Behavior::LabelKeyErrors.is_active() { "a valid label key" } else { "a qualified name" };
             return vec![format!(
-                "a qualified name {text} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
+                "{subject} {text} with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')"
             )];
         }
     };
     if name.is_empty() {
         out.push("name part must be non-empty".to_owned());
     } else if name.len() > 63 {
-        out.push(format!("name part {}", max_length_text(63)));
+        out.push(format!("name part {}", label_length_text(63)));
     }
     if !is_qualified_part(name) {
         out.push(format!("name part {}", pattern_text(QUALIFIED_TEXT, QUALIFIED, &examples)));
@@ -124,7 +140,7 @@ pub fn qualified_name(s: &str) -> Vec<String> {
 pub fn label_value(s: &str) -> Vec<String> {
     let mut out = Vec::new();
     if s.len() > 63 {
-        out.push(max_length_text(63));
+        out.push(label_length_text(63));
     }
     if !s.is_empty() && !is_qualified_part(s) {
         let text = format!(

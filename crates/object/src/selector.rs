@@ -1,6 +1,7 @@
 //! Label and field selectors: parsed once, matched often. Error texts are apimachinery's.
 
 use crate::field::{FieldError, Path, aggregate};
+use crate::version::Behavior;
 use crate::{Map, Value, go, names};
 
 /// A label selector: all its requirements must hold.
@@ -331,7 +332,7 @@ impl Parser {
                             return Ok(out);
                         }
                         Kind::Comma => {
-                            self.at += 1;
+                            self.at += usize::from(!Behavior::RepeatedSelectorCommas.is_active());
                             out.push(String::new());
                         }
                         _ => {}

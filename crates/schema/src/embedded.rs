@@ -4,6 +4,7 @@ use crate::found::Found;
 use crate::structural::Node;
 use crate::typed;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Map, Value, metadata, names};
 
 /// Checks every embedded resource in `value`. With `resource` the value itself is one.
@@ -41,6 +42,7 @@ fn validate_resource(members: &Map, path: &Path<'_>, found: &mut Found) {
     for key in ["apiVersion", "kind"] {
         let path = path.child(key);
         match members.get(key) {
+            None if Behavior::ConciseErrorDetails.is_active() => found.add_with(|| FieldError::required(&path, "")),
             None => found.add_with(|| FieldError::required(&path, "must not be empty")),
             Some(Value::String(text)) if text.is_empty() => {
                 found.add_with(|| FieldError::invalid(&path, "", "must not be empty"));

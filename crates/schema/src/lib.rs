@@ -1,5 +1,5 @@
-//! Everything between the text of a CustomResourceDefinition and a stored custom object, as a Kubernetes 1.33 API server
-//! does it, to the word of each message.
+//! Everything between the text of a CustomResourceDefinition and a stored custom object, as the API server of the
+//! selected Kubernetes version does it, to the word of each message.
 //!
 //! * [`crd`]: definitions: reading, defaults, validation on create and update, names, conditions, the cost of rules;
 //! * [`Version`]: one version of a definition, compiled: what happens to its objects on the way in, and whether they
@@ -62,3 +62,9 @@ pub use rules::{Assumption, RULE_COST_LIMIT, SCHEMA_COST_LIMIT, escape};
 pub use scale::Scale;
 pub use structural::{Additional, ListType, MapType, Node, Rule, Structural, Type};
 pub use version::{Outcome, Unfit, Version};
+
+/// Items for the other crates of the workspace. They are not part of the released API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::crd::warnings::{crd_warnings, unsatisfiable_bounds};
+}

@@ -1,6 +1,7 @@
 //! The schemas of custom resources as OpenAPI documents show them.
 
 use crate::stack;
+use object::internal::version::Behavior;
 use object::{Map, Value, map};
 
 /// The version of OpenAPI.
@@ -127,8 +128,6 @@ impl Publisher {
     }
 
     fn schema(&self, schema: &Value) -> Map {
-        // What a structural schema does not hold.
-        const DROPPED: [&str; 4] = ["externalDocs", "example", "id", "$schema"];
         const JUNCTORS: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];
         let members = match schema {
             Value::Object(members) => members,
@@ -142,7 +141,8 @@ impl Publisher {
         let untyped = v2 && (flag(schema, "nullable") || schema.str_at(&["type"]) == Some("array") && !has_items);
         let mut out = Map::new();
         for (key, value) in members.iter() {
-            let dropped = DROPPED.contains(&key)
+            let dropped = matches!(key, "id" | "$schema")
+                || matches!(key, "externalDocs" | "example") && !Behavior::PublishedSchemaExamples.is_active()
                 || v2 && (JUNCTORS.contains(&key) || key == "nullable")
                 || bare && matches!(key, "items" | "properties")
                 || untyped && key == "type";

@@ -1,6 +1,6 @@
 //! Structural schemas: a version's `openAPIV3Schema`, compiled.
 
-use crate::format::Format;
+use crate::format::StringFormat;
 use crate::intern::{Digest, Id, Interner};
 use crate::rules::{self, Compiled, Decls, Expressions};
 use crate::stack;
@@ -110,7 +110,7 @@ pub(crate) enum Fact {
     Default(Box<Value>),
     ListMapKeys(Box<[CompactString]>),
     Rules(Box<RuleSet>),
-    Format(Option<Format>, Box<str>),
+    Format(Option<StringFormat>, Box<str>),
     Pattern(Box<Pattern>),
     Enum(Box<[Value]>),
     Required(Box<[CompactString]>),
@@ -386,7 +386,7 @@ fn compile(schema: &Value, interner: &mut Interner) -> Result<(Node, Id), String
         digest.text(key);
         set(&mut node, &mut facts, key, value, (&mut digest, interner))?;
     }
-    for (bound, exclusive) in [("maximum", "exclusiveMaximum"), ("minimum", "exclusiveMinimum")] {
+    for (bound, exclusive) in [("minimum", "exclusiveMinimum"), ("maximum", "exclusiveMaximum")] {
         let Some(limit) = members.get(bound).and_then(number) else { continue };
         let strict = members.get(exclusive).and_then(Value::as_bool).unwrap_or(false);
         facts.push(if bound == "maximum" { Fact::Maximum(limit, strict) } else { Fact::Minimum(limit, strict) });
@@ -481,7 +481,7 @@ fn fact(key: &str, value: &Value, interner: &mut Interner) -> Result<Option<Fact
             let rules = value.as_array().unwrap_or_default().iter().map(Rule::from_value).collect();
             Some(Fact::Rules(Box::new(RuleSet { rules, compiled: OnceLock::new() })))
         }
-        "format" => value.as_str().map(|name| Fact::Format(Format::parse(name), name.into())),
+        "format" => value.as_str().map(|name| Fact::Format(StringFormat::parse(name), name.into())),
         "pattern" => {
             value.as_str().map(|text| Fact::Pattern(Box::new(Pattern { text: text.into(), compiled: OnceLock::new() })))
         }

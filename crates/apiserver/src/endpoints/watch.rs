@@ -1,20 +1,22 @@
 //! Watches: the changes of a collection as they happen.
 
 use crate::api::metrics::InFlight;
-use crate::api::request::options::{ListOptions, parse_version};
+use crate::api::request::options::{InitialEvents, ListOptions, parse_version};
 use crate::api::request::{Encoding, Form, PROTOBUF, Shape};
-use crate::api::response::{self, Body, Messages, Outcome, Response};
+use crate::api::response::{self, Body, Failure, Messages, Outcome, Response};
 use crate::api::table::{self, Include};
 use crate::registry::catalogue::Resource;
 use crate::registry::{self, BatchKey, FrameKey, Registry, Selection, Side, Stored, rows};
 use crate::rest::Request;
 use crate::rest::generic::encode::{self, Versioned};
+use base64::Engine;
 use bytes::Bytes;
 use futures_util::stream;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
 use kinds::protobuf::Encoder;
-use object::{Status, Value, json, map};
+use object::internal::version::{Behavior, gate_enabled};
+use object::{Map, Status, Value, json, map};
 use prometheus::IntCounter;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -38,6 +40,10 @@ const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 const LAST_EVENTS: Duration = Duration::from_millis(50);
 /// The size of the pieces in which the state at the start is sent, in bytes.
 const PIECE: usize = 64 * 1024;
+/// Marks the bookmark that follows the initial events of a streaming list.
+const INITIAL_EVENTS_END: &str = "k8s.io/initial-events-end";
+/// Carries an empty list in that bookmark, from which clients of Kubernetes 1.33 build the result.
+const LIST_BLUEPRINT: &str = "kubernetes.io/initial-events-list-blueprint";
 
 /// The type of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +77,14 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
         selection.name().filter(|_| !resource.namespaced || !request.info.namespace.is_empty())
     };
     let encoding = request.form.encoding;
+    let initial_events = InitialEvents::read(request.query, &options, version);
+    if let Err(failure) = catch_up(request.registry, &options, version, initial_events, &prefix).await {
+        let frame = Frame::data(failure_frame(encoding, failure));
+        return Ok(stream_response(
+            encoding,
+            Body::stream(StreamBody::new(stream::iter([Ok::<_, Infallible>(frame)]))),
+        ));
+    }
     let range = match named {
         Some(name) => Range::key(format!("{prefix}{name}")),
         None => Range::prefix(prefix),
@@ -78,14 +92,17 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
     let store = &request.registry.store;
     let (replica, all) = (store.replica(), store::ListOptions::default());
     let epoch = replica.position().epoch;
-    let (mut initial, unverified, after) = if version != 0 {
-        (Vec::new(), None, version)
+    let (mut initial, unverified, after) = if initial_events == InitialEvents::None {
+        (Vec::new(), None, if version == 0 { replica.position().revision } else { version })
     } else if let Some(found) = request.registry.indexes.select(replica, &resource, &selection, &range, &all).await {
         (found.entries, Some(found.unverified), found.position.revision)
     } else {
         let page = replica.list(&range, &all).map_err(registry::read_failure)?;
         (page.entries, None, page.revision)
     };
+    for entry in initial.iter().filter(|entry| selection.may_match_key(&resource, &entry.key)) {
+        registry::stored(entry)?;
+    }
     initial.reverse();
     let timeout = options.timeout.map_or_else(default_timeout, |t| Duration::from_secs(t.min(LONGEST)));
     let now = Instant::now();
@@ -112,6 +129,7 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
             Range::Key(key) | Range::Prefix(key) => key.clone(),
         },
         initial,
+        initial_end: (initial_events == InitialEvents::ObjectsAndBookmark).then_some(after),
         watch: None,
         end: Box::pin(tokio::time::sleep_until(now + timeout)),
         bookmark: timeout.checked_sub(LAST_BOOKMARK).filter(|_| options.bookmarks).map(|last| {
@@ -135,13 +153,34 @@ pub(crate) async fn watch(request: &mut Request<'_>) -> Outcome<Response> {
         let bytes = state.next().await?;
         Some((Ok::<_, Infallible>(Frame::data(bytes)), state))
     });
+    Ok(stream_response(encoding, Body::stream(StreamBody::new(frames))))
+}
+
+/// Waits until this server has the writes that the start of a watch must include.
+async fn catch_up(
+    registry: &Registry,
+    options: &ListOptions,
+    version: Revision,
+    initial_events: InitialEvents,
+    prefix: &str,
+) -> Outcome<()> {
+    if options.version.is_empty() && gate_enabled("WatchList") {
+        // A read waits for the writes that other servers have acknowledged.
+        registry.store.get(prefix, None).await.map_err(registry::read_failure)?;
+    } else if initial_events != InitialEvents::None {
+        registry.wait_for(version).await?;
+    }
+    Ok(())
+}
+
+fn stream_response(encoding: Encoding, body: Body) -> Response {
     let (content_type, messages) = match encoding {
         Encoding::Protobuf => (format!("{PROTOBUF};stream=watch"), Messages::Counted),
         _ => ("application/json".to_owned(), Messages::Lines),
     };
-    let mut response = response::with_body(200, &content_type, Body::stream(StreamBody::new(frames)));
+    let mut response = response::with_body(200, &content_type, body);
     response.extensions_mut().insert(messages);
-    Ok(response)
+    response
 }
 
 /// Returns a signal that fires when the resource's CRD changes or is deleted. It never fires for a built-in kind.
@@ -185,6 +224,8 @@ struct Watching {
     place: Key,
     /// The state at the start that is still to be sent, the last object first.
     initial: Vec<Entry>,
+    /// The revision of the initial objects, while the bookmark that ends a streaming list is still to be sent.
+    initial_end: Option<Revision>,
     /// The initial objects that may not match the selector; `None` stands for all of them.
     unverified: Option<BTreeSet<Key>>,
     /// The replica's epoch, to which the revisions of events refer.
@@ -217,6 +258,10 @@ impl Watching {
             if !piece.is_empty() {
                 return Some(piece);
             }
+        }
+        // The list is only complete if the watch is still running.
+        if let Some(revision) = self.initial_end.take().filter(|_| self.watch.is_some()) {
+            return Some(self.initial_end_frame(revision));
         }
         loop {
             let Some(watch) = &mut self.watch else { return self.last.take() };
@@ -264,6 +309,12 @@ impl Watching {
                     }
                     let mut frames: Vec<Bytes> = Vec::with_capacity(batch.events.len());
                     for event in batch.events.iter() {
+                        if let Some(why) = self.unreadable(event) {
+                            // 410 makes every client list again, which fails for as long as the object is unreadable.
+                            let frame = value_frame(self.form.encoding, "ERROR", &Status::expired(why).to_value());
+                            (self.watch, self.last) = (None, Some(frame.into()));
+                            break;
+                        }
                         if let Some(frame) = self.event(event).await {
                             frames.push(frame);
                         }
@@ -279,31 +330,51 @@ impl Watching {
         }
     }
 
+    /// Returns why an event that may concern this watch cannot be read, if that is so.
+    fn unreadable(&self, event: &Event) -> Option<String> {
+        let previous = event.previous.as_ref().filter(|_| event.value.is_none() || !self.selection.is_all());
+        let value = event.value.iter().chain(previous).find(|value| Stored::read((*value).clone()).is_none())?;
+        self.selection.may_match_key(&self.resource, &event.key).then(|| registry::why_unreadable(&event.key, value))
+    }
+
     fn count(&self, events: usize) {
         if let Some(counter) = &self.counter {
             counter.inc_by(events as u64);
         }
     }
 
-    /// Some of the objects that were there at the start.
+    /// Encodes the next initial objects. An object that cannot be served ends the watch with an error, because the
+    /// client would otherwise take it as deleted.
     async fn state_piece(&mut self) -> Bytes {
         let mut out = Vec::new();
         while out.len() < PIECE {
             let Some(entry) = self.initial.pop() else { break };
-            let value =
-                converted(&self.registry, &self.resource, &entry.key, entry.mod_revision, entry.value.clone()).await;
-            let Some(stored) = value.and_then(Stored::read) else { continue };
-            let is_unverified = self.unverified.as_ref().is_none_or(|keys| keys.contains(&entry.key));
-            if is_unverified && !self.selection.matches(&self.resource, &entry.key, &stored) {
-                continue;
-            }
-            let versioned = Versioned { stored, version: entry.mod_revision };
-            if let Some(frame) = self.frame(Type::Added, &versioned).await {
-                out.extend_from_slice(&frame);
-                self.count(1);
+            if let Err(failure) = self.write_initial(&entry, &mut out).await {
+                self.initial.clear();
+                self.watch = None;
+                self.last = Some(failure_frame(self.form.encoding, failure));
             }
         }
+        if self.initial.is_empty() {
+            self.initial = Vec::new();
+            self.unverified = None;
+        }
         out.into()
+    }
+
+    /// Appends the event of an initial object, if the watch selects it.
+    async fn write_initial(&mut self, entry: &Entry, out: &mut Vec<u8>) -> Outcome<()> {
+        let value =
+            self.registry.converted_value(&self.resource, &entry.key, entry.mod_revision, entry.value.clone()).await?;
+        let stored = Stored::read(value).ok_or_else(|| registry::unreadable(&entry.key))?;
+        let is_unverified = self.unverified.as_ref().is_none_or(|keys| keys.contains(&entry.key));
+        if is_unverified && !self.selection.matches(&self.resource, &entry.key, &stored) {
+            return Ok(());
+        }
+        let frame = self.frame(Type::Added, &Versioned { stored, version: entry.mod_revision }).await;
+        out.extend_from_slice(&frame.ok_or_else(|| registry::unreadable(&entry.key))?);
+        self.count(1);
+        Ok(())
     }
 
     /// An event as this watch sees it.
@@ -422,21 +493,64 @@ impl Watching {
         Some(value_frame(self.form.encoding, ty.name(), &object))
     }
 
-    fn bookmark_frame(&mut self, revision: Revision) -> Bytes {
+    fn bookmark_frame(&self, revision: Revision) -> Bytes {
+        let meta = self.bookmark_metadata(revision);
+        let object = match self.form.shape {
+            Shape::Table => table::table(None, Vec::new(), meta, self.form.version),
+            _ => self.bare_object("", meta),
+        };
+        value_frame(self.form.encoding, "BOOKMARK", &object).into()
+    }
+
+    /// Returns the bookmark that ends a streaming list. In a table, a row carries the annotation.
+    fn initial_end_frame(&mut self, revision: Revision) -> Bytes {
+        let mut annotations = map! { INITIAL_EVENTS_END => "true" };
+        if !Behavior::StreamingListWithoutBlueprint.is_active() && self.form.shape != Shape::Table {
+            annotations.insert(LIST_BLUEPRINT, self.list_blueprint());
+        }
+        let mut meta = self.bookmark_metadata(revision);
+        meta.insert("annotations", annotations);
+        let mut object = self.bare_object("", meta);
+        if self.form.shape == Shape::Table {
+            let (strategy, version) = (&*self.resource.strategy, self.form.version);
+            let include = if matches!(self.include, Include::None) { Include::Metadata } else { self.include };
+            let row = rows::row(strategy, &object, &object, include, version, (self.registry.clock)());
+            let columns = (!std::mem::replace(&mut self.columns_sent, true)).then(|| strategy.columns());
+            let meta = map! { "resourceVersion" => revision.to_string() };
+            object = table::table(columns.as_deref(), vec![row], meta, version);
+        }
+        value_frame(self.form.encoding, "BOOKMARK", &object).into()
+    }
+
+    /// Returns an empty list in the encoding of the watch, as base64.
+    fn list_blueprint(&self) -> String {
+        let mut list = self.bare_object("List", Map::new());
+        if self.form.shape == Shape::Full {
+            list.set_at(&["kind"], self.resource.list_kind.as_str().into());
+        }
+        list.set_at(&["items"], Value::Array(Vec::new()));
+        let encoded = match self.form.encoding {
+            Encoding::Protobuf => kinds::protobuf::write(&list).unwrap_or_default(),
+            _ => json::to_vec(&list),
+        };
+        base64::engine::general_purpose::STANDARD.encode(encoded)
+    }
+
+    fn bookmark_metadata(&self, revision: Revision) -> Map {
         let mut meta = map! { "resourceVersion" => revision.to_string() };
-        if !self.resource.is_custom() {
+        if !self.resource.is_custom() && !Behavior::OmitZeroCreationTimestamp.is_active() {
             meta.insert("creationTimestamp", Value::Null);
         }
+        meta
+    }
+
+    /// Returns an object that has only a type and metadata. `suffix` is appended to its kind.
+    fn bare_object(&self, suffix: &str, meta: Map) -> Value {
         let (kind, api_version) = match self.form.shape {
-            Shape::Full => (self.resource.kind.clone(), self.resource.api_version()),
-            Shape::Table => {
-                let table = table::table(None, Vec::new(), meta, self.form.version);
-                return value_frame(self.form.encoding, "BOOKMARK", &table).into();
-            }
-            _ => ("PartialObjectMetadata".to_owned(), format!("meta.k8s.io/{}", self.form.version)),
+            Shape::Full | Shape::Table => (self.resource.kind.as_str(), self.resource.api_version()),
+            _ => ("PartialObjectMetadata", format!("meta.k8s.io/{}", self.form.version)),
         };
-        let object = map! { "kind" => kind, "apiVersion" => api_version, "metadata" => meta };
-        value_frame(self.form.encoding, "BOOKMARK", &Value::Object(object)).into()
+        Value::Object(map! { "kind" => format!("{kind}{suffix}"), "apiVersion" => api_version, "metadata" => meta })
     }
 }
 
@@ -471,6 +585,15 @@ fn value_frame(encoding: Encoding, ty: &str, object: &Value) -> Vec<u8> {
 fn unencodable_frame() -> Vec<u8> {
     let status = Status::internal("failed to encode an object as protobuf");
     kinds::protobuf::write_event("ERROR", &status.to_value()).unwrap_or_default()
+}
+
+/// Returns the error event for a failure.
+fn failure_frame(encoding: Encoding, failure: Failure) -> Bytes {
+    let status = match failure {
+        Failure::Status(status) => *status,
+        _ => Status::internal("failed to read the initial objects"),
+    };
+    value_frame(encoding, "ERROR", &status.to_value()).into()
 }
 
 /// Returns the error event that ends a watch.

@@ -228,6 +228,8 @@ pub(crate) fn type_mismatch(expected: impl fmt::Display, actual: impl fmt::Displ
 }
 
 fn undeclared(name: &str) -> String {
+    // The parser expands `sortBy` even where only stored expressions may use it.
+    let name = if name == crate::library::lists::SORT_BY_KEYS { "sortBy" } else { name };
     format!("undeclared reference to '{name}' (in container '')")
 }
 

@@ -32,6 +32,9 @@ impl<'a> Coster<'a> {
             let pairs = a.size_or_unknown().times(b.size_or_unknown());
             return Some(CallEstimate::new(pairs.cost(factor).plus(CostEstimate::fixed(1))));
         }
+        if let Some(estimate) = super::lists::estimate(function, overload, target, args) {
+            return Some(estimate);
+        }
         match function {
             "check" => Some(CallEstimate::new(CostEstimate::fixed(AUTHORIZATION_CHECK))),
             "serviceAccount" | "path" | "group" | "resource" | "subresource" | "namespace" | "name" | "allowed"
@@ -52,11 +55,12 @@ impl<'a> Coster<'a> {
                 [selector] => Some(CallEstimate::new(selector_cost(selector.size_or_unknown()))),
                 _ => None,
             },
-            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => {
+            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" | "includes" => {
                 let target = target?;
                 let size = target.size_or_unknown();
                 let Some((kind, element)) = self.element(&target) else {
-                    return Some(CallEstimate::new(size.cost(STRING_TRAVERSAL)));
+                    let factor = if function == "includes" { 1.0 } else { STRING_TRAVERSAL };
+                    return Some(CallEstimate::new(size.cost(factor)));
                 };
                 let mut each = CostEstimate::fixed(1);
                 if let Kind::String | Kind::Bytes = kind {

@@ -6,6 +6,7 @@
 mod bounds;
 mod functions;
 mod library;
+mod lists;
 mod path;
 
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! What calls cost when they run: cel-go's run-time tracker and the costs Kubernetes puts on its functions.
 
+use crate::library::lists::SORT_BY_KEYS;
 use crate::runtime::formats::Format;
 use crate::value::Value;
 
@@ -47,6 +48,14 @@ pub(super) enum CallCost {
     Validate,
     /// Reading a selector.
     Selector,
+    /// Building the list that is the result.
+    ListResult,
+    /// Building a list whose length is the first argument.
+    Range,
+    /// Walking over a list once per level.
+    Flatten,
+    /// Comparing the elements of the list at the index with each other.
+    Pairs(usize),
 }
 
 impl CallCost {
@@ -55,11 +64,16 @@ impl CallCost {
         match overload {
             Some("list_sets_contains_list" | "list_sets_intersects_list") => return CallCost::SetProduct(1),
             Some("list_sets_equivalent_list") => return CallCost::SetProduct(2),
+            Some("list_slice" | "list_reverse") => return CallCost::ListResult,
+            Some("lists_range") => return CallCost::Range,
+            Some("list_flatten" | "list_flatten_int") => return CallCost::Flatten,
+            Some(_) if matches!(function, "sort" | "distinct") => return CallCost::Pairs(0),
+            Some(_) if function == SORT_BY_KEYS => return CallCost::Pairs(1),
             _ => {}
         }
         match function {
             "check" => return CallCost::Fixed(350_000),
-            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" => return CallCost::Traversal,
+            "isSorted" | "sum" | "max" | "min" | "indexOf" | "lastIndexOf" | "includes" => return CallCost::Traversal,
             "ip" if overload == Some("cidr_ip") => return CallCost::Fixed(1),
             "url"
             | "lowerAscii"
@@ -115,7 +129,7 @@ impl CallCost {
 
     /// Whether the cost is known before the call is made.
     pub(super) fn is_known_before(self) -> bool {
-        self != CallCost::Join
+        !matches!(self, CallCost::Join | CallCost::ListResult)
     }
 
     /// The cost of one call.
@@ -149,7 +163,29 @@ impl CallCost {
                 let length = size(1);
                 10 + text_cost(length) + length.div_ceil(2).saturating_mul(50)
             }
+            CallCost::ListResult => list_cost(result.map_or(1, Value::cost_size)),
+            CallCost::Range => list_cost(count(args.first())),
+            CallCost::Flatten => list_cost(size(0).saturating_mul(count(args.get(1)))),
+            CallCost::Pairs(index) => {
+                let pairs = size(index).saturating_mul(size(index));
+                let has_strings = matches!(args.get(index), Some(Value::List(list))
+                    if matches!(list.iter().next(), Some(Ok(Value::String(_) | Value::Bytes(_)))));
+                list_cost(pairs.saturating_mul(2).saturating_add(if has_strings { pairs / 10 } else { 0 }))
+            }
         }
+    }
+}
+
+/// The cost of a call that builds a list in a number of steps.
+fn list_cost(steps: u64) -> u64 {
+    steps.saturating_add(1 + LIST)
+}
+
+/// Returns an integer argument as a count. It is one if the argument is missing.
+fn count(argument: Option<&Value<'_>>) -> u64 {
+    match argument {
+        Some(Value::Int(count)) => u64::try_from(*count).unwrap_or(0),
+        _ => 1,
     }
 }
 

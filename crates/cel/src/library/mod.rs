@@ -1,4 +1,4 @@
-//! The libraries of Kubernetes 1.33, as declarations, and the registry that chooses among them by version.
+//! The libraries of Kubernetes, as declarations, and the registry that chooses among them by version.
 //!
 //! A library is plain data. Another program adds its own to a [`Registry`] and binds implementations to the
 //! overload ids in the runtime.
@@ -6,6 +6,7 @@
 mod authorizer;
 mod extensions;
 mod kubernetes;
+pub(crate) mod lists;
 mod network;
 mod standard;
 pub(crate) mod well_known;
@@ -25,11 +26,22 @@ pub struct Version(
 );
 
 impl Version {
-    /// The version of the server whose behaviour this crate has.
+    /// The default version of the server.
     pub const SERVER: Version = Version(1, 33);
     /// The version new expressions must be compatible with: one before the server's, so that a rollback of the
     /// server still understands everything stored.
     pub const COMPATIBILITY: Version = Version(1, 32);
+
+    /// Returns the version that this process behaves as.
+    pub(crate) fn selected() -> Version {
+        Version(1, object::internal::version::selected().minor().into())
+    }
+
+    /// Returns the compatibility version of this process: the one before its own.
+    #[doc(hidden)]
+    pub fn selected_compatibility() -> Version {
+        Version(1, Version::selected().1 - 1)
+    }
 }
 
 /// Functions, variables and types that belong together.
@@ -78,27 +90,33 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// The libraries of Kubernetes 1.33 for CRD rules and admission policies.
+    /// The libraries for CRD rules and admission policies, in the Kubernetes version of this process.
     pub fn kubernetes() -> Registry {
-        Registry {
-            libraries: vec![
-                standard::library(),
-                network::url(),
-                kubernetes::regex(),
-                kubernetes::lists(),
-                authorizer::authorizer(),
-                kubernetes::quantity(),
-                extensions::optionals(),
-                extensions::strings(),
-                extensions::sets(),
-                network::ip(),
-                network::cidr(),
-                kubernetes::format(),
-                authorizer::selectors(),
-                extensions::two_variable_comprehensions(),
-                kubernetes::semver(),
-            ],
-        }
+        Registry::of_server(Version::selected())
+    }
+
+    fn of_server(version: Version) -> Registry {
+        let mut libraries = vec![
+            standard::library(),
+            network::url(),
+            kubernetes::regex(),
+            kubernetes::lists(),
+            authorizer::authorizer(),
+            kubernetes::quantity(),
+            extensions::optionals(),
+            extensions::strings(),
+            extensions::sets(),
+            network::ip(),
+            network::cidr(),
+            kubernetes::format(),
+            authorizer::selectors(),
+            extensions::two_variable_comprehensions(),
+            kubernetes::semver(),
+            lists::extension(),
+            lists::includes(),
+        ];
+        libraries.retain(|library| library.introduced <= version);
+        Registry { libraries }
     }
 
     /// The registry with one more library.
@@ -124,12 +142,12 @@ impl Registry {
 }
 
 impl Env {
-    /// The environment of a 1.33 server for expressions of a set; built once.
+    /// The environment of this process for expressions of a set; built once.
     pub fn kubernetes(set: ExpressionSet) -> &'static Env {
         static NEW: LazyLock<Env> =
-            LazyLock::new(|| Registry::kubernetes().env(Version::COMPATIBILITY, ExpressionSet::New));
+            LazyLock::new(|| Registry::kubernetes().env(Version::selected_compatibility(), ExpressionSet::New));
         static STORED: LazyLock<Env> =
-            LazyLock::new(|| Registry::kubernetes().env(Version::COMPATIBILITY, ExpressionSet::Stored));
+            LazyLock::new(|| Registry::kubernetes().env(Version::selected_compatibility(), ExpressionSet::Stored));
         match set {
             ExpressionSet::New => &NEW,
             ExpressionSet::Stored => &STORED,
@@ -156,9 +174,20 @@ mod tests {
     }
 
     #[test]
+    fn new_expressions_get_a_library_one_version_after_stored_ones() {
+        for (function, first) in [("semver", 33), ("sort", 34), ("includes", 37)] {
+            let has = |minor, set| {
+                Registry::of_server(Version(1, minor)).env(Version(1, minor - 1), set).function(function).is_some()
+            };
+            assert!(!has(first - 1, ExpressionSet::Stored) && has(first, ExpressionSet::Stored), "{function}");
+            assert!(!has(first, ExpressionSet::New) && has(first + 1, ExpressionSet::New), "{function}");
+        }
+    }
+
+    #[test]
     fn overload_ids_are_unique() {
         let mut seen = HashSet::new();
-        for library in Registry::kubernetes().libraries() {
+        for library in Registry::of_server(Version(1, u16::MAX)).libraries() {
             for overload in library.functions.iter().flat_map(|function| &function.overloads) {
                 assert!(seen.insert(overload.id.clone()), "{} twice", overload.id);
             }
@@ -182,7 +211,7 @@ mod tests {
             OPT_INDEX,
             OPT_SELECT,
         ];
-        for library in Registry::kubernetes().libraries() {
+        for library in Registry::of_server(Version(1, u16::MAX)).libraries() {
             for function in &library.functions {
                 let is_special = special.contains(&&*function.name)
                     || matches!(&*function.name, "or" | "orValue" | "cel.@mapInsert")

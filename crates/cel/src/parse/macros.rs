@@ -4,6 +4,7 @@
 //! parenthesis.
 
 use crate::ast::{Comprehension, Expr, ExprId, ExprKind, Literal, MapEntry, StructField};
+use crate::library::lists;
 use crate::parse::builder::{self, Builder};
 use crate::parse::names::{ACCUMULATOR, NAMES};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub(crate) enum Macro {
     TransformList,
     TransformMap,
     TransformMapEntry,
+    SortBy,
 }
 
 /// What a macro sees of an argument.
@@ -79,6 +81,7 @@ pub(crate) fn find(name: &str, is_member: bool, arguments: usize) -> Option<Macr
         ("transformList", true, 3 | 4) => Macro::TransformList,
         ("transformMap", true, 3 | 4) => Macro::TransformMap,
         ("transformMapEntry", true, 3 | 4) => Macro::TransformMapEntry,
+        ("sortBy", true, 2) if lists::has_extension() => Macro::SortBy,
         _ => return None,
     })
 }
@@ -102,7 +105,7 @@ impl Macro {
             }
             Macro::OptMap => "optMap() variable name must be a simple identifier",
             Macro::OptFlatMap => "optFlatMap() variable name must be a simple identifier",
-            Macro::Map | Macro::Filter => "argument is not an identifier",
+            Macro::Map | Macro::Filter | Macro::SortBy => "argument is not an identifier",
             _ => "argument must be a simple name",
         };
         let Some(first) = name(0) else {
@@ -110,10 +113,12 @@ impl Macro {
         };
         match self {
             Macro::OptMap | Macro::OptFlatMap => Ok(()),
-            Macro::All | Macro::Exists | Macro::ExistsOne | Macro::Map | Macro::Filter if overwrites(first) => {
+            Macro::All | Macro::Exists | Macro::ExistsOne | Macro::Map | Macro::Filter | Macro::SortBy
+                if overwrites(first) =>
+            {
                 bad(0, "iteration variable overwrites accumulator variable")
             }
-            Macro::All | Macro::Exists | Macro::ExistsOne | Macro::Map | Macro::Filter => Ok(()),
+            Macro::All | Macro::Exists | Macro::ExistsOne | Macro::Map | Macro::Filter | Macro::SortBy => Ok(()),
             _ => match name(1) {
                 None => bad(1, unnamed),
                 Some(second) if first == second => bad(1, &format!("duplicate variable name: {first}")),
@@ -139,6 +144,7 @@ impl Macro {
         let mut m = Maker { b, at };
         match self {
             Macro::OptMap | Macro::OptFlatMap => return m.opt_map(target, var, args.next()?, self == Macro::OptMap),
+            Macro::SortBy => return Some(m.sort_by(target, var, args.next()?)),
             Macro::Filter => {
                 let (init, condition) = (m.list(Vec::new()), m.bool(true));
                 let step = m.append(first);
@@ -312,6 +318,21 @@ impl Maker<'_> {
         let some = if wrap { self.call(&NAMES.optional_of, vec![fold]) } else { fold };
         let none = self.call(&NAMES.optional_none, Vec::new());
         Some(self.call(&NAMES.conditional, vec![has_value, some, none]))
+    }
+
+    /// Binds the target to a hidden variable, and sorts it by the result of `map(var, key)`.
+    fn sort_by(&mut self, target: Expr, var: Arc<str>, key: Expr) -> Expr {
+        let input: Arc<str> = "@__sortBy_input__".into();
+        let [step, mapped, sorted] = [(); 3].map(|()| self.b.ident(self.at, Arc::clone(&input)));
+        let parts = self.transform_list(key, None, true);
+        let keys = self.fold(mapped, var, None, parts);
+        let result = builder::call(self.b.id(self.at), lists::SORT_BY_KEYS.into(), Some(sorted), vec![keys]);
+        let (range, condition) = (self.list(Vec::new()), self.bool(false));
+        self.comprehension(
+            range,
+            (Arc::clone(&NAMES.unused), None, input),
+            Parts { init: target, condition, step, result },
+        )
     }
 
     fn copy_id(&mut self, id: ExprId) -> Option<ExprId> {

@@ -17,12 +17,6 @@ const SUBDOMAIN_MESSAGE: &str = "a lowercase RFC 1123 subdomain must consist of 
 const DNS_1035_MESSAGE: &str = "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start \
     with an alphabetic character, and end with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used \
     for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
-const QUALIFIED_NAME_MESSAGE: &str = "must consist of alphanumeric characters, '-', '_' or '.', and must start and \
-    end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is \
-    '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
-const LABEL_VALUE_MESSAGE: &str = "a valid label must be an empty string or consist of alphanumeric characters, '-', \
-    '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', \
-    regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
 
 /// A named format: type `kubernetes.NamedFormat`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,15 +80,8 @@ impl Format {
             Format::Dns1123SubdomainPrefix => check_subdomain(&mask_trailing_dash(text)),
             Format::Dns1035Label => check_dns_1035(text),
             Format::Dns1035LabelPrefix => check_dns_1035(&mask_trailing_dash(text)),
-            Format::QualifiedName => check_qualified_name(text),
-            Format::LabelValue => {
-                let mut errors = Vec::new();
-                check_length(text, 63, &mut errors);
-                if !text.is_empty() && !is_name(text) {
-                    errors.push(LABEL_VALUE_MESSAGE.to_owned());
-                }
-                errors
-            }
+            Format::QualifiedName => object::names::qualified_name(text),
+            Format::LabelValue => object::names::label_value(text),
             Format::Uri => Url::parse(text).err().into_iter().collect(),
             Format::Uuid => one(is_uuid(text), "does not match the UUID format"),
             Format::Byte => one(is_base64(text), "invalid base64"),
@@ -139,14 +126,6 @@ fn is_subdomain(text: &str) -> bool {
     text.split('.').all(is_label)
 }
 
-/// `([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]`
-fn is_name(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    bytes.first().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.last().is_some_and(u8::is_ascii_alphanumeric)
-        && bytes.iter().all(|b| b.is_ascii_alphanumeric() || b"-_.".contains(b))
-}
-
 fn check_label(text: &str) -> Vec<String> {
     let mut errors = Vec::new();
     check_length(text, 63, &mut errors);
@@ -170,36 +149,6 @@ fn check_dns_1035(text: &str) -> Vec<String> {
     check_length(text, 63, &mut errors);
     if !is_label(text) || !text.starts_with(|c: char| c.is_ascii_lowercase()) {
         errors.push(DNS_1035_MESSAGE.to_owned());
-    }
-    errors
-}
-
-fn check_qualified_name(text: &str) -> Vec<String> {
-    let mut errors = Vec::new();
-    let name = match text.split_once('/') {
-        None => text,
-        Some((_, name)) if name.contains('/') => {
-            return vec![format!(
-                "a qualified name {QUALIFIED_NAME_MESSAGE} with an optional DNS subdomain prefix and '/' (e.g. \
-                 'example.com/MyName')"
-            )];
-        }
-        Some((prefix, name)) => {
-            if prefix.is_empty() {
-                errors.push("prefix part must be non-empty".to_owned());
-            } else {
-                errors.extend(check_subdomain(prefix).into_iter().map(|message| format!("prefix part {message}")));
-            }
-            name
-        }
-    };
-    if name.is_empty() {
-        errors.push("name part must be non-empty".to_owned());
-    } else if name.len() > 63 {
-        errors.push("name part must be no more than 63 characters".to_owned());
-    }
-    if !is_name(name) {
-        errors.push(format!("name part {QUALIFIED_NAME_MESSAGE}"));
     }
     errors
 }
@@ -324,6 +273,10 @@ constants! {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const LABEL_VALUE_MESSAGE: &str = "a valid label must be an empty string or consist of alphanumeric characters, '-', \
+    '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyValue',  or 'my_value',  or '12345', \
+    regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
 
     #[test]
     fn formats_say_what_is_wrong() {

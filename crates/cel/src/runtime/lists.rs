@@ -105,6 +105,15 @@ fn position<'a>(list: &List<'a>, element: &Value<'a>, order: impl Iterator<Item 
     Ok(Value::Int(-1))
 }
 
+/// `value.includes(element)`. A value that is not a list includes only itself.
+pub(crate) fn includes<'a>(args: &[Value<'a>]) -> Result<Value<'a>> {
+    match args {
+        [Value::List(list), element] => holds(list, element).map(Value::Bool),
+        [value, element] => value.is_same(element).map(Value::Bool),
+        _ => Err(Error::mismatch()),
+    }
+}
+
 fn holds(list: &List<'_>, element: &Value<'_>) -> Result<bool> {
     for member in list.iter() {
         if element.is_same(&member?)? {

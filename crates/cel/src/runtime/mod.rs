@@ -5,6 +5,7 @@ pub(crate) mod arithmetic;
 pub(crate) mod convert;
 mod format;
 pub(crate) mod formats;
+mod list_extension;
 pub(crate) mod lists;
 pub(crate) mod net;
 pub(crate) mod number;
@@ -16,6 +17,7 @@ mod strings;
 mod time;
 pub(crate) mod url;
 
+use crate::library::lists::SORT_BY_KEYS;
 use crate::operators;
 use crate::value::{Error, Result, Value};
 
@@ -96,6 +98,12 @@ fn extension(name: &str) -> Option<Function> {
         "sets.contains" => lists::sets_contains,
         "sets.equivalent" => lists::sets_equivalent,
         "sets.intersects" => lists::sets_intersects,
+        "slice" => list_extension::slice,
+        "flatten" => list_extension::flatten,
+        "sort" | SORT_BY_KEYS => list_extension::sort,
+        "lists.range" => list_extension::range,
+        "reverse" => list_extension::reverse,
+        "distinct" => list_extension::distinct,
         "optional.of" => optional::of,
         "optional.ofNonZeroValue" => optional::of_non_zero,
         "optional.none" => optional::none,
@@ -141,6 +149,7 @@ fn kubernetes(name: &str) -> Option<Function> {
     Some(match name {
         "isSorted" => lists::is_sorted,
         "sum" => lists::sum_int,
+        "includes" => lists::includes,
         "min" => lists::min,
         "max" => lists::max,
         "quantity" => quantity::quantity,

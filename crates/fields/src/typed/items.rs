@@ -4,6 +4,7 @@ use super::Shapes;
 use crate::path::{PathElement, compare_values};
 use crate::schema::{ListKind, ListType, TypeId, TypeSchema};
 use compact_str::CompactString;
+use object::internal::version::Behavior;
 use object::{Value, go};
 use std::cmp::Ordering;
 
@@ -20,8 +21,8 @@ pub(super) struct Items<'v> {
 pub(super) enum ItemKey<'v> {
     /// The value of a set's item, or of the only key field.
     One(&'v Value),
-    /// The values of the key fields, in the order of their names.
-    Many(Vec<&'v Value>),
+    /// The key fields that the item has, in the order of their names.
+    Many(Vec<(&'v CompactString, &'v Value)>),
 }
 
 impl Ord for ItemKey<'_> {
@@ -29,8 +30,8 @@ impl Ord for ItemKey<'_> {
         match (self, other) {
             (ItemKey::One(a), ItemKey::One(b)) => compare_values(a, b),
             (ItemKey::Many(a), ItemKey::Many(b)) => {
-                let orders = a.iter().zip(b).map(|(a, b)| compare_values(a, b));
-                orders.fold(Ordering::Equal, Ordering::then)
+                let orders = a.iter().zip(b).map(|(a, b)| a.0.cmp(b.0).then_with(|| compare_values(a.1, b.1)));
+                orders.fold(Ordering::Equal, Ordering::then).then(a.len().cmp(&b.len()))
             }
             // Keys of one list are all of one form.
             (ItemKey::One(_), ItemKey::Many(_)) => Ordering::Less,
@@ -78,20 +79,22 @@ impl<'v> Items<'v> {
         let value = |(name, default): &(&CompactString, Option<&'v Value>)| members.get(name).or(*default);
         match self.keys.as_slice() {
             [only] => Some(ItemKey::One(value(only)?)),
-            several => Some(ItemKey::Many(several.iter().map(value).collect::<Option<_>>()?)),
+            several => {
+                let present: Vec<_> = several.iter().filter_map(|key| Some((key.0, value(key)?))).collect();
+                let suffices = !present.is_empty() && Behavior::PartialListMapKeys.is_active();
+                (suffices || present.len() == several.len()).then_some(ItemKey::Many(present))
+            }
         }
     }
 
     /// The path element of a key.
     pub fn element(&self, key: &ItemKey<'_>) -> PathElement {
-        let values: &[&Value] = match key {
-            ItemKey::One(value) if self.list.kind == ListKind::Set => return PathElement::Value((*value).clone()),
-            ItemKey::One(value) => &[*value],
-            ItemKey::Many(values) => values,
-        };
-        PathElement::Key(
-            self.keys.iter().zip(values).map(|((name, _), value)| ((*name).clone(), (*value).clone())).collect(),
-        )
+        let owned = |name: &CompactString, value: &Value| (name.clone(), value.clone());
+        match key {
+            ItemKey::One(value) if self.list.kind == ListKind::Set => PathElement::Value((*value).clone()),
+            ItemKey::One(value) => PathElement::Key(self.keys.iter().map(|(name, _)| owned(name, value)).collect()),
+            ItemKey::Many(fields) => PathElement::Key(fields.iter().map(|(name, value)| owned(name, value)).collect()),
+        }
     }
 
     /// Why an item has no key, in upstream's words.
@@ -103,7 +106,13 @@ impl<'v> Items<'v> {
                     !members.contains_key(name) && default.is_none()
                 };
                 let name = names.iter().find(missing).map(CompactString::as_str).unwrap_or_default();
-                return if self.schema.atom(self.list.element).map.is_some() {
+                let has_fields = self.schema.atom(self.list.element).map.is_some();
+                return if has_fields && Behavior::PartialListMapKeys.is_active() {
+                    let names = names.iter().map(|name| go::quote(name)).collect::<Vec<_>>().join(" ");
+                    format!(
+                        "associative list with keys has an element that omits all key fields [{names}] (and doesn't have default values for any key fields)"
+                    )
+                } else if has_fields {
                     let name = go::quote(name);
                     format!(
                         "associative list with keys has an element that omits key field {name} (and doesn't have default value)"

@@ -25,6 +25,56 @@ macro_rules! behaviors {
 behaviors! {
     /// Field errors print values other than strings, numbers and booleans as JSON.
     JsonValuesInErrors = 34,
+    /// A limit of one is singular in errors: `1 byte`, `1 item`.
+    SingularLimits = 34,
+    /// A zero `creationTimestamp` is omitted instead of being written as null.
+    OmitZeroCreationTimestamp = 34,
+    /// The detail of an error does not repeat the field's name or the error's type.
+    ConciseErrorDetails = 34,
+    /// A CRD with an unknown string format gets a warning.
+    UnknownFormatWarnings = 34,
+    /// `maxLength` bounds the estimated CEL cost of an int-or-string.
+    BoundedIntOrStringCost = 34,
+    /// In CEL, an object with a null field equals itself.
+    NullFieldEquality = 34,
+    /// Creating a custom resource while its CRD terminates returns 403 instead of 405.
+    TerminatingCrdForbidsCreate = 34,
+    /// An item of a map list needs only one of its key fields for field ownership.
+    PartialListMapKeys = 34,
+    /// The bookmark that ends a streaming list no longer carries an empty list in an annotation.
+    StreamingListWithoutBlueprint = 34,
+    /// Errors call a qualified name a label key, and count its length in bytes.
+    LabelKeyErrors = 35,
+    /// A label selector may have any number of consecutive commas in a set of values.
+    RepeatedSelectorCommas = 35,
+    /// The error of a failed CEL rule shows the value instead of its type.
+    RuleErrorsShowValues = 35,
+    /// The formats `k8s-short-name` and `k8s-long-name` are enforced.
+    NameFormats = 35,
+    /// An update of a CRD may keep a list of selectable fields that is too long.
+    RatchetedSelectableFields = 35,
+    /// The status of a CRD and its conditions have `observedGeneration`.
+    CrdObservedGeneration = 35,
+    /// A status write of a custom resource ignores `spec` in the field sets of every version, not only in its own.
+    StatusResetInAllVersions = 35,
+    /// Numbers in custom resources, and the bounds of their schemas, must fit their type and format.
+    NumericFormats = 36,
+    /// A status write owns the metadata that it changes in a CRD, and never owns that of a custom resource.
+    StatusMetadataOwnership = 36,
+    /// The OpenAPI documents keep `example` and `externalDocs` of a CRD's schema.
+    PublishedSchemaExamples = 36,
+    /// Errors in owner references have an index, and missing metadata fields are reported as required.
+    RequiredMetadataErrors = 37,
+    /// CEL cost estimates assume the maximum length of `metadata.name` and `metadata.generateName`.
+    BoundedNameCost = 37,
+    /// CEL compares set and map lists in both directions, and rejects sets of objects or lists.
+    StrictListEquality = 37,
+    /// A CRD with a set of objects or lists gets a warning.
+    NonScalarSetWarnings = 37,
+    /// The table of CRDs shows their scope, versions and names.
+    DetailedCrdTable = 37,
+    /// The error about a failed precondition of a CRD's deletion starts in lower case.
+    LowerCaseCrdPrecondition = 37,
 }
 
 impl Behavior {

@@ -2,12 +2,15 @@
 
 mod correlate;
 mod numbers;
+mod range;
 
 pub(crate) use correlate::Pair;
+pub(crate) use range::NumberRange;
 
-use crate::format::Format;
+use crate::format::StringFormat;
 use crate::structural::{Additional, Fact, Node, Pattern, Type};
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::Behavior;
 use object::{Map, Value, json};
 use std::cell::Cell;
 use std::fmt;
@@ -125,7 +128,7 @@ impl Checker<'_> {
             return verdict;
         }
         let format = node.facts().iter().find_map(|f| match f {
-            Fact::Format(Some(format), name) => Some((*format, &**name)),
+            Fact::Format(Some(format), name) if takes_string_format(node) => Some((*format, &**name)),
             _ => None,
         });
         if node.typ().is_some()
@@ -205,7 +208,8 @@ impl Checker<'_> {
     fn type_format<'n>(&self, node: &'n Node) -> Option<&'n str> {
         let any = self.int_or_string.is_empty() && node.typ().is_none() && !node.int_or_string();
         node.facts().iter().find_map(|fact| match fact {
-            Fact::Format(known, name) if known.is_some() || any => Some(&**name),
+            Fact::Format(known, name) if known.is_some() && takes_string_format(node) || any => Some(&**name),
+            Fact::Format(..) => number_range(node)?.format(),
             _ => None,
         })
     }
@@ -261,19 +265,43 @@ impl Checker<'_> {
         verdict.errors.push(error);
     }
 
-    fn format(&self, format: Format, name: &str, text: &str, place: &Place<'_>, verdict: &mut Verdict) {
+    fn format(&self, format: StringFormat, name: &str, text: &str, place: &Place<'_>, verdict: &mut Verdict) {
         if !format.matches(text) {
             self.type_error(place, name, text, verdict);
         }
     }
 
     fn number(&self, node: &Node, value: &Value, place: &Place<'_>, verdict: &mut Verdict) {
+        let range = number_range(node);
+        let check_range = |subject: &str, number: &Value, verdict: &mut Verdict| match range {
+            Some(range) if !range.contains(number) => {
+                let detail = format!("{subject} value must be of type {range} in {place}");
+                verdict.errors.push(self.invalid(&Place::Root, "", detail));
+                false
+            }
+            _ => true,
+        };
+        check_range("Checked", value, verdict);
+        let as_float = Value::Float(numbers::as_float(value));
         for fact in node.facts() {
-            let problem = match fact {
-                Fact::MultipleOf(factor) => numbers::multiple_of(value, *factor),
-                Fact::Maximum(limit, exclusive) => numbers::maximum(value, *limit, *exclusive),
-                Fact::Minimum(limit, exclusive) => numbers::minimum(value, *limit, *exclusive),
-                _ => None,
+            // A bound outside the range is compared in floating point.
+            let mut operand = |subject, bound: f64| {
+                if check_range(subject, &Value::Float(bound), verdict) { value } else { &as_float }
+            };
+            let (value, problem) = match *fact {
+                Fact::MultipleOf(factor) => {
+                    let value = operand("MultipleOf", factor);
+                    (value, numbers::multiple_of(value, factor))
+                }
+                Fact::Minimum(limit, exclusive) => {
+                    let value = operand("Minimum boundary", limit);
+                    (value, numbers::minimum(value, limit, exclusive))
+                }
+                Fact::Maximum(limit, exclusive) => {
+                    let value = operand("Maximum boundary", limit);
+                    (value, numbers::maximum(value, limit, exclusive))
+                }
+                _ => continue,
             };
             if let Some(problem) = problem {
                 let detail = match &problem.factor {
@@ -443,14 +471,23 @@ impl Checker<'_> {
     }
 }
 
-fn shown(value: &Value) -> Shown {
+fn number_range(node: &Node) -> Option<NumberRange> {
+    NumberRange::of(node.typ().filter(|_| !node.int_or_string()), node.format())
+}
+
+/// Returns whether a string format has an effect on a schema of this type.
+fn takes_string_format(node: &Node) -> bool {
+    matches!(node.typ(), None | Some(Type::String)) || node.int_or_string() || !Behavior::NumericFormats.is_active()
+}
+
+/// Returns a value for an error. A huge list or object is truncated.
+pub(crate) fn shown(value: &Value) -> Shown {
     match value {
         Value::Array(_) | Value::Object(_) => {
-            let mut text = object::go::syntax(value);
-            if text.len() > MAX_SHOWN {
-                text = text.chars().take(MAX_SHOWN).collect::<String>() + "…";
-            }
-            Shown::raw(text)
+            let truncated = |text: String| {
+                if text.len() > MAX_SHOWN { text.chars().take(MAX_SHOWN).collect::<String>() + "…" } else { text }
+            };
+            Shown::by_version(|| truncated(object::go::syntax(value)), || truncated(json::to_string(value)))
         }
         other => other.into(),
     }

@@ -22,7 +22,7 @@ fn to_int(f: f64) -> i64 {
     if (-LIMIT..LIMIT).contains(&f) { f as i64 } else { i64::MIN }
 }
 
-fn as_float(value: &Value) -> f64 {
+pub(super) fn as_float(value: &Value) -> f64 {
     match value {
         Value::Int(i) => *i as f64,
         Value::Float(f) => *f,

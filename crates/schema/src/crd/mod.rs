@@ -4,6 +4,7 @@ mod accept;
 mod condition;
 mod prepare;
 mod validate;
+pub(crate) mod warnings;
 
 pub use accept::{Acceptance, accept_names, established};
 pub use condition::{Condition, condition, remove_condition, set_condition};

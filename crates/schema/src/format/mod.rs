@@ -1,4 +1,4 @@
-//! String formats, as go-openapi's `strfmt` (in the version that Kubernetes 1.33 uses) checks them.
+//! String formats, as kube-openapi's `strfmt` checks them.
 
 /// Matches a regular expression of this program, compiled once.
 macro_rules! regular {
@@ -13,6 +13,38 @@ mod numbers;
 mod time;
 
 pub(crate) use time::{parse_date, parse_date_time, parse_duration};
+
+use object::internal::version::Behavior;
+use object::names;
+
+/// A string format that the selected Kubernetes version enforces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StringFormat {
+    OpenApi(Format),
+    /// `k8s-short-name`: a DNS label.
+    ShortName,
+    /// `k8s-long-name`: a DNS subdomain.
+    LongName,
+}
+
+impl StringFormat {
+    /// Parses the name of a format. Dashes are ignored.
+    pub(crate) fn parse(name: &str) -> Option<Self> {
+        match name.replace('-', "").as_str() {
+            "k8sshortname" if Behavior::NameFormats.is_active() => Some(StringFormat::ShortName),
+            "k8slongname" if Behavior::NameFormats.is_active() => Some(StringFormat::LongName),
+            name => Format::parse(name).map(StringFormat::OpenApi),
+        }
+    }
+
+    pub(crate) fn matches(self, text: &str) -> bool {
+        match self {
+            StringFormat::OpenApi(format) => format.matches(text),
+            StringFormat::ShortName => names::dns1123_label(text).is_empty(),
+            StringFormat::LongName => names::dns1123_subdomain(text).is_empty(),
+        }
+    }
+}
 
 /// A format that is checked. Others may stand in a schema, and say nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,9 @@ use cel::value::{
     AdaptedList, Data, Duration, Error, List, ListAdapter, ListSemantics, Map, MapAdapter, Octets, Result, Timestamp,
     Value as Cel,
 };
+use object::internal::version::Behavior;
 use object::{Value, go};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, LazyLock};
 
 /// A value as its schema types it. What does not fit the schema is an error, which an expression meets when it looks.
@@ -177,7 +178,14 @@ impl Node {
                 continue;
             };
             let spelled = escape(name).unwrap_or_else(|| name.into());
-            let Some(theirs) = other.find_str(&spelled) else { return Ok(false) };
+            let theirs = other.find_str(&spelled);
+            if value.is_null() && Behavior::NullFieldEquality.is_active() {
+                if theirs.is_some() {
+                    return Ok(false);
+                }
+                continue;
+            }
+            let Some(theirs) = theirs else { return Ok(false) };
             if !adapt(node, value)?.equals(&theirs?)? {
                 return Ok(false);
             }
@@ -212,22 +220,26 @@ impl ListSemantics for Node {
         if list.len() != other.len() {
             return Ok(false);
         }
-        let mut own = HashMap::with_capacity(list.len());
+        self.require_scalar_set(list)?;
+        let (mut own, mut matched) = (HashMap::with_capacity(list.len()), HashSet::new());
         for item in list.iter() {
             let item = item?;
             own.insert(self.identity(&item), item);
         }
         for item in other.iter() {
             let item = item?;
-            let Some(mine) = own.get(&self.identity(&item)) else { return Ok(false) };
+            let Some((identity, mine)) = own.get_key_value(&self.identity(&item)) else { return Ok(false) };
+            matched.insert(identity);
             if self.list_type() == Some(ListType::Map) && !mine.equals(&item)? {
                 return Ok(false);
             }
         }
-        Ok(true)
+        Ok(matched.len() == own.len() || !Behavior::StrictListEquality.is_active())
     }
 
     fn add<'a>(&'a self, list: &List<'a>, other: &List<'a>) -> Result<Cel<'a>> {
+        self.require_scalar_set(list)?;
+        self.require_scalar_set(other)?;
         let mut out: Vec<Cel<'a>> = list.iter().collect::<Result<_>>()?;
         let mut places: HashMap<String, usize> =
             out.iter().enumerate().map(|(i, item)| (self.identity(item), i)).collect();
@@ -248,6 +260,15 @@ impl ListSemantics for Node {
 }
 
 impl Node {
+    /// Returns an error for a set of objects or lists, in versions that reject operations on it.
+    fn require_scalar_set(&self, list: &List<'_>) -> Result<()> {
+        let is_checked = self.list_type() == Some(ListType::Set) && Behavior::StrictListEquality.is_active();
+        if is_checked && matches!(list.iter().next(), Some(Ok(Cel::List(_) | Cel::Map(_)))) {
+            return Err(Error::new("listSet operations are only supported on lists of scalar values"));
+        }
+        Ok(())
+    }
+
     /// A text that tells the items of a set, or of a list with keys, apart.
     fn identity(&self, item: &Cel<'_>) -> String {
         match (self.list_type(), item) {

@@ -8,6 +8,7 @@ use cel::estimate::{SizeEstimate, SizeEstimator, Step};
 use cel::parse::is_reserved;
 use cel::types::Type;
 use object::Value;
+use object::internal::version::Behavior;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
@@ -74,7 +75,8 @@ impl Decls {
 
     fn make(&mut self, node: &Node) -> Option<Decl> {
         if node.int_or_string() {
-            return Some(simple(Type::Dyn, MAX_REQUEST - 2, 1));
+            let max_length = at_most(node.max_length()).filter(|_| Behavior::BoundedIntOrStringCost.is_active());
+            return Some(simple(Type::Dyn, max_length.map_or(MAX_REQUEST - 2, |length| length.saturating_mul(4)), 1));
         }
         match node.typ()? {
             SchemaType::Array => {
@@ -124,8 +126,8 @@ impl Decls {
         }
         if implied {
             for name in ["apiVersion", "kind", "metadata"] {
-                let decl = if name == "metadata" { &META } else { &STRING };
-                add(name, (*decl).clone(), required(name));
+                let decl = if name == "metadata" { implied_metadata(node) } else { STRING.clone() };
+                add(name, decl, required(name));
             }
         }
         fields.sort_by(|a, b| a.0.cmp(&b.0));
@@ -139,10 +141,19 @@ fn address(node: &Node) -> usize {
 
 static STRING: LazyLock<Arc<Decl>> = LazyLock::new(|| Arc::new(simple(Type::String, MAX_REQUEST - 2, 2)));
 
-static META: LazyLock<Arc<Decl>> = LazyLock::new(|| {
-    let fields = vec![("generateName".into(), STRING.clone()), ("name".into(), STRING.clone())];
+/// Returns the type of `metadata` for a resource whose schema does not declare all of it.
+fn implied_metadata(resource: &Node) -> Arc<Decl> {
+    let field = |name: &str, longest: u64| {
+        if !Behavior::BoundedNameCost.is_active() {
+            return (name.into(), STRING.clone());
+        }
+        let declared =
+            resource.property("metadata").and_then(|metadata| at_most(metadata.property(name)?.max_length()));
+        (name.into(), Arc::new(simple(Type::String, declared.unwrap_or(longest).min(longest) * 4, 2)))
+    };
+    let fields = vec![field("generateName", 252), field("name", 253)];
     Arc::new(Decl { shape: Shape::Object(fields), max: 0, bounded: true, min_bytes: 2 })
-});
+}
 
 /// Whether a resource's schema says all that is said of every resource. Otherwise its `apiVersion`, `kind` and
 /// `metadata` do not count.
@@ -290,6 +301,7 @@ impl Decl {
             Shape::List(_) => Some(("maxItems", 1)),
             Shape::Map(_) => Some(("maxProperties", 1)),
             Shape::Simple(Type::String) if self.max > 0 => Some(("maxLength", 4)),
+            Shape::Simple(Type::Dyn) if Behavior::BoundedIntOrStringCost.is_active() => Some(("maxLength", 4)),
             Shape::Simple(Type::Bytes) => Some(("maxLength", 1)),
             _ => None,
         }

@@ -3,12 +3,13 @@
 use super::Decls;
 use super::adapt::adapt;
 use super::compile::CompiledRule;
-use crate::check::Pair;
+use crate::check::{self, Pair};
 use crate::structural::{Node, Rule, Type};
 use cel::interpret::{Activation, Limits};
 use cel::value::{ErrorKind as CelErrorKind, Result as CelResult, Value as Cel};
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use std::cell::OnceCell;
 
 /// What all rules over one object may cost.
@@ -252,10 +253,14 @@ impl Run {
             "" => format!("failed rule: {}", rule.rule.trim()),
             message => message.to_owned(),
         };
+        let failure = |detail| with_value(for_reason(rule, path, kind, detail), variables);
+        if Behavior::RuleErrorsShowValues.is_active() {
+            self.text += variables.value.as_str().map_or(0, str::len);
+        }
         let mut stop = false;
         let error = match self.message(compiled, variables) {
-            Message::None => for_reason(rule, path, kind, plain()),
-            Message::Made(text) => for_reason(rule, path, kind, text),
+            Message::None => failure(plain()),
+            Message::Made(text) => failure(text),
             Message::Stop(detail) => {
                 stop = true;
                 FieldError::invalid(path, kind, detail)
@@ -310,6 +315,15 @@ fn for_reason(rule: &Rule, path: &Path<'_>, kind: &str, detail: String) -> Field
         Some("FieldValueDuplicate") => FieldError::duplicate(path, kind),
         _ => FieldError::invalid(path, kind, detail),
     }
+}
+
+/// Replaces the type in the error of a failed rule by the value, in versions that show it. Objects and lists are omitted.
+fn with_value(mut error: FieldError, variables: &Variables<'_>) -> FieldError {
+    if error.value.is_some() && Behavior::RuleErrorsShowValues.is_active() {
+        let is_omitted = matches!(variables.node.typ(), Some(Type::Object | Type::Array));
+        error.value = (!is_omitted).then(|| check::shown(variables.value));
+    }
+    error
 }
 
 /// `self` and `oldSelf`.

@@ -1,6 +1,7 @@
 //! The structs of `apiextensions.k8s.io/v1`.
 
-use super::{STRING, Struct, Ty, always, optional, pointer};
+use super::{STRING, Struct, Ty, added, always, optional, pointer};
+use object::internal::version::Behavior;
 
 pub(crate) static DEFINITION: Ty = Ty::Struct(&Struct {
     name: "CustomResourceDefinition",
@@ -111,6 +112,7 @@ static STATUS: Struct = Struct {
         always("conditions", Ty::List(&Ty::Struct(&CONDITION))),
         always("acceptedNames", Ty::Struct(&NAMES)),
         always("storedVersions", Ty::List(&STRING)),
+        added(Behavior::CrdObservedGeneration, optional("observedGeneration", Ty::Int64)),
     ],
 };
 
@@ -122,6 +124,7 @@ static CONDITION: Struct = Struct {
         always("lastTransitionTime", Ty::Time),
         optional("reason", STRING),
         optional("message", STRING),
+        added(Behavior::CrdObservedGeneration, optional("observedGeneration", Ty::Int64)),
     ],
 };
 

@@ -7,6 +7,7 @@ mod meta;
 pub(crate) use crd::DEFINITION;
 pub(crate) use meta::OBJECT_META;
 
+use object::internal::version::Behavior;
 use object::{Map, Told, Value, go};
 
 /// A struct: its name in Go and its fields.
@@ -23,6 +24,8 @@ pub(crate) struct Field {
     omit: bool,
     /// A pointer: null is "not there", and a zero that is there is written.
     pointer: bool,
+    /// The behavior that introduces the field, if not every version has it.
+    added_by: Option<Behavior>,
 }
 
 /// The type of a field.
@@ -50,15 +53,19 @@ pub(crate) enum Ty {
 }
 
 const fn optional(json: &'static str, ty: Ty) -> Field {
-    Field { json, ty, omit: true, pointer: false }
+    Field { json, ty, omit: true, pointer: false, added_by: None }
 }
 
 const fn always(json: &'static str, ty: Ty) -> Field {
-    Field { json, ty, omit: false, pointer: false }
+    Field { json, ty, omit: false, pointer: false, added_by: None }
 }
 
 const fn pointer(json: &'static str, ty: Ty) -> Field {
-    Field { json, ty, omit: true, pointer: true }
+    Field { json, ty, omit: true, pointer: true, added_by: None }
+}
+
+const fn added(behavior: Behavior, field: Field) -> Field {
+    Field { added_by: Some(behavior), ..field }
 }
 
 const STRING: Ty = Ty::Str("string");
@@ -172,7 +179,7 @@ impl<'v> Reader<'v> {
         let mut out = Map::new();
         for (name, value) in members.iter() {
             self.path.push(Step::Name(name));
-            match shape.fields.iter().find(|f| f.json == name) {
+            match shape.fields.iter().find(|f| f.json == name && f.added_by.is_none_or(Behavior::is_active)) {
                 None => self.unknown.add_with(|| path_text(&self.path)),
                 Some(field) => {
                     self.owner = Some(shape.name);

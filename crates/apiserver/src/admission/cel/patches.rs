@@ -18,7 +18,7 @@ const OPERATION: [(&str, Type); 4] =
 /// Returns the library of expressions that build patches.
 pub(super) fn library(set: ExpressionSet) -> &'static Env {
     fn env(set: ExpressionSet) -> Env {
-        Registry::kubernetes().with(json_patch()).env(Version::COMPATIBILITY, set)
+        Registry::kubernetes().with(json_patch()).env(Version::selected_compatibility(), set)
     }
     static NEW: LazyLock<Env> = LazyLock::new(|| env(ExpressionSet::New));
     static STORED: LazyLock<Env> = LazyLock::new(|| env(ExpressionSet::Stored));

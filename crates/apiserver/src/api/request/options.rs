@@ -3,6 +3,7 @@
 use super::Query;
 use crate::api::response::{Failure, Outcome};
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::gate_enabled;
 use object::selector::{Fields, Labels};
 use object::status::Qualified;
 use object::{Status, go, metadata};
@@ -87,7 +88,7 @@ impl WriteOptions {
 pub(crate) fn dry_run<'v>(values: impl Iterator<Item = &'v str>, errors: &mut Vec<FieldError>) -> bool {
     let values: Vec<&str> = values.collect();
     if values.iter().any(|v| *v != "All") {
-        let shown = Shown::raw(go::string_list(&values));
+        let shown = Shown::strings(&values);
         errors.push(FieldError::not_supported(&Path::ROOT.child("dryRun"), shown, &["All"]));
     }
     !values.is_empty()
@@ -169,14 +170,20 @@ impl ListOptions {
                     let why = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan";
                     errors.push(FieldError::forbidden(&match_path, why));
                 }
-                let why = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
-                errors.push(FieldError::forbidden(&initial_path, why));
+                if !gate_enabled("WatchList") {
+                    let why = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled";
+                    errors.push(FieldError::forbidden(&initial_path, why));
+                }
             } else if !matching.is_empty() {
                 let why = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided";
                 errors.push(FieldError::forbidden(&match_path, why));
             }
             if !matching.is_empty() && matching != "NotOlderThan" {
                 errors.push(FieldError::not_supported(&match_path, matching, &["NotOlderThan"]));
+            }
+            if !matching.is_empty() && !self.continues.is_empty() && gate_enabled("WatchList") {
+                let why = "resourceVersionMatch is forbidden when continue is provided";
+                errors.push(FieldError::forbidden(&match_path, why));
             }
             return errors;
         }
@@ -219,6 +226,28 @@ impl ListOptions {
             _ if self.limit > 0 => At::Exact(version),
             _ => At::NotOlderThan(version),
         })
+    }
+}
+
+/// The events that a watch sends before the changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InitialEvents {
+    None,
+    /// An `ADDED` event for each selected object.
+    Objects,
+    /// The objects and a bookmark that marks their end: a streaming list.
+    ObjectsAndBookmark,
+}
+
+impl InitialEvents {
+    /// Reads `sendInitialEvents` of a watch with valid options. It defaults to true for a watch without a version.
+    pub(crate) fn read(query: &Query, options: &ListOptions, version: u64) -> Self {
+        let is_requested = query.get("sendInitialEvents").map_or(version == 0, |_| query.flag("sendInitialEvents"));
+        match is_requested {
+            false => InitialEvents::None,
+            true if options.bookmarks && gate_enabled("WatchList") => InitialEvents::ObjectsAndBookmark,
+            true => InitialEvents::Objects,
+        }
     }
 }
 

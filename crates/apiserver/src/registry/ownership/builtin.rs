@@ -10,6 +10,7 @@ use fields::schema::{Atom, Field, ListKind, ListType, MapType, Scalar, SchemaBui
 use fields::set::{FieldFilter, FieldSet, Pattern};
 use kinds::definitions::{self, Definition, Type};
 use object::Value;
+use object::internal::version::Behavior;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
@@ -51,6 +52,9 @@ pub(super) fn manager(
         ]),
         Part::Other("approval") => excluding(kinds::approval::RESET_BY_APPROVAL),
         _ if resource.plural == "certificatesigningrequests" => excluding(kinds::approval::RESET_BY_STATUS),
+        _ if resource.plural == "customresourcedefinitions" && Behavior::StatusMetadataOwnership.is_active() => {
+            excluding(&[&["spec"]])
+        }
         _ => excluding(resource.strategy.reset_status),
     };
     let filters: Vec<(String, FieldFilter)> = resource.versions.iter().map(|v| (name(v), filter.clone())).collect();

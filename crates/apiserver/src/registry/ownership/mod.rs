@@ -16,6 +16,7 @@ use fields::openapi;
 use fields::path::{FieldPath, PathElement};
 use fields::schema::TypeSchema;
 use fields::set::{FieldFilter, FieldSet};
+use object::internal::version::Behavior;
 use object::{Status, Value};
 use std::sync::{Arc, OnceLock};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -303,21 +304,21 @@ fn custom_manager(about: &Definition, version: &str, converter: &Arc<dyn Convert
         }),
         false => Arc::new(none),
     };
-    let field = match part {
-        Part::Main => "status",
-        _ => "spec",
+    let reset: &[&str] = match part {
+        Part::Main => &["status"],
+        _ if Behavior::StatusMetadataOwnership.is_active() => &["metadata", "spec"],
+        _ => &["spec"],
     };
+    let reset: Vec<FieldPath> = reset.iter().map(|field| FieldPath::fields(&[field])).collect();
+    let in_all_versions = part == Part::Status && Behavior::StatusResetInAllVersions.is_active();
     // Without a status subresource, the status is owned like any other field.
-    let reset: Vec<FieldPath> = versions
+    let filters: Vec<(String, FieldFilter)> = versions
         .iter()
-        .find(|v| v.str_at(&["name"]) == Some(version))
+        .filter(|v| in_all_versions || v.str_at(&["name"]) == Some(version))
         .filter(|v| v.at(&["subresources", "status"]).is_some())
-        .map(|_| FieldPath::fields(&[field]))
-        .into_iter()
+        .map(|v| (name(v), FieldFilter::Exclude(FieldSet::of(&reset))))
         .collect();
-    let filter = FieldFilter::Exclude(FieldSet::of(&reset));
-    let api_version = kind.api_version();
-    FieldManager::new(kind, schemas, converter).with_filters([(api_version, filter)])
+    FieldManager::new(kind, schemas, converter).with_filters(filters)
 }
 
 /// The manager of scales, which are objects of their own. Those of custom resources can be no other than they are.

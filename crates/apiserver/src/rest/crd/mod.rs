@@ -4,6 +4,7 @@ pub(crate) mod controller;
 mod naming;
 mod serving;
 mod strategy;
+mod table;
 
 pub(crate) use controller::{Controller, PREFIX};
 pub use strategy::Definitions;
@@ -14,6 +15,7 @@ use super::hooks::{CreateTransaction, Hooks, Pending, Precondition};
 use crate::api::request::delete::DeleteOptions;
 use crate::registry::catalogue::Resource;
 use controller::Naming;
+use object::internal::version::Behavior;
 use object::{Status, Value};
 use std::sync::Arc;
 
@@ -36,7 +38,8 @@ impl Hooks for Arc<Controller> {
 
     fn precondition_error(&self, resource: &Resource, name: &str, failed: Precondition<'_>) -> Option<Status> {
         let Precondition { field, expected, actual } = failed;
-        let why = format!("Precondition failed: {field} in precondition: {expected}, {field} in object meta: {actual}");
+        let subject = if Behavior::LowerCaseCrdPrecondition.is_active() { "precondition" } else { "Precondition" };
+        let why = format!("{subject} failed: {field} in precondition: {expected}, {field} in object meta: {actual}");
         Some(Status::conflict(resource.qualified(), name, &why))
     }
 

@@ -1,5 +1,6 @@
 //! CustomResourceDefinitions: a built-in kind whose rules are those of the crate `schema`.
 
+use super::table;
 use crate::api::request::body::Text;
 use crate::api::table::Column;
 use crate::registry::ownership::Kind;
@@ -8,7 +9,9 @@ use crate::rest::builtin::Builtin;
 use jiff::Timestamp;
 use object::Value;
 use object::internal::error_limit::limited;
+use object::internal::version::Behavior;
 use schema::crd;
+use schema::internal::crd_warnings;
 use std::borrow::Cow;
 
 /// The strategy of CustomResourceDefinitions.
@@ -76,7 +79,7 @@ impl Strategy for Definitions {
     }
 
     fn validate(&self, object: &Value) -> Checked {
-        Checked { errors: limited(|| crd::validate(object)), ..Checked::default() }
+        Checked { errors: limited(|| crd::validate(object)), hints: crd_warnings(object, None), ..Checked::default() }
     }
 
     fn validate_update(&self, object: &Value, old: &Value, part: Part) -> Checked {
@@ -84,7 +87,7 @@ impl Strategy for Definitions {
             Part::Status => crd::validate_status_update(object, old),
             _ => crd::validate_update(object, old),
         });
-        Checked { errors, ..Checked::default() }
+        Checked { errors, hints: crd_warnings(object, Some(old)), ..Checked::default() }
     }
 
     fn knows_field(&self, field: &str) -> Result<(), String> {
@@ -96,11 +99,13 @@ impl Strategy for Definitions {
     }
 
     fn columns(&self) -> Vec<Column> {
-        self.base.columns()
+        let basic = self.base.columns();
+        if Behavior::DetailedCrdTable.is_active() { table::columns(basic) } else { basic }
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        self.base.cells(object, now)
+        let basic = self.base.cells(object, now);
+        if Behavior::DetailedCrdTable.is_active() { table::cells(basic, object) } else { basic }
     }
 
     fn ownership(&self) -> &Kind {

@@ -35,6 +35,9 @@ pub(crate) async fn store_new(
     let resource = request.resource.clone();
     if resource.definition.as_ref().is_some_and(|d| d.terminating) {
         let why = "create not allowed while custom resource definition is terminating";
+        if object::internal::version::Behavior::TerminatingCrdForbidsCreate.is_active() {
+            return Err(Status::forbidden(resource.qualified(), object.name(), why).into());
+        }
         let mut status = Status::method_not_supported(resource.qualified(), "create");
         status.message = why.to_owned();
         return Err(status.into());

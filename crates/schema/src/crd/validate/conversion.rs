@@ -124,5 +124,5 @@ pub(crate) fn bundle_error(bundle: &str) -> Option<&'static str> {
 fn bytes_shown(bundle: &str) -> Shown {
     use base64::Engine;
     let bytes = base64::engine::general_purpose::STANDARD.decode(bundle).unwrap_or_default();
-    Shown::raw(go::bytes(&bytes))
+    Shown::by_version(|| go::bytes(&bytes), || go::quote(&base64::engine::general_purpose::STANDARD.encode(&bytes)))
 }

@@ -1,17 +1,17 @@
-//! Parts of a definition in Go's syntax, as some errors print them: upstream's internal structs, field by field.
+//! Parts of a CRD as errors print them: upstream's internal structs, in Go's syntax or through [`json_form`].
 
-use super::{Hoisted, list, members};
+use super::{Hoisted, json_form, list, members};
 use object::Value;
 use object::field::Shown;
 use object::go::{self, ADDRESS};
 use std::fmt::Write;
 
 /// Where printing ends, in bytes. Nested schemas are printed at each level that is wrong, which could add up.
-const MAX_TEXT: usize = 64 * 1024;
+pub(super) const MAX_TEXT: usize = 64 * 1024;
 
 /// How a field is printed.
 #[derive(Clone, Copy)]
-enum Form {
+pub(super) enum Form {
     Text,
     Flag,
     /// A pointer; its type.
@@ -23,7 +23,7 @@ enum Form {
     Rules,
 }
 
-const SCHEMA: [(&str, &str, Form); 43] = [
+pub(super) const SCHEMA: [(&str, &str, Form); 43] = [
     ("id", "ID", Form::Text),
     ("$schema", "Schema", Form::Text),
     ("$ref", "Ref", Form::Pointer("*string")),
@@ -83,18 +83,25 @@ pub(super) const SCHEMA_ORDER: [&str; 44] = {
 
 /// A schema: `apiextensions.JSONSchemaProps{ID:"", …}`.
 pub(super) fn schema(value: &Value) -> Shown {
-    let mut out = String::new();
-    push_schema(&mut out, value);
-    Shown::raw(out)
+    let go_syntax = || {
+        let mut out = String::new();
+        push_schema(&mut out, value);
+        out
+    };
+    Shown::by_version(go_syntax, || json_form::schema(value))
 }
 
 /// `items` that are no single schema.
 pub(super) fn items(value: &Value) -> Shown {
+    Shown::by_version(|| items_form(value), || json_form::items(value))
+}
+
+fn items_form(value: &Value) -> String {
     let mut out =
         "apiextensions.JSONSchemaPropsOrArray{Schema:(*apiextensions.JSONSchemaProps)(nil), JSONSchemas:".to_owned();
     push_schemas(&mut out, value.as_array().unwrap_or_default());
     out.push('}');
-    Shown::raw(out)
+    out
 }
 
 fn push_schema(out: &mut String, value: &Value) {
@@ -194,7 +201,7 @@ fn rule_text(value: &Value) -> String {
 
 /// A rule: `apiextensions.ValidationRule{Rule:"…", …}`.
 pub(super) fn rule(rule: &crate::Rule) -> Shown {
-    Shown::raw(rule_form(rule))
+    Shown::by_version(|| rule_form(rule), || json_form::rule(rule))
 }
 
 fn rule_form(rule: &crate::Rule) -> String {
@@ -212,12 +219,16 @@ fn rule_form(rule: &crate::Rule) -> String {
 
 /// All versions, without what moved up to the spec.
 pub(super) fn versions(hoisted: &Hoisted<'_>) -> Shown {
+    Shown::by_version(|| versions_form(hoisted), || json_form::versions(hoisted))
+}
+
+fn versions_form(hoisted: &Hoisted<'_>) -> String {
     const TYPE: &str = "[]apiextensions.CustomResourceDefinitionVersion";
     if hoisted.spec.get("versions").is_none_or(Value::is_null) {
-        return Shown::raw(format!("{TYPE}(nil)"));
+        return format!("{TYPE}(nil)");
     }
     let items: Vec<String> = hoisted.versions.iter().map(|v| version_form(v, hoisted)).collect();
-    Shown::raw(format!("{TYPE}{{{}}}", items.join(", ")))
+    format!("{TYPE}{{{}}}", items.join(", "))
 }
 
 fn version_form(version: &Value, hoisted: &Hoisted<'_>) -> String {

@@ -6,6 +6,7 @@
 mod conversion;
 mod defaults;
 mod go_form;
+mod json_form;
 mod names;
 mod openapi;
 mod rules;

@@ -7,7 +7,7 @@ use crate::rules::{
 };
 use crate::structural::{Node, Rule, Structural};
 use object::Value;
-use object::field::{FieldError, Path};
+use object::field::{FieldError, Path, named_detail};
 
 const REASONS: [&str; 4] = ["FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired"];
 
@@ -30,10 +30,10 @@ pub(super) fn fields(schema: &Value, node: Option<&Node>, path: &Path<'_>, error
         if expression.is_empty() {
             errors.push(FieldError::required(&path.child("rule"), "rule is not specified"));
         } else if !message.is_empty() && short.is_empty() {
-            let detail = "message must be non-empty if specified";
+            let detail = named_detail("message", "must be non-empty if specified");
             errors.push(FieldError::invalid(&path.child("message"), message, detail));
         } else if breaks(short) {
-            let detail = "message must not contain line breaks";
+            let detail = named_detail("message", "must not contain line breaks");
             errors.push(FieldError::invalid(&path.child("message"), message, detail));
         } else if breaks(expression) && short.is_empty() {
             let detail = "message must be specified if rule contains line breaks";
@@ -55,15 +55,15 @@ fn field_path(value: &str, node: Option<&Node>, path: &Path<'_>, errors: &mut Ve
     if value.is_empty() {
         return;
     }
-    let mut invalid = |detail: &str| errors.push(FieldError::invalid(path, value, detail));
+    let mut invalid = |detail: &str| errors.push(FieldError::invalid(path, value, named_detail("fieldPath", detail)));
     if value.trim().is_empty() {
-        invalid("fieldPath must be non-empty if specified");
+        invalid("must be non-empty if specified");
     }
     if value.contains(['\n', '\r']) {
-        invalid("fieldPath must not contain line breaks");
+        invalid("must not contain line breaks");
     }
     if node.is_some_and(|node| json_path::resolve(value, node, true).is_err()) {
-        invalid("fieldPath must be a valid path");
+        invalid("must be a valid path");
     }
 }
 

@@ -3,7 +3,8 @@
 use super::{Context, Hoisted, SchemaCost, flag, go_form, list, names, openapi, text};
 use crate::json_path;
 use crate::structural::{Structural, Type};
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path, Shown, named_detail};
+use object::internal::version::Behavior;
 use object::{Value, go};
 use std::collections::HashSet;
 
@@ -25,7 +26,8 @@ pub(super) fn validate(
         let schema = Hoisted::schema_of(version.get("schema"));
         if schema.is_none() {
             let field = "schema.openAPIV3Schema";
-            errors.push(FieldError::required(&at.child(field), "schemas are required"));
+            let detail = if Behavior::ConciseErrorDetails.is_active() { "" } else { "schemas are required" };
+            errors.push(FieldError::required(&at.child(field), detail));
         }
         let subresources = version.get("subresources");
         if !hoisted.schema {
@@ -41,9 +43,13 @@ pub(super) fn validate(
             columns(list(version, "additionalPrinterColumns"), &at, errors);
         }
         if !hoisted.selectable {
-            let missing = "selectableFields may only be set when version.schema.openAPIV3Schema is not included";
+            let missing = match Behavior::ConciseErrorDetails.is_active() {
+                true => "may only be set when `version.schema.openAPIV3Schema` is not included",
+                false => "selectableFields may only be set when version.schema.openAPIV3Schema is not included",
+            };
             let own = schema.filter(|_| !hoisted.schema);
-            selectable(list(version, "selectableFields"), own, missing, &at, errors);
+            let limit = selectable_limit(version, false, old);
+            selectable(list(version, "selectableFields"), own, missing, limit, &at, errors);
         }
     }
     let schema = Hoisted::schema_of(hoisted.shared(hoisted.schema, "schema"));
@@ -60,8 +66,9 @@ pub(super) fn validate(
             columns(list(shared, "additionalPrinterColumns"), path, errors);
         }
         if hoisted.selectable {
-            let missing = "selectableFields may only be set when validations.schema is included";
-            selectable(list(shared, "selectableFields"), schema, missing, path, errors);
+            let missing = named_detail("selectableFields", "may only be set when validations.schema is included");
+            let limit = selectable_limit(shared, true, old);
+            selectable(list(shared, "selectableFields"), schema, &missing, limit, path, errors);
         }
     }
     costs
@@ -182,6 +189,7 @@ fn selectable(
     fields: &[Value],
     schema: Option<&Value>,
     missing: &str,
+    limit: Option<usize>,
     parent: &Path<'_>,
     errors: &mut Vec<FieldError>,
 ) {
@@ -226,15 +234,26 @@ fn selectable(
             errors.push(FieldError::duplicate(&at, value));
         }
     }
-    if unique.len() > 8 {
-        errors.push(FieldError::too_many(&path, unique.len(), 8));
+    if let Some(limit) = limit.filter(|limit| unique.len() > *limit) {
+        errors.push(FieldError::too_many(&path, unique.len(), limit as i64));
     }
+}
+
+/// Returns how many selectable fields a version may have. There is no limit on a list that `old` already has.
+/// `is_shared` is whether all versions have the same list.
+fn selectable_limit(version: &Value, is_shared: bool, old: Option<&Value>) -> Option<usize> {
+    let old = old.and_then(|old| old.get("spec")).filter(|_| Behavior::RatchetedSelectableFields.is_active());
+    let is_unchanged = old.map(Hoisted::new).filter(|old| old.selectable == is_shared).is_some_and(|old| {
+        let mut same = old.versions.iter().filter(|old| is_shared || text(old, "name") == text(version, "name"));
+        same.any(|old| old.get("selectableFields") == version.get("selectableFields"))
+    });
+    (!is_unchanged).then_some(8)
 }
 
 /// The versions that objects were stored in.
 pub(super) fn stored(stored: &[Value], hoisted: &Hoisted<'_>, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     if stored.is_empty() {
-        let none = Shown::raw("[]string(nil)");
+        let none = Shown::go_or_json(|| "[]string(nil)".to_owned(), &Value::Null);
         return errors.push(FieldError::invalid(path, none, "must have at least one stored version"));
     }
     let names: HashSet<&str> = hoisted.versions.iter().map(|version| text(version, "name")).collect();
