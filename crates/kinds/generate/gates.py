@@ -36,7 +36,8 @@ def states(path: Path, release: int) -> dict[str, str]:
     for name, history in histories.items():
         reached = [spec for spec in history if minor(spec["version"]) <= release]
         if reached:
-            spec = reached[-1]
+            # A second entry for one version needs --min-compatibility-version, so the first one applies.
+            spec = next(spec for spec in reached if spec["version"] == reached[-1]["version"])
             default = "on" if spec["default"] == "true" else "off"
             locked = ":locked" if spec["lockToDefault"] == "true" else ""
             found[name] = f"{spec['preRelease'].lower()}:{default}{locked}"

@@ -1,29 +1,50 @@
-//! Finding resources and kinds.
+//! Finds the resources and kinds of the selected Kubernetes version.
 
-use crate::groups::{GROUPS, admissionregistration, authentication};
+use crate::groups::{ADDED, GROUPS, admissionregistration, authentication};
 use crate::resource::{Resource, Version};
+use std::borrow::Cow;
+use std::sync::LazyLock;
 
-/// What `serviceaccounts/token` takes: the kind of a subresource that stands for no resource of its own.
+/// The kind of `serviceaccounts/token`, which is no resource of its own.
 pub static TOKEN_REQUEST: Resource = authentication::TOKEN_REQUEST;
 
-/// Every built-in resource that a 1.33 server serves by default: groups in the order of discovery, the core group
-/// first; resources of a group in the order of their names.
+/// The resources of each group. A version serves an added resource if the table of types has its definition.
+static SERVED: LazyLock<Vec<Cow<'static, [Resource]>>> = LazyLock::new(|| {
+    let mut groups: Vec<Cow<[Resource]>> = GROUPS.into_iter().map(Cow::Borrowed).collect();
+    for added in ADDED.iter().filter(|added| added.stored_definition().is_some()) {
+        let position = |name| groups.iter().position(|group| group.first().is_some_and(|first| first.group == name));
+        if let Some(index) = position(added.group) {
+            let group = groups[index].to_mut();
+            group.insert(group.partition_point(|resource| resource.plural < added.plural), *added);
+        } else {
+            // Discovery sorts groups by priority, and then by name.
+            let next = (added.group == "resource.k8s.io").then(|| position("flowcontrol.apiserver.k8s.io")).flatten();
+            groups.insert(next.unwrap_or(groups.len()), Cow::Owned(vec![*added]));
+        }
+    }
+    groups
+});
+
+/// Returns every built-in resource that the selected version serves by default. Groups are in the order of discovery,
+/// the core group first, and the resources of a group are sorted by name.
 pub fn resources() -> impl Iterator<Item = &'static Resource> {
-    GROUPS.iter().flat_map(|group| group.iter())
+    SERVED.iter().flat_map(|group| group.iter())
 }
 
-/// Resources that a server can serve but does not by default, in groups that have other versions beside. [`find`] and
-/// [`find_kind`] know them, the rest of this module does not.
+/// Returns the alpha resources that a server can enable. Only [`find`] and [`find_kind`] include them. A version that
+/// serves their stable form has none.
 pub fn optional() -> &'static [Resource] {
-    admissionregistration::OPTIONAL
+    let is_stable = |alpha: &Resource| in_group(alpha.group).iter().any(|stable| stable.plural == alpha.plural);
+    let optional = admissionregistration::OPTIONAL;
+    if optional.iter().any(is_stable) { &[] } else { optional }
 }
 
-/// The groups in the order of discovery, the core group (`""`) first.
+/// Returns the groups in the order of discovery, the core group (`""`) first.
 pub fn groups() -> impl Iterator<Item = &'static str> {
-    GROUPS.iter().filter_map(|group| Some(group.first()?.group))
+    SERVED.iter().filter_map(|group| Some(group.first()?.group))
 }
 
-/// The served versions of a group, the preferred one first; empty for an unknown group.
+/// Returns the served versions of a group, the preferred one first. An unknown group has none.
 pub fn group_versions(group: &str) -> Vec<&'static str> {
     let mut versions: Vec<&'static str> = Vec::new();
     for version in in_group(group).iter().flat_map(|r| r.versions) {
@@ -34,23 +55,23 @@ pub fn group_versions(group: &str) -> Vec<&'static str> {
     versions
 }
 
-/// The resources of a group.
+/// Returns the resources of a group.
 pub fn in_group(group: &str) -> &'static [Resource] {
-    GROUPS.iter().find(|g| g.first().is_some_and(|r| r.group == group)).copied().unwrap_or_default()
+    SERVED.iter().find(|g| g.first().is_some_and(|r| r.group == group)).map_or(&[], |g| &**g)
 }
 
-/// The resources of a group, those that have to be switched on too.
+/// Returns the resources of a group, followed by its optional ones.
 fn known(group: &str) -> impl Iterator<Item = &'static Resource> {
-    in_group(group).iter().chain(optional().iter().filter(move |r| r.group == group))
+    in_group(group).iter().chain(admissionregistration::OPTIONAL.iter().filter(move |r| r.group == group))
 }
 
-/// The resource of a group and plural, in the version asked for.
+/// Returns the resource with this group and plural, and the requested version of it.
 pub fn find(group: &str, version: &str, plural: &str) -> Option<(&'static Resource, &'static Version)> {
     let resource = known(group).find(|r| r.plural == plural)?;
     Some((resource, resource.version(version)?))
 }
 
-/// The resource of a kind, in the version asked for.
+/// Returns the resource of a kind, and the requested version of it.
 pub fn find_kind(group: &str, version: &str, kind: &str) -> Option<(&'static Resource, &'static Version)> {
     let resource = known(group).find(|r| r.kind == kind)?;
     Some((resource, resource.version(version)?))

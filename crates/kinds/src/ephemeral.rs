@@ -23,7 +23,10 @@ pub(crate) fn take(object: &mut Value, old: &Value, copy: impl FnOnce(&Value, &m
         put(&mut kept, &["metadata", key], object.remove_at(&["metadata", key]));
     }
     pod::drop_disabled(&mut kept, old);
-    let respelled = crate::find("", "v1", "pods").map(|(pods, _)| pods.comparable(old, &kept));
+    let respelled = crate::find("", "v1", "pods").map(|(pods, _)| {
+        pods.drop_gated_fields(&mut kept, old);
+        pods.comparable(old, &kept)
+    });
     if kept.sub("spec") != respelled.as_deref().unwrap_or(old).sub("spec") {
         let generation = old.at(&["metadata", "generation"]).and_then(Value::as_int).unwrap_or(0);
         kept.set_at(&["metadata", "generation"], Value::Int(generation + 1));

@@ -1,6 +1,6 @@
 //! The catalogue of built-in kinds: names, scope, schema, list keys, defaults, checks, table columns.
 //!
-//! Everything that a Kubernetes 1.33 API server knows about its own kinds, as data and pure functions:
+//! Everything that a Kubernetes API server of the selected version knows about its own kinds, as data and pure functions:
 //!
 //! * [`resources`], [`find`]: the [`Resource`]s, their versions, verbs, subresources, columns and [`Strategy`];
 //! * [`definitions()`]: the published types with their list keys, merge keys and defaults;
@@ -40,6 +40,7 @@ mod go_time;
 mod gostruct;
 mod groups;
 pub mod net;
+mod other_versions;
 mod patch_schema;
 pub mod pem;
 mod pod;
@@ -61,3 +62,12 @@ pub use resource::{
     ALL_VERBS, CHANGE_VERBS, Column, CompiledChecks, Context, Conversion, Ended, Generation, MetadataChecks, Parts,
     Propagation, Resource, SelectableField, Storage, Strategy, Subresource, User, Version,
 };
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    /// The Kubernetes versions that have what the selected one lacks.
+    pub mod other_versions {
+        pub use crate::other_versions::{of_field, of_kind, of_resource};
+    }
+}

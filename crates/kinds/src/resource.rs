@@ -7,6 +7,7 @@ use crate::expressions::{Compiler, Unchecked};
 use crate::read::object_mut;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
+use object::internal::version;
 use object::names::{self, NameCheck};
 use object::{Map, Value, metadata};
 use std::borrow::Cow;
@@ -287,13 +288,21 @@ impl Resource {
         (self.strategy.prepare_create)(object, context);
     }
 
-    /// Drops what no feature stands for, from a template too.
+    /// Drops the fields of disabled features, in a Pod template too.
     fn drop_disabled(&self, object: &mut Value, old: &Value) {
         (self.strategy.drop_disabled)(object, old);
         if !self.strategy.template.is_empty()
             && let Some(template) = object_mut(object, self.strategy.template)
         {
             crate::pod::drop_disabled(template, old.at(self.strategy.template).unwrap_or(&Value::Null));
+        }
+        self.drop_gated_fields(object, old);
+    }
+
+    /// Drops the fields that the table of types marks with a disabled gate.
+    pub(crate) fn drop_gated_fields(&self, object: &mut Value, old: &Value) {
+        if let Some(definition) = self.stored_definition() {
+            definition.drop_gated_fields(object, old);
         }
     }
 
@@ -345,15 +354,26 @@ impl Resource {
         }
         let generation = old.at(&["metadata", "generation"]).cloned();
         put(object, &["metadata", "generation"], generation);
+        self.drop_gated_fields(object, old);
         (self.strategy.prepare_status)(object, old, context);
     }
 
-    /// Completes an object that was stored before Pod templates carried both names of their service account field.
+    /// Completes an object that an earlier release stored, or a server of an earlier Kubernetes version.
     pub fn upgrade(&self, object: &mut Value) {
         if !self.strategy.template.is_empty()
             && let Some(spec) = object_mut(object, self.strategy.template).and_then(|t| t.get_mut("spec"))
         {
             crate::pod::sync_service_account(spec);
+        }
+        if version::selected() != version::Version::OLDEST
+            && let Some(Storage { group, version, .. }) = self.storage
+            && let Some((_, stored)) = crate::find_kind(group, version, self.kind)
+        {
+            // An alpha object can have the fields of its stable successor.
+            let api_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
+            object.set_at(&["apiVersion"], api_version.into());
+            (stored.default)(object);
+            self.finish(object);
         }
     }
 

@@ -1,24 +1,26 @@
 //! The published definitions of the built-in types: fields, types, list and map types, merge keys, defaults.
 //!
-//! The table is a text of one line a field (`definitions.txt`, made by `examples/definitions.rs`), read once when the
-//! first definition is asked for; names and attributes are slices of that text, so that reading it costs well under a
-//! millisecond and few allocations.
+//! They come from one generated table for all Kubernetes versions, which is filtered for the selected version on first
+//! use. Names and attributes are slices of that text, so reading it takes well under a millisecond.
 
+mod gated;
 mod openapi;
+pub(crate) mod table;
 
+use object::internal::version::{self, Version};
 use object::{Map, Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
+use table::Line;
 
 pub use openapi::Dialect;
 
-static TEXT: &str = include_str!("definitions.txt");
 static TABLE: OnceLock<Definitions> = OnceLock::new();
 
-/// All definitions, sorted by name.
+/// Returns the definitions of the selected Kubernetes version.
 pub fn definitions() -> &'static Definitions {
-    TABLE.get_or_init(|| Definitions::read(TEXT))
+    TABLE.get_or_init(|| Definitions::read(version::selected()))
 }
 
 /// The table of definitions.
@@ -48,14 +50,19 @@ impl Definitions {
         self.table.iter()
     }
 
-    fn read(text: &'static str) -> Self {
+    fn read(version: Version) -> Self {
         let mut table: Vec<Definition> = Vec::with_capacity(520);
-        for line in text.lines() {
-            match line.strip_prefix(' ') {
-                None => table.push(Definition::read(line)),
-                Some(line) => {
-                    if let (Some(definition), Some(field)) = (table.last_mut(), Field::read(line)) {
-                        definition.fields.push(field);
+        // The name of the definition that the next fields belong to, which this version may lack.
+        let mut owner = "";
+        for (span, line) in table::all_lines() {
+            match line {
+                Line::Definition(text) => {
+                    owner = table::name(text);
+                    table.extend(span.contains(version).then(|| Definition::read(text)));
+                }
+                Line::Field(text) => {
+                    if let Some(definition) = table.last_mut().filter(|d| span.contains(version) && d.name == owner) {
+                        definition.fields.extend(Field::read(text));
                     }
                 }
             }
@@ -102,12 +109,13 @@ pub struct Definition {
     /// The `x-kubernetes-unions` entry as JSON; empty where there is none.
     pub union: &'static str,
     required: &'static str,
+    gated: OnceLock<Vec<gated::Node>>,
 }
 
 impl Definition {
     /// The field of a name.
     pub fn field(&self, name: &str) -> Option<&Field> {
-        self.fields.binary_search_by(|f| f.name.cmp(name)).ok().and_then(|i| self.fields.get(i))
+        self.fields.iter().find(|field| object::internal::key::same(field.name, name))
     }
 
     /// Whether this is a structure, be it without fields, and not a scalar or what reads itself.
@@ -127,7 +135,7 @@ impl Definition {
 
     /// The name of the Go type: the last part of [`Definition::name`].
     pub fn type_name(&self) -> &'static str {
-        self.name.rsplit('.').next().unwrap_or(self.name)
+        self.name.bytes().rposition(|byte| byte == b'.').map_or(self.name, |dot| &self.name[dot + 1..])
     }
 
     /// The name of the Go type with its package as Go's error texts print it: `v1.PodSpec`.
@@ -152,6 +160,7 @@ impl Definition {
             kinds: Vec::new(),
             union: "",
             required: "",
+            gated: OnceLock::new(),
         };
         for attribute in rest.split(' ') {
             match attribute.split_once('=') {
@@ -205,6 +214,7 @@ impl Field {
                 "value" => by_value = true,
                 "keep" => kept = Some(true),
                 "omit" => kept = Some(false),
+                "omitzero" => field.schema.omit_zero = true,
                 _ => match word.split_once('=') {
                     Some(("go", v)) => field.go_type = v,
                     Some((key, v)) => field.schema.attribute(key, v),
@@ -222,7 +232,7 @@ impl Field {
         Some(field)
     }
 
-    /// Completes what the text leaves to the rule, see `generate/facts.txt`.
+    /// Applies the defaults that the header of the table describes.
     fn settle(&mut self, required: bool) {
         let written = (required && !self.omit_empty) || self.schema.kept;
         self.omit_empty = !written;
@@ -236,6 +246,9 @@ impl Field {
 
     /// What Go writes for the empty value, or nothing if it writes nothing.
     pub fn zero(&self) -> Option<Value> {
+        if self.schema.omit_zero {
+            return None;
+        }
         if self.pointer {
             return (!self.omit_empty).then_some(Value::Null);
         }
@@ -408,6 +421,9 @@ pub struct Schema {
     keys: &'static str,
     values: Option<&'static str>,
     default: &'static str,
+    /// The feature gates of a field, separated by commas.
+    gates: &'static str,
+    omit_zero: bool,
     published_zero: bool,
     by_value: bool,
     kept: bool,
@@ -424,6 +440,8 @@ impl Schema {
             keys: "",
             values: None,
             default: "",
+            gates: "",
+            omit_zero: false,
             published_zero: false,
             by_value: false,
             kept: false,
@@ -454,6 +472,7 @@ impl Schema {
             "merge" => self.patch_merge_key = value,
             "strategy" => self.patch_strategy = value,
             "keys" => self.keys = value,
+            "gate" => self.gates = value,
             "enum" => match &mut self.ty {
                 Type::List(item) | Type::Map(item) => item.values = Some(value),
                 _ => self.values = Some(value),

@@ -46,3 +46,9 @@ pub(crate) const GROUPS: [&[Resource]; 20] = [
     discovery::RESOURCES,
     flowcontrol::RESOURCES,
 ];
+
+/// The resources that not every Kubernetes version has. A version serves those whose types it defines.
+pub(crate) const ADDED: &[Resource] = &[
+    admissionregistration::MUTATING_POLICIES,
+    admissionregistration::MUTATING_BINDINGS,
+];

@@ -1,12 +1,13 @@
-//! Fields of pods whose features are off in Kubernetes 1.33: a server drops them.
+//! The fields of disabled Pod features that need more than their removal. The table of types marks all others.
 
 use super::containers::all_containers;
 use crate::gates::Gate;
 use crate::read::{Read, list_mut, object_mut};
+use object::internal::version::{self, gate_enabled};
 use object::{Map, Value};
 
-/// Drops from a pod or an object with a template what no feature stands for, unless `old` has it in use already; `old`
-/// is null for a creation.
+/// Drops the fields of disabled features from a Pod or a Pod template, unless `old` uses the feature. `old` is null for
+/// a new object.
 pub(crate) fn drop_disabled(object: &mut Value, old: &Value) {
     if let Some(spec) = object_mut(object, &["spec"]) {
         drop_from_spec(spec, old.sub("spec"));
@@ -20,42 +21,59 @@ fn each_container(spec: &mut Value, mut change: impl FnMut(&mut Value)) {
 }
 
 fn drop_from_spec(spec: &mut Value, old: &Value) {
-    let Some(members) = spec.as_object_mut() else { return };
-    // Resources of whole pods.
-    if !old.has("resources") {
-        members.remove("resources");
-    }
-    // Dynamic allocation of resources.
     if !Gate::DynamicResourceAllocation.is_enabled() && old.list("resourceClaims").is_empty() {
-        members.remove("resourceClaims");
         each_container(spec, |container| {
             if container.sub("resources").has("claims") {
                 container.remove_at(&["resources", "claims"]);
             }
         });
     }
-    // Signals that stop containers.
-    if !all_containers(old).any(|(_, _, c)| c.sub("lifecycle").has("stopSignal")) {
-        each_container(spec, |container| {
-            if container.remove_at(&["lifecycle", "stopSignal"]).is_some()
-                && container.sub("lifecycle").as_object().is_some_and(Map::is_empty)
-            {
-                container.remove_at(&["lifecycle"]);
-            }
-        });
+    if !gate_enabled("ContainerStopSignals") {
+        stop_signals(spec, old);
+    }
+    // Before the gate existed, validation rejected these policies.
+    if version::gate("ContainerRestartRules").is_some_and(|g| g.spec(version::selected()).is_some() && !g.is_enabled())
+    {
+        restart_policies(spec, old);
     }
     Gate::UserNamespacesSupport.drop_field(spec, old, &["hostUsers"]);
-    Gate::SupplementalGroupsPolicy.drop_field(spec, old, &["securityContext", "supplementalGroupsPolicy"]);
-    Gate::SELinuxChangePolicy.drop_field(spec, old, &["securityContext", "seLinuxChangePolicy"]);
     for (gate, drop_fields) in [
-        (Gate::ClusterTrustBundleProjection, trust_bundles as fn(&mut Value, &Value)),
-        (Gate::ImageVolume, images),
+        (Gate::ImageVolume, images as fn(&mut Value, &Value)),
         (Gate::MatchLabelKeysInPodTopologySpread, spread_keys),
         (Gate::PodLifecycleSleepAction, sleep_hooks),
         (Gate::ProcMountType, proc_mounts),
     ] {
         if !gate.is_enabled() {
             drop_fields(spec, old);
+        }
+    }
+}
+
+fn stop_signals(spec: &mut Value, old: &Value) {
+    if all_containers(old).any(|(_, _, container)| container.sub("lifecycle").has("stopSignal")) {
+        return;
+    }
+    each_container(spec, |container| {
+        if container.remove_at(&["lifecycle", "stopSignal"]).is_some()
+            && container.sub("lifecycle").as_object().is_some_and(Map::is_empty)
+        {
+            container.remove_at(&["lifecycle"]);
+        }
+    });
+}
+
+/// Drops the restart policies of containers, except the one that makes an init container a sidecar.
+fn restart_policies(spec: &mut Value, old: &Value) {
+    const LISTS: [&str; 3] = ["containers", "initContainers", "ephemeralContainers"];
+    let is_gated = |list: &str, container: &Value| {
+        container.has("restartPolicy") && (list, container.text("restartPolicy")) != ("initContainers", "Always")
+    };
+    if LISTS.iter().any(|list| old.list(list).iter().any(|c| is_gated(list, c) || c.has("restartPolicyRules"))) {
+        return;
+    }
+    for list in LISTS {
+        for container in list_mut(spec, list).iter_mut().filter(|container| is_gated(list, container)) {
+            container.remove_at(&["restartPolicy"]);
         }
     }
 }
@@ -97,53 +115,7 @@ fn proc_mounts(spec: &mut Value, old: &Value) {
     }
 }
 
-/// Drops from the status of a pod what no feature stands for, unless the old pod has it in use.
-pub(crate) fn drop_disabled_status(object: &mut Value, old: &Value) {
-    const OBSERVED: &str = "observedGeneration";
-    let before = old.sub("status");
-    let observes = before.int(OBSERVED) != 0 || before.list("conditions").iter().any(|c| c.int(OBSERVED) != 0);
-    let users = Gate::SupplementalGroupsPolicy.is_enabled()
-        || old.sub("spec").sub("securityContext").has("supplementalGroupsPolicy");
-    let claims = Gate::DynamicResourceAllocation.is_enabled() || !old.sub("spec").list("resourceClaims").is_empty();
-    let Some(status) = object_mut(object, &["status"]) else { return };
-    if let Some(members) = status.as_object_mut() {
-        if !claims {
-            members.remove("resourceClaimStatuses");
-        }
-        if !observes {
-            members.remove(OBSERVED);
-        }
-    }
-    for condition in list_mut(status, "conditions").iter_mut().filter(|_| !observes) {
-        condition.remove_at(&[OBSERVED]);
-    }
-    for list in ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"] {
-        for container in list_mut(status, list) {
-            container.remove_at(&["allocatedResourcesStatus"]);
-            if !users {
-                container.remove_at(&["user"]);
-            }
-        }
-    }
-}
-
-/// Bundles of certificates in projected volumes.
-fn trust_bundles(spec: &mut Value, old: &Value) {
-    let has = |volume: &Value| volume.sub("projected").list("sources").iter().any(|s| s.has("clusterTrustBundle"));
-    if old.list("volumes").iter().any(has) {
-        return;
-    }
-    for volume in list_mut(spec, "volumes") {
-        let Some(projected) = object_mut(volume, &["projected"]) else { continue };
-        for source in list_mut(projected, "sources") {
-            if source.has("clusterTrustBundle") {
-                source.remove_at(&["clusterTrustBundle"]);
-            }
-        }
-    }
-}
-
-/// Volumes that are images, and where they are mounted.
+/// Drops image volumes and their mounts.
 fn images(spec: &mut Value, old: &Value) {
     if old.list("volumes").iter().any(|v| v.has("image")) || !spec.list("volumes").iter().any(|v| v.has("image")) {
         return;
@@ -173,8 +145,13 @@ mod tests {
     use super::*;
     use object::json;
 
+    fn drop_disabled(pod: &mut Value, old: &Value) {
+        super::drop_disabled(pod, old);
+        crate::find("", "v1", "pods").unwrap().0.drop_gated_fields(pod, old);
+    }
+
     #[test]
-    fn what_a_status_says_of_features_that_are_off_is_dropped() {
+    fn status_fields_of_disabled_features_are_dropped() {
         const ALL: &str = r#"{"conditions":[{"observedGeneration":2,"type":"Ready"}],"containerStatuses":[{"allocatedResourcesStatus":[],"name":"c"}],"observedGeneration":2,"resourceClaimStatuses":[{"name":"a"}]}"#;
         for (old, wanted) in [
             ("{}", r#"{"conditions":[{"type":"Ready"}],"containerStatuses":[{"name":"c"}]}"#),
@@ -184,7 +161,7 @@ mod tests {
             ),
         ] {
             let mut object = json::parse(format!(r#"{{"status":{ALL}}}"#).as_bytes()).unwrap();
-            drop_disabled_status(&mut object, &json::parse(old.as_bytes()).unwrap());
+            drop_disabled(&mut object, &json::parse(old.as_bytes()).unwrap());
             assert_eq!(json::to_string(object.sub("status")), wanted);
         }
     }

@@ -23,7 +23,7 @@ pub(crate) use containers::images_of;
 pub(crate) use defaults::{
     default_claim_spec, default_legacy_sources, default_pod, default_template, sync_service_account,
 };
-pub(crate) use disabled::{drop_disabled, drop_disabled_status};
+pub(crate) use disabled::drop_disabled;
 pub(crate) use gated::{claim_statuses, restricted_values};
 pub(crate) use qos::qos_class;
 pub(crate) use security::container_user;

@@ -2,8 +2,7 @@
 //! on, controller-runtime).
 //!
 //! What is read is the JSON that the same client would have sent; [`crate::decode`] reads it like any other. The field
-//! numbers are a table (`tags.txt`, made by `examples/tags.rs`): a message a line, `NUMBER=FIELD` for each field and
-//! `NUMBER+MESSAGE` where JSON has the fields of an inner message in the outer one.
+//! numbers come from the table of [`crate::definitions`].
 //!
 //! Source of the envelope: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (`k8s\0`, then a `runtime.Unknown`).
 
@@ -15,16 +14,15 @@ mod write;
 
 pub use write::{Encoder, TRAILER, write, write_event};
 
-use crate::definitions::{Definition, Schema, Type, definitions};
+use crate::definitions::{Definition, Schema, Type, definitions, table};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use object::internal::version;
 use object::{Map, Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 use wire::{Datum, Reader};
-
-static TEXT: &str = include_str!("tags.txt");
 
 /// What stands before every body.
 const MAGIC: &[u8] = b"k8s\0";
@@ -58,7 +56,7 @@ fn tags(message: &str) -> Option<&'static Tags> {
             };
             Some((name, words.filter_map(place).collect()))
         };
-        TEXT.lines().filter_map(line).collect()
+        table::messages(version::selected()).filter_map(line).collect()
     });
     table.get(message)
 }
@@ -81,12 +79,11 @@ pub(crate) fn declared_at(message: &str, field: &str) -> Option<usize> {
 
 /// Returns the field names of a definition in the order in which the Go struct declares them.
 pub fn declared_fields(definition: &str) -> std::vec::IntoIter<&'static str> {
-    let line = TEXT.lines().find_map(|line| line.strip_prefix(definition)?.strip_prefix(' '));
     let mut names = Vec::new();
-    for tag in line.unwrap_or_default().split(' ') {
-        match tag.split_once('+') {
-            Some((_, embedded)) => names.extend(declared_fields(embedded)),
-            None => names.extend(tag.split_once('=').map(|(_, name)| name)),
+    for (_, place) in tags(definition).into_iter().flatten() {
+        match *place {
+            Place::Field(name) => names.push(name),
+            Place::Inline(embedded) => names.extend(declared_fields(embedded)),
         }
     }
     names.into_iter()
@@ -169,9 +166,8 @@ fn fields(definition: &'static Definition, name: &str, text: &[u8], depth: usize
 fn add(out: &mut Map, name: &'static str, schema: &Schema, datum: Datum<'_>, depth: usize) -> Result<(), String> {
     match resolved(&schema.ty) {
         Type::List(item) => {
-            let mut items = match out.remove(name) {
-                Some(Value::Array(items)) => items,
-                _ => Vec::new(),
+            let Some(items) = out.get_or_insert(name, || Value::Array(Vec::new())).as_array_mut() else {
+                return Ok(());
             };
             match (datum, &item.ty) {
                 // Numbers may come packed.
@@ -183,13 +179,8 @@ fn add(out: &mut Map, name: &'static str, schema: &Schema, datum: Datum<'_>, dep
                 }
                 (datum, ty) => items.push(value(ty, datum, depth)?),
             }
-            out.insert(name, Value::Array(items));
         }
         Type::Map(inner) => {
-            let mut members = match out.remove(name) {
-                Some(Value::Object(members)) => members,
-                _ => Map::default(),
-            };
             let (mut key, mut content) = (String::new(), None);
             for item in Reader::new(datum.bytes()?) {
                 match item? {
@@ -202,8 +193,7 @@ fn add(out: &mut Map, name: &'static str, schema: &Schema, datum: Datum<'_>, dep
                 Some(datum) => value(&inner.ty, datum, depth)?,
                 None => value(&inner.ty, Datum::Bytes(&[]), depth)?,
             };
-            members.insert(key, content);
-            out.insert(name, Value::Object(members));
+            out.object_entry(name).insert(key, content);
         }
         ty => {
             out.insert(name, value(ty, datum, depth)?);
@@ -247,7 +237,10 @@ fn value(ty: &Type, datum: Datum<'_>, depth: usize) -> Result<Value, String> {
         (Type::Bool, datum) => Value::Bool(datum.varint()? != 0),
         (Type::Int32 | Type::Int64, datum) => Value::Int(datum.varint()? as i64),
         (Type::Double, Datum::Fixed64(bits)) => Value::Float(f64::from_bits(bits)),
-        (Type::String, datum) => Value::from(&*String::from_utf8_lossy(datum.bytes()?)),
+        (Type::String, datum) => {
+            let text = datum.bytes()?;
+            str::from_utf8(text).map_or_else(|_| Value::from(&*String::from_utf8_lossy(text)), Value::from)
+        }
         (Type::Bytes, datum) => Value::from(STANDARD.encode(datum.bytes()?)),
         (Type::Quantity, datum) => first_string(datum.bytes()?)?,
         (Type::IntOrString, datum) => int_or_string(datum.bytes()?)?,

@@ -14,8 +14,10 @@ mod webhook;
 
 use crate::resource::Resource;
 
+pub(crate) use mutating::{MUTATING_BINDINGS, MUTATING_POLICIES};
+
 pub(crate) const RESOURCES: &[Resource] =
     &[webhook::MUTATING, policy::POLICIES, binding::BINDINGS, webhook::VALIDATING];
 
-/// What is served only where it is switched on.
+/// The alpha resources, which are served only if they are enabled.
 pub(crate) const OPTIONAL: &[Resource] = &[mutating::POLICIES, mutating::BINDINGS];

@@ -1,4 +1,4 @@
-//! MutatingAdmissionPolicies and their bindings: alpha in 1.33, served only where they are switched on.
+//! MutatingAdmissionPolicies and their bindings: `v1` from Kubernetes 1.36, and an optional `v1alpha1` before that.
 
 use super::binding;
 use super::expressions::Checker;
@@ -39,6 +39,23 @@ pub(super) const BINDINGS: Resource = Resource {
             .with_default(default_binding)],
     )
 };
+
+pub(crate) const MUTATING_POLICIES: Resource = stable(
+    POLICIES,
+    &[Version::stored("v1", "io.k8s.api.admissionregistration.v1.MutatingAdmissionPolicy")
+        .with_default(policy::default)],
+);
+
+pub(crate) const MUTATING_BINDINGS: Resource = stable(
+    BINDINGS,
+    &[Version::stored("v1", "io.k8s.api.admissionregistration.v1.MutatingAdmissionPolicyBinding")
+        .with_default(binding::default)],
+);
+
+/// Returns an alpha resource in other versions. It keeps its place in the store.
+const fn stable(alpha: Resource, versions: &'static [Version]) -> Resource {
+    Resource { versions, storage: Resource::new(GROUP, alpha.kind, alpha.plural, versions).storage, ..alpha }
+}
 
 const STRATEGY: Strategy = Strategy {
     generation: Generation::Counts(&[&["spec"]]),

@@ -231,7 +231,6 @@ fn prepare_status(object: &mut Value, old: &Value, _: &Context<'_>) {
     if object.sub("status").text("qosClass").is_empty() {
         object.set_at(&["status", "qosClass"], old.sub("status").text("qosClass").into());
     }
-    pod::drop_disabled_status(object, old);
 }
 
 /// The row that `kubectl get pods` shows.
