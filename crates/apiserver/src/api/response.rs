@@ -6,6 +6,8 @@ use hyper::body::{Body as HttpBody, Frame, SizeHint};
 use object::{Status, Value, go, json};
 use std::convert::Infallible;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 /// An HTTP response.
@@ -240,6 +242,22 @@ fn quoted(text: &str) -> String {
 /// Marks a response whose body is a large stream that clients do not read incrementally.
 #[derive(Clone, Copy)]
 pub(crate) struct Compressible;
+
+/// Marks a response whose stream can be cut off. Unless it is completed before it ends, the client sees a failure.
+#[derive(Clone, Default)]
+pub(crate) struct Completion(Arc<AtomicBool>);
+
+impl Completion {
+    /// Records that the stream has reached its real end.
+    pub fn complete(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether the stream has reached its real end.
+    pub fn is_complete(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
 
 /// Marks a response that is a stream of messages, and specifies their framing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

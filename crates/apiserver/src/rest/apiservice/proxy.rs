@@ -1,7 +1,7 @@
 //! Proxies an authorized request to an extension API server, with the user's identity in headers.
 
 use super::{Backend, Backends};
-use crate::api::response::{Body, Failure, Outcome, Response};
+use crate::api::response::{Body, Completion, Failure, Outcome, Response};
 use crate::api::webhooks::{Connection, Resolver};
 use crate::auth::UserInfo;
 use crate::rest::config::FrontProxy;
@@ -61,7 +61,7 @@ pub(crate) async fn forward(
         return Err(Failure::Text(502, why.to_owned()));
     }
     let (head, body) = response.into_parts();
-    let mut response = Response::new(relay(backends, backend, body, connection));
+    let mut response = relay(backends, backend, body, connection);
     (*response.status_mut(), *response.headers_mut()) = (head.status, end_to_end(&head.headers));
     Ok(response)
 }
@@ -123,20 +123,27 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     kept
 }
 
-/// Streams a response body until it ends or the server shuts down. A fully read connection returns to the pool.
-fn relay(backends: &Backends, backend: Arc<Backend>, body: Incoming, connection: Connection) -> Body {
-    let frames = stream::unfold((body, Some(connection), backend), |(mut body, mut connection, backend)| async move {
+/// Streams a response body. If the backend fails or this server shuts down, the client sees a broken response. A fully
+/// read connection returns to the pool.
+fn relay(backends: &Backends, backend: Arc<Backend>, body: Incoming, connection: Connection) -> Response {
+    let completion = Completion::default();
+    let state = (body, Some(connection), backend, completion.clone());
+    let frames = stream::unfold(state, |(mut body, mut connection, backend, completion)| async move {
         let frame = body.frame().await.transpose().ok()?;
         // A body of known length is not polled again after its last frame.
-        if (frame.is_none() || hyper::body::Body::is_end_stream(&body))
-            && let (Ok(transport), Some(connection)) = (&backend.transport, connection.take())
-        {
-            transport.keep(connection);
+        if frame.is_none() || hyper::body::Body::is_end_stream(&body) {
+            completion.complete();
+            if let (Ok(transport), Some(connection)) = (&backend.transport, connection.take()) {
+                transport.keep(connection);
+            }
         }
-        Some((Ok(frame?), (body, connection, backend)))
+        Some((Ok(frame?), (body, connection, backend, completion)))
     });
     let mut stop = backends.registry.shutdown.signal();
-    Body::stream(StreamBody::new(frames.take_until(async move { stop.wait_for(|stop| *stop).await.is_ok() })))
+    let frames = frames.take_until(async move { stop.wait_for(|stop| *stop).await.is_ok() });
+    let mut response = Response::new(Body::stream(StreamBody::new(frames)));
+    response.extensions_mut().insert(completion);
+    response
 }
 
 async fn tunnel(client: OnUpgrade, backend: OnUpgrade) {

@@ -3,6 +3,7 @@
 
 mod compress;
 mod finishing;
+mod progress;
 mod socket;
 mod tls;
 mod websocket;
@@ -18,10 +19,11 @@ use http::{HeaderValue, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Body, Incoming};
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::server::graceful::GracefulShutdown;
 use object::Status;
+use progress::{Outgoing, StreamExecutor};
 use socket::Socket;
 use std::future::Future;
 use std::net::SocketAddr;
@@ -115,7 +117,7 @@ impl Listener {
     /// `drain` for running requests, and closes all connections. Returns whether all requests completed.
     pub async fn serve<H: Handler>(self, handler: Arc<H>, mut stop: watch::Receiver<bool>, drain: Duration) -> bool {
         let graceful = GracefulShutdown::new();
-        let mut builder = auto::Builder::new(TokioExecutor::new());
+        let mut builder = auto::Builder::new(StreamExecutor);
         builder.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT);
         builder
             .http2()
@@ -156,11 +158,12 @@ impl Listener {
                     if handler.wants_peers() {
                         request.extensions_mut().insert(Peer(peer));
                     }
+                    let is_http2 = request.version() == http::Version::HTTP_2;
                     // hyper omits the body of a response to HEAD over HTTP/1 only.
-                    let bodiless = request.method() == http::Method::HEAD && request.version() == http::Version::HTTP_2;
+                    let bodiless = request.method() == http::Method::HEAD && is_http2;
                     let strip = move |body| if bodiless { Either::Right(Full::default()) } else { body };
                     respond(handler.clone(), authenticator.clone(), certified.clone(), remote, request)
-                        .map(move |reply| reply.map(|response| response.map(strip)))
+                        .map(move |reply| reply.map(|response| Outgoing::wrap(response.map(strip), is_http2)))
                 });
                 let connection = match io {
                     Stream::Plain(io) => {
@@ -195,10 +198,10 @@ enum Stream {
 
 /// Performs the TLS handshake. Returns the stream and the user of the client certificate.
 async fn accept(stream: TcpStream, acceptor: Option<TlsAcceptor>) -> Option<(Stream, Option<Arc<Certified>>)> {
-    let Some(acceptor) = acceptor else { return Some((Stream::Plain(Socket(stream)), None)) };
+    let Some(acceptor) = acceptor else { return Some((Stream::Plain(Socket::new(stream)), None)) };
     let handshake = async {
         let stream = reject_plaintext(stream).await?;
-        acceptor.accept(Socket(stream)).await
+        acceptor.accept(Socket::new(stream)).await
     };
     match tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await {
         Ok(Ok(stream)) => {
