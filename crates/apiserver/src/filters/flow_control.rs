@@ -114,9 +114,14 @@ const WAITS: [f64; 13] = [0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 
 
 /// Requests that last as long as they like, the administrator's, and probes.
 fn is_exempt(info: &RequestInfo, user: &UserInfo) -> bool {
-    let lasting = matches!(info.subresource.as_str(), "attach" | "exec" | "proxy" | "log" | "portforward");
     let probe = || ["/healthz", "/livez", "/readyz"].iter().any(|page| info.path.starts_with(page));
-    info.verb == Verb::Watch && info.is_resource || lasting || user.in_group(MASTERS) || !info.is_resource && probe()
+    is_long_running(info) || user.in_group(MASTERS) || !info.is_resource && probe()
+}
+
+/// Returns whether a request is a watch or another stream without a natural end.
+pub(super) fn is_long_running(info: &RequestInfo) -> bool {
+    let is_stream = matches!(info.subresource.as_str(), "attach" | "exec" | "proxy" | "log" | "portforward");
+    is_stream || info.verb == Verb::Watch && info.is_resource
 }
 
 #[derive(Debug, Default)]

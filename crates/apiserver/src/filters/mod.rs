@@ -64,7 +64,7 @@ impl Filters {
                 if let Some(user) = impersonated.into_inner() {
                     entry.acts_as(&user);
                 }
-                Box::pin(entry.complete(&mut response)).await;
+                Box::pin(entry.complete(&info, &mut response)).await;
                 response
             }
         };

@@ -16,8 +16,10 @@ use crate::api::request::body::{self, Language};
 use crate::api::response::{Body, Response};
 use crate::auth::UserInfo;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use http::HeaderValue;
 use http::request::Parts;
+use http_body_util::BodyExt;
 use object::{Map, Value, json, map};
 use parking_lot::Mutex;
 use policy::{Extent, RequestAttributes};
@@ -198,8 +200,8 @@ impl Entry {
         self.event.insert("impersonatedUser", user_value(user));
     }
 
-    /// Records the completion of the request, or the start of a streamed response, and sets the `Audit-Id` header.
-    pub async fn complete(mut self, response: &mut Response) {
+    /// Records the response and sets the `Audit-Id` header. A streamed response is complete when its body is dropped.
+    pub async fn complete(mut self, info: &RequestInfo, response: &mut Response) {
         if let Ok(value) = HeaderValue::from_str(&self.id) {
             response.headers_mut().insert(ID, value);
         }
@@ -228,10 +230,18 @@ impl Entry {
             self.event.insert("annotations", annotations);
         }
         let now = self.log.now();
-        if streams {
+        if super::flow_control::is_long_running(info) {
             self.write("ResponseStarted", &now).await;
         }
-        self.write("ResponseComplete", &now).await;
+        if !streams {
+            return self.write("ResponseComplete", &now).await;
+        }
+        let streaming = Streaming(Some(self));
+        let body = std::mem::replace(response.body_mut(), Body::Whole(Bytes::new()));
+        *response.body_mut() = Body::stream(body.map_frame(move |frame| {
+            let _owned = &streaming;
+            frame
+        }));
     }
 
     async fn write(&mut self, stage: &str, now: &str) {
@@ -265,6 +275,21 @@ impl Entry {
             }
         }
         object
+    }
+}
+
+/// Records `ResponseComplete` when a stream ends, also if the client disconnects.
+struct Streaming(Option<Entry>);
+
+impl Drop for Streaming {
+    fn drop(&mut self) {
+        let (Some(mut entry), Ok(runtime)) = (self.0.take(), tokio::runtime::Handle::try_current()) else { return };
+        let now = entry.log.now();
+        let mut write = Box::pin(async move { entry.write("ResponseComplete", &now).await });
+        // Only a blocking webhook waits. Anything else is recorded at once, so that a shutdown does not lose it.
+        if (&mut write).now_or_never().is_none() {
+            runtime.spawn(write);
+        }
     }
 }
 
@@ -402,6 +427,8 @@ mod tests {
             let user = UserInfo { name: "alice".into(), ..UserInfo::default() };
             let response = server.handle(request, user).await;
             assert_eq!(response.headers().contains_key(ID), level != "None");
+            let is_complete = String::from_utf8_lossy(&sink.0.lock()).contains("ResponseComplete");
+            assert!(!(is_complete && path.ends_with("?watch=1")), "a running watch is logged as complete");
         }
         let text = sink.0.lock().clone();
         String::from_utf8(text).unwrap().lines().map(|line| json::parse(line.as_bytes()).unwrap()).collect()
@@ -436,6 +463,13 @@ mod tests {
         assert_eq!(addresses, r#"["192.0.2.1","127.0.0.1"]"#);
         assert_eq!(last.at(&["responseStatus", "code"]), Some(&Value::Int(201)));
         assert!(last.get("requestObject").is_none() && last.get("responseObject").is_none());
+    }
+
+    #[tokio::test]
+    async fn a_watch_is_complete_when_it_ends() {
+        let events = logged("Metadata", &[("GET", "/api/v1/pods?watch=1", "")]).await;
+        let stages: Vec<&str> = events.iter().filter_map(|e| e.str_at(&["stage"])).collect();
+        assert_eq!(stages, ["RequestReceived", "ResponseStarted", "ResponseComplete"]);
     }
 
     #[tokio::test]
