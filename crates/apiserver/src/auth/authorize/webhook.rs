@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 /// The maximum number of cached decisions (upstream's).
 const CACHE_SIZE: usize = 8192;
-/// The delays before each retry of a review that failed with a transient status, in milliseconds.
+/// The delays before each retry of a review that failed with a transient status or a broken connection, in milliseconds.
 const RETRY_DELAYS: [u64; 4] = [500, 750, 1125, 1700];
 
 /// A connection to the authorization service.
@@ -81,12 +81,16 @@ impl WebhookAuthorizer {
     async fn call(&self, review: Bytes) -> Result<Value, String> {
         let mut delays = RETRY_DELAYS.into_iter();
         loop {
-            let (code, body) = self.client.post(review.clone()).await?;
-            match (code, delays.next()) {
-                (200..=299, _) => return json::parse(&body).map_err(|error| format!("invalid response: {error}")),
-                (429 | 500 | 504, Some(delay)) => tokio::time::sleep(Duration::from_millis(delay)).await,
-                _ => return Err(format!("the authorization webhook responded with status {code}")),
-            }
+            let delay = match (self.client.post(review.clone()).await, delays.next()) {
+                (Ok((200..=299, body)), _) => {
+                    return json::parse(&body).map_err(|error| format!("invalid response: {error}"));
+                }
+                (Ok((429 | 500 | 504, _)), Some(delay)) => delay,
+                (Ok((code, _)), _) => return Err(format!("the authorization webhook responded with status {code}")),
+                (Err(error), Some(delay)) if is_broken_connection(&error) => delay,
+                (Err(error), _) => return Err(error),
+            };
+            tokio::time::sleep(Duration::from_millis(delay)).await;
         }
     }
 }
@@ -99,6 +103,12 @@ impl Authorizer for WebhookAuthorizer {
     fn evaluate<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Evaluation> {
         Box::pin(self.decide(attributes))
     }
+}
+
+/// Returns whether an error, in Go's wording, reports a connection that broke during the call. A refused connection or a
+/// timeout is not retried, because every request would then wait for a webhook that is down.
+fn is_broken_connection(error: &str) -> bool {
+    ["connection reset by peer", "broken pipe", "EOF"].iter().any(|cause| error.ends_with(cause))
 }
 
 fn interpret(status: &Value) -> Evaluation {
@@ -139,4 +149,35 @@ fn review(attributes: Attributes<'_>, review_version: &str) -> Value {
         "spec" => spec,
         "status" => map! { "allowed" => false },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Fails with each error in turn, and then allows.
+    struct Flaky(Mutex<Vec<&'static str>>);
+
+    impl ReviewClient for Flaky {
+        fn post(&self, _: Bytes) -> Answer<'_, Result<(u16, Bytes), String>> {
+            let allowed = Ok((200, Bytes::from_static(br#"{"status":{"allowed":true}}"#)));
+            Box::pin(std::future::ready(self.0.lock().pop().map_or(allowed, |error| Err(error.to_owned()))))
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_broken_connection_is_retried() {
+        for (errors, succeeds) in [
+            (vec!["read: connection reset by peer", "unexpected EOF"], true),
+            (vec!["EOF"; 5], false),
+            (vec!["connect: connection refused"], false),
+            (vec!["context deadline exceeded"], false),
+        ] {
+            let (authorized_ttl, unauthorized_ttl) = (Duration::ZERO, Duration::ZERO);
+            let options =
+                WebhookOptions { version: "v1".into(), authorized_ttl, unauthorized_ttl, deny_on_failure: false };
+            let authorizer = WebhookAuthorizer::new(Flaky(Mutex::new(errors.clone())), options);
+            assert_eq!(authorizer.call(Bytes::new()).await.is_ok(), succeeds, "{errors:?}");
+        }
+    }
 }
