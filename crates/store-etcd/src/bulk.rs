@@ -102,14 +102,20 @@ impl Etcd {
 }
 
 /// Rewrites the values whose encoding is stale. A concurrent update wins, and has its writer's current encoding.
+/// An undecodable value stays as it is.
 pub(crate) async fn reencode(inner: &Inner) -> Result<(), Error> {
     let mut pages = Pages::new(inner, 0);
-    let mut objects = 0;
+    let (mut objects, mut unreadable, mut is_outdated) = (0, 0, false);
     while let Some(kvs) = pages.next().await? {
         let mut requests = Vec::new();
         for kv in kvs {
             let Some(key) = inner.names.ours(&kv.key) else { continue };
-            let decoded = inner.transformer.decode(&key, kv.value.clone())?;
+            let Ok(decoded) = inner.transformer.decode(&key, kv.value.clone()) else {
+                unreadable += 1;
+                continue;
+            };
+            let held = inner.replica.get(&key, None).ok().flatten();
+            is_outdated |= inner.unreadable.check(held.as_slice()).is_err();
             if decoded.stale {
                 requests.push(Ok(replacement(
                     kv.key.clone(),
@@ -122,6 +128,12 @@ pub(crate) async fn reencode(inner: &Inner) -> Result<(), Error> {
         stream::iter(requests).try_for_each_concurrent(BATCH / 8, |request| send(inner, request)).await?;
         // Later pages are read at the latest revision, so that a long run survives compaction.
         pages.at = 0;
+    }
+    if is_outdated {
+        inner.reload_wanted.notify_one();
+    }
+    if unreadable > 0 {
+        tracing::error!(objects = unreadable, "failed to decrypt stored objects; add their key to the configuration");
     }
     if objects > 0 {
         tracing::warn!(objects, "rewrote the stored data with the current encryption configuration");

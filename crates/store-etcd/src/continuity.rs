@@ -3,6 +3,7 @@
 //! A restored etcd reuses revisions, so its revision proves nothing. After every loss of contact, the replica is
 //! compared with what etcd holds at the replica's revision.
 
+use crate::decoding::is_same_write;
 use crate::etcd::Inner;
 use crate::grpc::{Error, Repeat};
 use crate::load::{self, OFFSET, Pages};
@@ -52,7 +53,7 @@ async fn compare(inner: &Inner, at: u64) -> Result<Option<u64>, Error> {
         for kv in kvs.iter().filter(|kv| unsigned(kv.mod_revision) <= known) {
             let Some(key) = inner.names.ours(&kv.key) else { continue };
             let entry = load::entry(inner, key, kv, offset)?;
-            if inner.replica.get(&entry.key, None).ok().flatten() != Some(entry) {
+            if !inner.replica.get(&entry.key, None).ok().flatten().is_some_and(|held| is_same_write(&held, &entry)) {
                 return Ok(None);
             }
             matching += 1;

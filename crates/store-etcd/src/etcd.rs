@@ -1,5 +1,6 @@
 //! The store: options, opening, and the interface.
 
+use crate::decoding::Unreadable;
 use crate::grpc::{Channel, Error};
 use crate::leases::Leases;
 use crate::names::Names;
@@ -135,6 +136,9 @@ pub(crate) struct Inner {
     pub(crate) replica: Replica,
     pub(crate) mirror: Mutex<feed::Mirror>,
     pub(crate) transformer: Arc<dyn Transformer>,
+    pub(crate) unreadable: Unreadable,
+    /// Notified when a placeholder in the replica can be decoded after all.
+    pub(crate) reload_wanted: Notify,
     /// The last epoch of the channel in which etcd was known to continue the replica's history.
     pub(crate) verified: watch::Sender<u64>,
     pub(crate) progress_wanted: Notify,
@@ -162,6 +166,7 @@ impl Etcd {
         if store.inner.is_importing() {
             return Err(OpenError::PartialImport { prefix: store.inner.options.prefix.clone() });
         }
+        store.inner.unreadable.tolerate();
         store.tasks.lock().spawn(compactor::run(store.inner.clone()));
         Ok(store)
     }
@@ -179,6 +184,8 @@ impl Etcd {
             channel: Channel::new(options.endpoints.clone(), hooks.tls.or(fixed_tls)),
             names: Names::new(&options.root, &options.prefix),
             transformer: hooks.transformer,
+            unreadable: Unreadable::default(),
+            reload_wanted: Notify::new(),
             replica: Replica::new(0, Vec::new()),
             mirror: Mutex::default(),
             verified: watch::Sender::new(0),
@@ -192,7 +199,7 @@ impl Etcd {
             options: options.clone(),
         });
         inner.install(load::start(&inner).await.map_err(failed)?);
-        status::refresh(&inner).await;
+        status::check_version(&inner).await;
         let (reads, waiting) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         tasks.spawn(feed::run(inner.clone()));
@@ -284,14 +291,18 @@ impl Store for Etcd {
     fn get<'a>(&'a self, key: &'a str, at: Option<Revision>) -> BoxFuture<'a, Result<Option<Entry>, ReadError>> {
         Box::pin(async move {
             self.before(at).await?;
-            self.inner.replica.get(key, at)
+            let entry = self.inner.replica.get(key, at)?;
+            self.inner.unreadable.check(entry.as_slice())?;
+            Ok(entry)
         })
     }
 
     fn list<'a>(&'a self, range: &'a Range, options: ListOptions) -> BoxFuture<'a, Result<Page, ReadError>> {
         Box::pin(async move {
             self.before(options.at).await?;
-            self.inner.replica.list(range, &options)
+            let page = self.inner.replica.list(range, &options)?;
+            self.inner.unreadable.check(&page.entries)?;
+            Ok(page)
         })
     }
 

@@ -70,6 +70,7 @@ async fn follow(inner: &Inner, reload: &mut Option<Reload>) -> Result<(), Error>
         tokio::select! {
             biased;
             _ = epochs.changed() => break,
+            () = inner.reload_wanted.notified() => *reload = Some("unreadable objects can be decrypted now"),
             () = sleep_until(wake) => inner.replica.wake_due(),
             message = messages.next() => {
                 let message = message?;
@@ -112,8 +113,9 @@ fn apply(inner: &Inner, message: WatchResponse) -> Result<(), Reload> {
             Some(_) if last <= inner.replica.revision() => return Err("an event arrived late"),
             Some(key) if event.kind == DELETE => applied.push(Applied { revision: last, key, value: None }),
             Some(key) => {
-                let decoded = inner.transformer.decode(&key, kv.value).map_err(|_| "an event cannot be decrypted")?;
-                applied.push(Applied { revision: last, key, value: Some(decoded.value) });
+                let decoded = inner.unreadable.decode(&*inner.transformer, &key, kv.value);
+                let value = Some(decoded.map_err(|_| "an event cannot be decrypted")?);
+                applied.push(Applied { revision: last, key, value });
             }
             None if kv.key == inner.names.own(OFFSET) => return Err("the revision was raised"),
             None if event.kind == DELETE => drop(mirror.hidden.remove(&kv.key[..])),

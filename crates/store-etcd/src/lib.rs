@@ -20,6 +20,7 @@
 mod bulk;
 mod compactor;
 mod continuity;
+mod decoding;
 mod etcd;
 mod feed;
 mod grpc;

@@ -112,7 +112,7 @@ pub(crate) fn number(kv: Option<&KeyValue>) -> u64 {
 /// Decodes a key. The value is copied because etcd's is a slice of the whole response.
 pub(crate) fn entry(inner: &Inner, key: Key, kv: &KeyValue, offset: u64) -> Result<Entry, Error> {
     Ok(Entry {
-        value: inner.transformer.decode(&key, Bytes::copy_from_slice(&kv.value))?.value,
+        value: inner.unreadable.decode(&*inner.transformer, &key, Bytes::copy_from_slice(&kv.value))?,
         key,
         create_revision: unsigned(kv.create_revision) + offset,
         mod_revision: unsigned(kv.mod_revision) + offset,

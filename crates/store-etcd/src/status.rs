@@ -1,7 +1,7 @@
 //! etcd's version and its space alarm.
 
 use crate::etcd::Inner;
-use crate::grpc::Repeat;
+use crate::grpc::{Error, Repeat};
 use crate::proto::{Empty, StatusResponse};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,10 +24,24 @@ pub(crate) async fn run(inner: Arc<Inner>) {
 
 /// Updates the alarm state and returns etcd's version. Users without etcd's root role may not be allowed to read them.
 pub(crate) async fn refresh(inner: &Inner) -> Option<String> {
-    let status: StatusResponse =
-        inner.channel.call(STATUS, &Empty {}, inner.options.patience, Repeat::Freely).await.ok()?;
+    read(inner).await.ok()
+}
+
+/// Like [`refresh`], and warns if the version is unknown.
+pub(crate) async fn check_version(inner: &Inner) {
+    if let Err(error) = read(inner).await {
+        tracing::warn!(
+            %error,
+            "failed to read etcd's version and alarms, so a read that follows a write outside the prefix makes etcd \
+             scan all keys; grant the etcd user the root role, or share etcd with no other writer"
+        );
+    }
+}
+
+async fn read(inner: &Inner) -> Result<String, Error> {
+    let status: StatusResponse = inner.channel.call(STATUS, &Empty {}, inner.options.patience, Repeat::Freely).await?;
     set_full(inner, status.errors.iter().any(|error| error.contains("NOSPACE")));
-    Some(status.version)
+    Ok(status.version)
 }
 
 /// Records whether etcd is out of space, and logs a change.

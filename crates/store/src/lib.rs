@@ -37,6 +37,7 @@ mod stats;
 mod store;
 mod transform;
 mod types;
+mod unreadable;
 
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use embedded::{Doubt, Embedded, Finding, Inspection, Options, Severity, inspect};
@@ -48,3 +49,12 @@ pub use transform::{Decoded, Identity, TransformError, Transformer};
 pub use types::{
     Change, Claim, Entry, Event, EventKind, Expect, FIRST_REVISION, Key, ListOptions, Page, Range, Revision, Write,
 };
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    /// The placeholder for a stored value that cannot be decoded.
+    pub mod unreadable {
+        pub use crate::unreadable::{cause, placeholder};
+    }
+}

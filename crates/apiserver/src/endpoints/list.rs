@@ -154,8 +154,7 @@ async fn pages(
         let (count, remaining) = (page.entries.len(), page.remaining);
         for (i, entry) in page.entries.into_iter().enumerate() {
             after = Some(entry.key.clone());
-            let matches = registry::stored(&entry).is_ok_and(|s| selection.matches(resource, &entry.key, &s));
-            if !matches {
+            if !selection.matches_entry(resource, &entry)? {
                 continue;
             }
             found.push(entry);
@@ -182,16 +181,15 @@ async fn verified(
         return Ok(entries);
     }
     let limit = if limit == 0 { usize::MAX } else { limit };
-    let matches = |entry: &Entry| {
-        !unverified.contains(&entry.key)
-            || registry::stored(entry).is_ok_and(|stored| selection.matches(&request.resource, &entry.key, &stored))
-    };
     let mut found = Vec::new();
     for chunk in entries.chunks(SCAN_CHUNK) {
-        let converted = request.registry.converted(&request.resource, chunk.to_vec()).await?;
-        found.extend(converted.into_iter().filter(matches).take(limit - found.len()));
-        if found.len() == limit {
-            break;
+        for entry in request.registry.converted(&request.resource, chunk.to_vec()).await? {
+            if !unverified.contains(&entry.key) || selection.matches_entry(&request.resource, &entry)? {
+                found.push(entry);
+            }
+            if found.len() == limit {
+                return Ok(found);
+            }
         }
     }
     Ok(found)

@@ -84,7 +84,7 @@ impl Indexes {
 struct Index {
     position: Option<Position>,
     columns: Vec<Column>,
-    /// Objects whose attributes only a conversion webhook can provide. They are in no column.
+    /// Objects whose attributes only a conversion webhook can provide, and unreadable ones. They are in no column.
     unconverted: BTreeSet<Key>,
 }
 
@@ -128,10 +128,11 @@ impl Index {
     }
 
     fn update(&mut self, resource: &Resource, key: &Key, value: Option<Bytes>) {
-        let mut stored = value.and_then(Stored::read);
-        match stored.take_if(|stored| needs_converter(resource, stored)) {
-            Some(_) => self.unconverted.insert(key.clone()),
-            None => self.unconverted.remove(key),
+        let exists = value.is_some();
+        let stored = value.and_then(Stored::read).filter(|stored| !needs_converter(resource, stored));
+        match exists && stored.is_none() {
+            true => self.unconverted.insert(key.clone()),
+            false => self.unconverted.remove(key),
         };
         let attributes = stored.as_ref().map(|stored| Attributes::new(resource, key, stored));
         for column in &mut self.columns {

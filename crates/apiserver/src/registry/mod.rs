@@ -62,7 +62,13 @@ pub fn prefix(resource: &Resource, namespace: &str) -> String {
 
 /// The stored object of an entry.
 pub fn stored(entry: &Entry) -> Outcome<Stored> {
-    Stored::read(entry.value.clone()).ok_or_else(|| unreadable(&entry.key))
+    Stored::read(entry.value.clone()).ok_or_else(|| Status::internal(why_unreadable(&entry.key, &entry.value)).into())
+}
+
+/// Describes a value that cannot be decrypted or is corrupt.
+pub(crate) fn why_unreadable(key: &str, value: &[u8]) -> String {
+    let cause = store::internal::unreadable::cause(value);
+    cause.map_or_else(|| format!("failed to decode the stored object {key}"), str::to_owned)
 }
 
 /// Returns the error for a stored object that cannot be decoded.
@@ -110,6 +116,7 @@ impl Registry {
     /// miss reads the store, like upstream's informers with their live lookups.
     pub(crate) async fn get_cached(&self, key: &str) -> Outcome<Option<Entry>> {
         if let Ok(Some(entry)) = self.store.replica().get(key, None) {
+            stored(&entry)?;
             return Ok(Some(entry));
         }
         self.store.get(key, None).await.map_err(read_failure)

@@ -197,10 +197,11 @@ impl Router {
 
     fn route(&self, state: &mut State, event: &Arc<Event>) {
         for (side, value) in [(Side::Before, &event.previous), (Side::After, &event.value)] {
-            let Some(stored) = value.clone().and_then(Stored::read) else { continue };
-            if needs_converter(&self.resource, &stored) {
+            let Some(value) = value else { continue };
+            let Some(stored) = Stored::read(value.clone()).filter(|stored| !needs_converter(&self.resource, stored))
+            else {
                 return state.subscribers.values_mut().for_each(|subscriber| subscriber.offer(event));
-            }
+            };
             let value = self.fields.reader(&self.resource, self.epoch, event, side, &stored)(&self.attribute);
             for id in value.and_then(|value| state.by_value.get(value.as_str())).into_iter().flatten() {
                 if let Some(subscriber) = state.subscribers.get_mut(id) {

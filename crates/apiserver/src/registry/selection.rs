@@ -71,6 +71,25 @@ impl Selection {
         self.matches_with(|attribute| attributes.get(attribute))
     }
 
+    /// Returns whether an entry matches. An unreadable one is an error, unless its key alone excludes it.
+    pub(crate) fn matches_entry(&self, resource: &Resource, entry: &store::Entry) -> Outcome<bool> {
+        match super::stored(entry) {
+            Ok(stored) => Ok(self.matches(resource, &entry.key, &stored)),
+            Err(failure) if self.may_match_key(resource, &entry.key) => Err(failure),
+            Err(_) => Ok(false),
+        }
+    }
+
+    /// Returns whether the terms about the name and the namespace match.
+    pub(crate) fn may_match_key(&self, resource: &Resource, key: &str) -> bool {
+        let (namespace, name) = place(resource, key);
+        self.terms.iter().all(|term| match term.attribute {
+            Attribute::Namespace => term.requirement.matches(Some(namespace)),
+            Attribute::Name => term.requirement.matches(Some(name)),
+            _ => true,
+        })
+    }
+
     /// Returns whether the object whose attributes `get` returns matches.
     pub(crate) fn matches_with(&self, get: impl Fn(&Attribute) -> Option<CompactString>) -> bool {
         self.terms.iter().all(|term| term.requirement.matches(get(&term.attribute).as_deref()))

@@ -154,6 +154,10 @@ impl Collector {
         let (item, dependents) = {
             let graph = self.graph.lock();
             let Some(item) = graph.item(uid) else { return Ok(()) };
+            // A dependent that kept its reference would be collected once it is readable again.
+            if let Some(key) = graph.unreadable_dependent(&item.coordinates.namespace) {
+                return Err(Error::Content(format!("failed to orphan the dependents: {key} is unreadable")));
+            }
             (item, graph.dependents(uid))
         };
         let owner = uid.to_string();

@@ -8,7 +8,7 @@ use apiserver::registry::Stored;
 use bytes::Bytes;
 use object::{Map, Value};
 use parking_lot::Mutex;
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use store::{Entry, Event, ListOptions, Range};
@@ -77,24 +77,27 @@ impl<F: Fn(Effects) + Send> Feed<F> {
     }
 
     fn event(&self, event: &Event) {
-        match &event.value {
-            Some(value) => {
-                if let Some(ty) = self.types.of_key(&event.key)
-                    && let Some(seen) = read(ty, &event.key, value)
-                {
-                    let mut graph = self.graph.lock();
-                    // The uid of a key changes when the object was replaced in one write.
-                    if let Some(old) = event.previous.as_ref().and_then(uid).filter(|old| *old != seen.uid) {
-                        (self.effects)(graph.gone(&old));
-                    }
-                    (self.effects)(graph.seen(seen));
-                }
-            }
-            None => {
-                if let Some(uid) = event.previous.as_ref().and_then(uid) {
-                    (self.effects)(self.graph.lock().gone(&uid));
-                }
-            }
+        let seen = match (&event.value, self.types.of_key(&event.key)) {
+            (None, _) => None,
+            (Some(_), None) => return,
+            (Some(value), Some(ty)) => read(ty, &event.key, value),
+        };
+        let mut graph = self.graph.lock();
+        if event.value.as_ref().is_some_and(is_unreadable) {
+            graph.unreadable.insert(event.key.clone());
+            return;
+        }
+        let mut old = event.previous.as_ref().and_then(uid);
+        if graph.unreadable.contains(&event.key) {
+            old = graph.unreadable_uids().find(|(_, key)| **key == *event.key).map(|(uid, _)| uid.clone());
+            graph.unreadable.remove(&event.key);
+        }
+        // The UID at a key also changes when one write replaces the object.
+        if let Some(old) = old.filter(|old| event.value.is_none() || seen.as_ref().is_some_and(|new| new.uid != *old)) {
+            (self.effects)(graph.gone(&old));
+        }
+        if let Some(seen) = seen {
+            (self.effects)(graph.seen(seen));
         }
     }
 
@@ -120,9 +123,13 @@ impl<F: Fn(Effects) + Send> Feed<F> {
         let range = Range::prefix(prefix);
         let mut options = ListOptions { limit: PAGE, ..ListOptions::default() };
         let again = self.graph.lock().uids().next().is_some();
-        let mut linked = Vec::new();
+        let (mut linked, mut unreadable) = (Vec::new(), BTreeSet::new());
+        // This waits for the writes of other servers. The pages come from the replica, which includes unreadable objects.
+        self.server.store().count(&range).await?;
         let revision = loop {
-            let page = self.server.store().list(&range, options.clone()).await?;
+            let page = self.server.store().replica().list(&range, &options)?;
+            let failed = page.entries.iter().filter(|e| is_unreadable(&e.value) && self.types.of_key(&e.key).is_some());
+            unreadable.extend(failed.map(|entry| entry.key.clone()));
             linked.extend(self.insert(&page.entries, again));
             if page.remaining == 0 {
                 break page.revision;
@@ -131,8 +138,16 @@ impl<F: Fn(Effects) + Send> Feed<F> {
             options.at = Some(page.revision);
             tokio::task::yield_now().await;
         };
-        let found: HashSet<Uid> =
-            if again { linked.iter().map(|seen| seen.uid.clone()).collect() } else { HashSet::new() };
+        let mut found = HashSet::new();
+        {
+            let mut graph = self.graph.lock();
+            graph.unreadable.retain(|key| !key.starts_with(prefix));
+            graph.unreadable.append(&mut unreadable);
+            if again {
+                found.extend(linked.iter().map(|seen| seen.uid.clone()));
+                found.extend(graph.unreadable_uids().map(|(uid, _)| uid.clone()));
+            }
+        }
         for seen in linked {
             (self.effects)(self.graph.lock().seen(seen));
         }
@@ -187,6 +202,10 @@ impl Types {
         let second = first + key.get(first..)?.find('/')? + 1;
         self.by_prefix.get(key.get(..second)?)
     }
+}
+
+fn is_unreadable(value: &Bytes) -> bool {
+    Stored::read(value.clone()).is_none()
 }
 
 fn uid(value: &Bytes) -> Option<Uid> {

@@ -144,9 +144,25 @@ pub(super) enum Waiting {
 pub(super) struct Graph {
     nodes: HashMap<Uid, Node>,
     absent: Absent,
+    /// The keys of objects that exist but cannot be read, so that their owners are unknown.
+    pub(super) unreadable: BTreeSet<Arc<str>>,
 }
 
 impl Graph {
+    /// Returns the UIDs that the unreadable objects had when they were last readable, with their keys.
+    pub(super) fn unreadable_uids(&self) -> impl Iterator<Item = (&Uid, &str)> {
+        self.nodes.iter().filter_map(|(uid, node)| match &node.identity {
+            Identity::Seen(_, key) if self.unreadable.contains(key) => Some((uid, &**key)),
+            _ => None,
+        })
+    }
+
+    /// Returns the key of an unreadable object that could depend on an owner in `namespace`, or in none if it is empty.
+    pub(super) fn unreadable_dependent(&self, namespace: &str) -> Option<&str> {
+        let mut keys = self.unreadable.iter().map(|key| &**key);
+        keys.find(|key| namespace.is_empty() || crate::writes::namespace(key) == namespace)
+    }
+
     /// Puts an object in that was there at the start, without its owners; [`Graph::seen`] comes when all are in.
     pub(super) fn insert(&mut self, uid: Uid, ty: &Arc<Type>, key: &Arc<str>) {
         self.nodes.entry(uid).or_insert_with(|| Node::new(Identity::Seen(ty.clone(), key.clone()), false));

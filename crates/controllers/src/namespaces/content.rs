@@ -50,10 +50,10 @@ impl Kind {
         format!("{}.{}", self.resource.plural, self.resource.group)
     }
 
-    /// Whether there is anything of it in a namespace.
+    /// Returns whether a namespace may contain objects of this kind.
     pub(super) async fn has_objects(&self, context: &Context, namespace: &str) -> bool {
         let range = Range::prefix(format!("{}{namespace}/", self.prefix));
-        context.server().store().count(&range).await.is_ok_and(|count| count > 0)
+        !matches!(context.server().store().count(&range).await, Ok(0))
     }
 
     /// Deletes all of it in a namespace; gives what is left.

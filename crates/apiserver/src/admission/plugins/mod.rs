@@ -17,6 +17,7 @@ mod runtime_class;
 mod service_account;
 mod storage;
 mod tolerations;
+mod topology;
 
 pub use configuration::{Configuration, ConfigurationError, decode_kind};
 pub(crate) use quota::Charge;
@@ -115,8 +116,15 @@ impl Plugin {
     }
 }
 
-/// Upstream plugins that only act behind a feature gate that is not supported.
-const INERT: [&str; 2] = ["ClusterTrustBundleAttest", "PodTopologyLabels"];
+/// The plugins that act only behind a feature gate. They are on by default, and have no [`Plugin`] because that enum
+/// cannot grow. Their bits follow those of the others, and are set if they are disabled.
+const GATED: [&str; 2] = [ATTEST, TOPOLOGY_LABELS];
+const ATTEST: &str = "ClusterTrustBundleAttest";
+const TOPOLOGY_LABELS: &str = "PodTopologyLabels";
+
+fn gated_bit(name: &str) -> Option<u64> {
+    GATED.iter().position(|known| *known == name).map(|index| 1 << (PLUGINS.len() + index))
+}
 
 /// Upstream plugins that are disabled by default and not implemented.
 const ABSENT: [&str; 2] = ["ImagePolicyWebhook", "SecurityContextDeny"];
@@ -156,7 +164,7 @@ impl Plugins {
             for name in names {
                 match PLUGINS.iter().find(|(_, known)| known == name) {
                     Some((plugin, _)) => plugins = plugins.switched(*plugin, on),
-                    None if INERT.contains(&name.as_str()) => {}
+                    None if let Some(bit) = gated_bit(name) => plugins.0 = if on { plugins.0 & !bit } else { plugins.0 | bit },
                     None if ABSENT.contains(&name.as_str()) && !on => {}
                     None => return Err(format!("admission plugin {name:?} is unknown or not supported")),
                 }
@@ -174,6 +182,11 @@ impl Plugins {
     pub fn switched(self, plugin: Plugin, on: bool) -> Self {
         let bit = 1 << plugin as u32;
         Plugins(if on { self.0 | bit } else { self.0 & !bit })
+    }
+
+    /// Returns whether one of the [`GATED`] plugins is enabled.
+    fn has_gated(self, name: &str) -> bool {
+        gated_bit(name).is_some_and(|bit| self.0 & bit == 0)
     }
 
     /// Whether a plugin is on.
@@ -261,7 +274,7 @@ impl RequestAttributes<'_> {
 
 fn objects(page: Result<Page, ReadError>) -> Outcome<Vec<Value>> {
     let entries = page.map_err(registry::read_failure)?.entries;
-    Ok(entries.into_iter().filter_map(|e| Some(Stored::read(e.value)?.value(e.mod_revision))).collect())
+    entries.iter().map(|entry| Ok(registry::stored(entry)?.value(entry.mod_revision))).collect()
 }
 
 /// Runs the mutating plugins.
@@ -271,6 +284,7 @@ pub(crate) async fn mutate(attributes: RequestAttributes<'_>, object: &mut Value
     }
     match (attributes.resource.group.as_str(), attributes.resource.plural.as_str()) {
         ("", "pods") => {
+            topology::copy_labels(attributes, object).await?;
             attributes.during(Plugin::LimitRanger, Mutate, limits::set_defaults(attributes, object)).await?;
             attributes.during(Plugin::ServiceAccount, Mutate, service_account::complete(attributes, object)).await?;
             image_pulls::force(attributes, object);
@@ -338,6 +352,8 @@ pub(crate) async fn validate(
             attributes.during(Plugin::Priority, Validate, pods::check_class(attributes, object)).await
         }
         ("certificates.k8s.io", "certificatesigningrequests") => certificates::check(attributes, object).await,
+        ("certificates.k8s.io", "clustertrustbundles") => certificates::check_bundle(attributes, object).await,
+        ("certificates.k8s.io", "podcertificaterequests") => certificates::check_pod_request(attributes, object).await,
         ("" | "apps" | "batch", _) => pod_security::check_template(attributes, object, warnings).await,
         _ => Ok(()),
     }

@@ -71,7 +71,8 @@ pub(super) async fn find(
             let range = Range::prefix(registry::prefix(resource, namespace).as_str());
             let page = context.registry.store.list(&range, ListOptions::default()).await;
             let chosen = |entry: &Entry| {
-                let Ok(stored) = registry::stored(entry) else { return false };
+                // An unreadable parameter is reported below.
+                let Ok(stored) = registry::stored(entry) else { return true };
                 selector.is_empty() || selector.matches(stored.labels().as_ref())
             };
             page.map_err(registry::read_failure).map(|page| page.entries.into_iter().filter(chosen).collect())

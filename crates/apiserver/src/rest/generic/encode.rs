@@ -24,8 +24,7 @@ pub(crate) struct Versioned {
 impl Versioned {
     /// Reads a store entry.
     pub fn of(entry: Entry) -> Outcome<Self> {
-        let Entry { key, value, mod_revision: version, .. } = entry;
-        Ok(Versioned { stored: Stored::read(value).ok_or_else(|| registry::unreadable(&key))?, version })
+        Ok(Versioned { stored: registry::stored(&entry)?, version: entry.mod_revision })
     }
 }
 

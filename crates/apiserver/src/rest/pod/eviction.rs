@@ -6,7 +6,7 @@ use crate::api::request::delete::DeleteOptions;
 use crate::api::request::options::{self, WriteOptions};
 use crate::api::response::{Failure, Outcome, Response};
 use crate::registry::strategy::Part;
-use crate::registry::{self, Registry, Stored};
+use crate::registry::{self, Registry};
 use crate::rest::Request;
 use crate::rest::generic::read::read;
 use crate::rest::generic::subresource::{self, SubresourceKind};
@@ -120,8 +120,8 @@ async fn budgets(registry: &Registry, pod: &Value) -> Outcome<Vec<Value>> {
     let prefix = format!("/registry/poddisruptionbudgets/{}/", pod.namespace());
     let page = registry.store.list(&Range::prefix(prefix.as_str()), ListOptions::default()).await;
     let entries = page.map_err(registry::read_failure)?.entries;
-    let all = entries.into_iter().filter_map(|e| Some(Stored::read(e.value)?.value(e.mod_revision)));
-    Ok(all.filter(|budget| covers(budget, pod)).collect())
+    let all = entries.iter().map(|entry| Ok(registry::stored(entry)?.value(entry.mod_revision)));
+    Ok(all.collect::<Outcome<Vec<_>>>()?.into_iter().filter(|budget| covers(budget, pod)).collect())
 }
 
 /// Whether a budget is about a pod; one without a selector is about none.

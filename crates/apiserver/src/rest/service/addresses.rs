@@ -127,7 +127,9 @@ fn before_and_now(services: &Services, key: &str, name: &str) -> Option<(Vec<Str
 /// An object as the store's replica has it.
 fn read_cached(services: &Services, key: &str) -> Result<Option<Value>, ReadError> {
     let entry = services.registry.store.replica().get(key, None)?;
-    Ok(entry.and_then(|entry| Stored::read(entry.value)).map(|stored| stored.value(0)))
+    let Some(entry) = entry else { return Ok(None) };
+    let unreadable = || ReadError::Unavailable(registry::why_unreadable(key, &entry.value));
+    Ok(Some(Stored::read(entry.value.clone()).ok_or_else(unreadable)?.value(0)))
 }
 
 async fn all(services: &Services, prefix: &str) -> Outcome<Vec<Value>> {
@@ -137,7 +139,7 @@ async fn all(services: &Services, prefix: &str) -> Outcome<Vec<Value>> {
         .list(&Range::prefix(prefix), ListOptions::default())
         .await
         .map_err(registry::read_failure)?;
-    Ok(page.entries.into_iter().filter_map(|entry| Some(Stored::read(entry.value)?.value(0))).collect())
+    page.entries.iter().map(|entry| Ok(registry::stored(entry)?.value(0))).collect()
 }
 
 /// Creates the IPAddresses that are missing or wrong, and deletes those that no Service has.
