@@ -1,8 +1,8 @@
 //! What the keeper asks of a cluster.
 
 use client::{
-    BoxFuture, Client, DeleteParams, Error, List, ListParams, Patch, PatchParams, Resource, WatchEvent, WatchParams,
-    WriteParams,
+    Api, BoxFuture, Client, DeleteParams, Error, List, ListParams, Patch, PatchParams, Resource, WatchEvent,
+    WatchParams, WriteParams,
 };
 use futures_util::stream::{self, BoxStream, StreamExt};
 use object::{Status, Value};
@@ -69,15 +69,19 @@ pub trait Cluster: Send + Sync {
 impl Cluster for Client {
     fn scope<'a>(&'a self, kind: &'a Kind) -> Answer<'a, Option<Scope>> {
         Box::pin(async move {
-            let resource = self.resource_of(&kind.api_version(), &kind.kind).await?;
+            let resource = any_version(self, kind).await?;
             Ok(resource.map(|found| if found.namespaced { Scope::Namespaced } else { Scope::Cluster }))
         })
     }
 
     fn get<'a>(&'a self, id: &'a Identity) -> Answer<'a, Option<Value>> {
         Box::pin(async move {
-            let resource = served(self, &id.kind).await?;
-            self.api(&resource).find(&id.namespace, &id.name).await
+            let resource = any_version(self, &id.kind).await?.ok_or_else(|| no_matches(&id.kind))?;
+            let get = |api: Api| async move { api.get(&id.namespace, &id.name).await };
+            match retry_unserved(self, &id.kind, &resource, get).await {
+                Err(error) if error.is_not_found() => Ok(None),
+                found => found.map(Some),
+            }
         })
     }
 
@@ -97,15 +101,18 @@ impl Cluster for Client {
 
     fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
         Box::pin(async move {
-            let resource = served(self, &id.kind).await?;
-            self.api(&resource).patch(&id.namespace, &id.name, patch, params).await
+            let send = |api: Api| async move { api.patch(&id.namespace, &id.name, patch, params).await };
+            match is_about_metadata(patch) {
+                true => in_any_version(self, &id.kind, send).await,
+                false => send(self.api(&served(self, &id.kind).await?)).await,
+            }
         })
     }
 
     fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
         Box::pin(async move {
-            let resource = served(self, &id.kind).await?;
-            let answer = self.api(&resource).delete(&id.namespace, &id.name, params).await?;
+            let delete = |api: Api| async move { api.delete(&id.namespace, &id.name, params).await };
+            let answer = in_any_version(self, &id.kind, delete).await?;
             // What is deleted at once is answered by a status, or by the object without a time of deletion.
             let waits = answer.at(&["metadata", "deletionTimestamp"]).is_some();
             Ok(if waits { Deleted::Waiting } else { Deleted::Gone })
@@ -114,15 +121,14 @@ impl Cluster for Client {
 
     fn list_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, token: &'a str) -> Answer<'a, List> {
         Box::pin(async move {
-            let resource = served(self, kind).await?;
-            let params = ListParams {
+            let params = &ListParams {
                 label_selector: selector.to_owned(),
                 limit: PAGE,
                 continue_token: token.to_owned(),
                 metadata_only: true,
                 ..ListParams::default()
             };
-            self.api(&resource).list("", &params).await
+            in_any_version(self, kind, |api| async move { api.list("", params).await }).await
         })
     }
 
@@ -133,15 +139,14 @@ impl Cluster for Client {
         resource_version: &'a str,
     ) -> Answer<'a, Events> {
         Box::pin(async move {
-            let resource = served(self, kind).await?;
-            let params = WatchParams {
+            let params = &WatchParams {
                 label_selector: selector.to_owned(),
                 resource_version: resource_version.to_owned(),
                 metadata_only: true,
                 bookmarks: true,
                 ..WatchParams::default()
             };
-            let watch = self.api(&resource).watch("", &params).await?;
+            let watch = in_any_version(self, kind, |api| async move { api.watch("", params).await }).await?;
             let next = |mut watch: client::Watch| async { watch.next().await.map(|event| (event, watch)) };
             Ok(stream::unfold(watch, next).boxed())
         })
@@ -149,9 +154,60 @@ impl Cluster for Client {
 }
 
 async fn served(client: &Client, kind: &Kind) -> Result<Resource, Error> {
-    let found = client.resource_of(&kind.api_version(), &kind.kind).await?;
-    let missing = || format!("no matches for kind {:?} in version {:?}", kind.kind, kind.api_version());
-    found.ok_or_else(|| Error::from(Status::new(404, "NotFound", missing())))
+    client.resource_of(&kind.api_version(), &kind.kind).await?.ok_or_else(|| no_matches(kind))
+}
+
+fn no_matches(kind: &Kind) -> Error {
+    let message = format!("no matches for kind {:?} in version {:?}", kind.kind, kind.api_version());
+    Status::new(404, "NotFound", message).into()
+}
+
+/// Returns the resource of a kind in its own version, or in another if that is not served. Objects outlive the version in
+/// which they were recorded, and must still be watched and pruned.
+async fn any_version(client: &Client, kind: &Kind) -> Result<Option<Resource>, Error> {
+    match client.resource_of(&kind.api_version(), &kind.kind).await? {
+        None => client.preferred_resource(&kind.group, &kind.kind).await,
+        found => Ok(found),
+    }
+}
+
+/// Sends a request that has the same effect in every version of a kind.
+async fn in_any_version<T, F>(client: &Client, kind: &Kind, request: impl Fn(Api) -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let resource = any_version(client, kind).await?.ok_or_else(|| no_matches(kind))?;
+    retry_unserved(client, kind, &resource, request).await
+}
+
+/// Sends a request, and once more in another version if `resource` turns out to be no longer served.
+async fn retry_unserved<T, F>(
+    client: &Client,
+    kind: &Kind,
+    resource: &Resource,
+    request: impl Fn(Api) -> F,
+) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let error = match request(client.api(resource)).await {
+        Err(error) if error.is_unserved() => error,
+        outcome => return outcome,
+    };
+    match any_version(client, kind).await?.filter(|current| current != resource) {
+        Some(current) => request(client.api(&current)).await,
+        None => Err(error),
+    }
+}
+
+fn is_about_metadata(patch: &Patch) -> bool {
+    let in_metadata =
+        |operation: &Value| operation.str_at(&["path"]).is_some_and(|path| path.starts_with("/metadata/"));
+    match patch {
+        Patch::Json(operations) => operations.as_array().is_some_and(|all| all.iter().all(in_metadata)),
+        Patch::Merge(fields) => fields.as_object().is_some_and(|all| all.iter().all(|(key, _)| key == "metadata")),
+        Patch::Strategic(_) | Patch::Apply { .. } => false,
+    }
 }
 
 /// Whether an object could not be made because its namespace is going, or is not there.
