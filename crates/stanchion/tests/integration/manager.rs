@@ -1,5 +1,8 @@
 //! `stanchion manager` beside a server that knows nothing of it: protection over HTTPS, and several managers.
 
+mod kinds;
+mod rollout;
+
 use compat::client::{Client, Request};
 use compat::server::{Manager, Server};
 use object::{Value, json, yaml};
