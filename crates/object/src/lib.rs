@@ -26,6 +26,7 @@ mod error_limit;
 pub mod field;
 pub mod go;
 pub mod json;
+mod key;
 pub mod metadata;
 pub mod names;
 mod scan;
@@ -48,6 +49,14 @@ pub mod internal {
     /// One limit on the errors of all validators.
     pub mod error_limit {
         pub use crate::error_limit::{MAX_BYTES, limited, tentative};
+    }
+    /// Fast comparisons of field names.
+    pub mod key {
+        pub use crate::key::{order, same};
+    }
+    /// Searching text eight bytes at a time.
+    pub mod scan {
+        pub use crate::scan::{equal, position};
     }
     /// The Kubernetes version of this process, its feature gates and its behaviors.
     pub mod version {

@@ -1,38 +1,60 @@
-//! Finding bytes fast: eight at a time, as one number.
+//! Searches text eight bytes at a time.
+//!
+//! A test takes eight bytes as a little-endian word and sets the highest bit of each byte that matches. It may also mark
+//! bytes after the first match.
 
-/// How many numbers are looked at one by one before they are looked at in blocks: most texts end by then.
+/// The number of words that are tested one by one before switching to blocks. Most strings end by then.
 const NEAR: usize = 4;
 
-/// The place of the first byte that `wanted` marks: it gets eight bytes as a number, the first one lowest, and sets the
-/// highest bit of each byte that is wanted. Above the first one it may set others too.
-#[inline(always)]
-pub(crate) fn position(bytes: &[u8], wanted: impl Fn(u64) -> u64) -> Option<usize> {
-    let (words, rest) = bytes.as_chunks::<8>();
-    let find = |words: &[[u8; 8]]| {
-        words.iter().enumerate().find_map(|(i, word)| Some(i * 8 + lowest(wanted(u64::from_le_bytes(*word)))?))
-    };
-    let (near, far) = words.split_at(words.len().min(NEAR));
-    if let Some(at) = find(near) {
-        return Some(at);
-    }
-    let without =
-        |block: &&[[u8; 8]; NEAR]| block.iter().fold(0, |found, word| found | wanted(u64::from_le_bytes(*word))) == 0;
-    let passed = far.as_chunks().0.iter().take_while(without).count() * NEAR;
-    if let Some(at) = far.get(passed..).and_then(find) {
-        return Some((near.len() + passed) * 8 + at);
-    }
-    let mut last = [0; 8];
-    last.get_mut(..rest.len())?.copy_from_slice(rest);
-    lowest(wanted(u64::from_le_bytes(last))).filter(|at| *at < rest.len()).map(|at| words.len() * 8 + at)
+/// Returns the index of the first byte that `wanted` marks.
+#[inline]
+pub fn position(bytes: &[u8], wanted: impl Fn(u64) -> u64) -> Option<usize> {
+    let Some(near) = bytes.first_chunk::<{ NEAR * 8 }>() else { return in_blocks(bytes, wanted) };
+    in_words(near.as_chunks().0, &wanted).or_else(|| Some(near.len() + in_blocks(&bytes[near.len()..], wanted)?))
 }
 
+#[inline]
+fn in_words(words: &[[u8; 8]], wanted: impl Fn(u64) -> u64) -> Option<usize> {
+    words.iter().enumerate().find_map(|(i, word)| Some(i * 8 + lowest(wanted(u64::from_le_bytes(*word)))?))
+}
+
+#[inline(never)]
+fn in_blocks(bytes: &[u8], wanted: impl Fn(u64) -> u64) -> Option<usize> {
+    let (words, rest) = bytes.as_chunks::<8>();
+    let without =
+        |block: &&[[u8; 8]; NEAR]| block.iter().fold(0, |found, word| found | wanted(u64::from_le_bytes(*word))) == 0;
+    let passed = words.as_chunks().0.iter().take_while(without).count() * NEAR;
+    if let Some(at) = in_words(&words[passed..], &wanted) {
+        return Some(passed * 8 + at);
+    }
+    let last = rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
+    lowest(wanted(last)).filter(|at| *at < rest.len()).map(|at| words.len() * 8 + at)
+}
+
+/// Returns whether `wanted` marks any byte. Short text is covered by overlapping words.
+#[inline]
+pub(crate) fn any(bytes: &[u8], wanted: impl Fn(u64) -> u64) -> bool {
+    if bytes.len() > NEAR * 8 {
+        return in_blocks(bytes, wanted).is_some();
+    }
+    let is_marked = |word: &[u8; 8]| wanted(u64::from_le_bytes(*word)) != 0;
+    if let Some(last) = bytes.last_chunk() {
+        return is_marked(last) || bytes.as_chunks().0.iter().any(is_marked);
+    }
+    match (bytes.first_chunk(), bytes.last_chunk()) {
+        (Some(a), Some(b)) => wanted(u64::from(u32::from_le_bytes(*a)) << 32 | u64::from(u32::from_le_bytes(*b))) != 0,
+        _ => bytes.iter().any(|byte| wanted(every(*byte)) != 0),
+    }
+}
+
+#[inline]
 fn lowest(marks: u64) -> Option<usize> {
     (marks != 0).then(|| marks.trailing_zeros() as usize / 8)
 }
 
 /// Marks the bytes that are `byte`.
 #[inline(always)]
-pub(crate) fn equal(word: u64, byte: u8) -> u64 {
+pub fn equal(word: u64, byte: u8) -> u64 {
     below(word ^ every(byte), 1)
 }
 
@@ -54,10 +76,16 @@ mod tests {
 
     #[test]
     fn the_first_is_found_wherever_it_is() {
-        for length in [0, 1, 7, 8, 9, 31, 32, 33, 64, 65, 100] {
+        for length in [0, 1, 3, 4, 7, 8, 9, 17, 31, 32, 33, 64, 65, 100] {
             let mut bytes = vec![b'a'; length];
             let find = |bytes: &[u8]| position(bytes, |word| equal(word, b'x') | below(word, 0x20));
-            assert_eq!(find(&bytes), None);
+            let has = |bytes: &[u8]| any(bytes, |word| equal(word, b'x'));
+            assert_eq!((find(&bytes), has(&bytes)), (None, false));
+            for at in 0..length {
+                let mut bytes = bytes.clone();
+                bytes[at] = b'x';
+                assert!(has(&bytes), "{at} of {length}");
+            }
             for at in (0..length).rev() {
                 for wanted in [0, 0x1f, b'x'] {
                     bytes[at] = wanted;

@@ -1,5 +1,6 @@
 //! The dynamic value.
 
+use crate::key::{order, same};
 use compact_str::CompactString;
 use std::cmp::Ordering;
 
@@ -217,8 +218,8 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Map(Vec<(CompactString, Value)>);
 
-/// Up to this many members are looked at one after the other: keys of another length are told apart at a glance.
-const FEW: usize = 8;
+/// Up to this many keys, a linear search is faster than a binary one, because most keys differ in length.
+const FEW: usize = 12;
 
 impl Map {
     /// No members.
@@ -238,15 +239,12 @@ impl Map {
 
     /// The value of `key`.
     pub fn get(&self, key: &str) -> Option<&Value> {
-        if self.0.len() <= FEW {
-            return self.0.iter().find(|(k, _)| k == key).map(|(_, v)| v);
-        }
-        self.find(key).ok().map(|i| &self.0[i].1)
+        self.position(key).map(|i| &self.0[i].1)
     }
 
     /// The value of `key`, for change.
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Value> {
-        self.find(key).ok().map(|i| &mut self.0[i].1)
+        self.position(key).map(|i| &mut self.0[i].1)
     }
 
     /// Whether `key` is there.
@@ -268,7 +266,7 @@ impl Map {
 
     /// Takes `key` away; gives back what it held.
     pub fn remove(&mut self, key: &str) -> Option<Value> {
-        self.find(key).ok().map(|i| self.0.remove(i).1)
+        self.position(key).map(|i| self.0.remove(i).1)
     }
 
     /// The value of `key`, made by `make` where it is missing.
@@ -318,17 +316,30 @@ impl Map {
         self.0.retain_mut(|(k, v)| keep(k, v));
     }
 
+    /// Returns each key of either map in order, with its value in each.
+    #[doc(hidden)]
+    pub fn join<'m>(&'m self, other: &'m Map) -> impl Iterator<Item = (&'m str, Option<&'m Value>, Option<&'m Value>)> {
+        let (mut left, mut right) = (self.0.as_slice(), other.0.as_slice());
+        std::iter::from_fn(move || {
+            let side = match (left, right) {
+                ([(a, _), ..], [(b, _), ..]) => order(a, b),
+                ([], _) => Ordering::Greater,
+                (_, []) => Ordering::Less,
+            };
+            let a = if side.is_le() { left.split_off_first() } else { None };
+            let b = if side.is_ge() { right.split_off_first() } else { None };
+            Some((a.or(b)?.0.as_str(), a.map(|(_, value)| value), b.map(|(_, value)| value)))
+        })
+    }
+
+    #[inline]
+    fn position(&self, key: &str) -> Option<usize> {
+        if self.0.len() <= FEW { self.0.iter().position(|(k, _)| same(k, key)) } else { self.find(key).ok() }
+    }
+
+    /// Returns the index of a key, or the index at which it belongs.
     fn find(&self, key: &str) -> Result<usize, usize> {
         self.0.binary_search_by(|(k, _)| order(k, key))
-    }
-}
-
-/// The order of two keys. Most differ in their first byte, for which no comparison of memory is called.
-#[inline]
-fn order(a: &str, b: &str) -> Ordering {
-    match (a.as_bytes().first(), b.as_bytes().first()) {
-        (Some(x), Some(y)) if x != y => x.cmp(y),
-        _ => a.cmp(b),
     }
 }
 
@@ -397,6 +408,14 @@ mod tests {
         assert_eq!(v.at(&["a", "b"]), Some(&Value::Int(1)));
         assert_eq!(v.remove_at(&["a", "b"]), Some(Value::Int(1)));
         assert_eq!(v.remove_at(&["x", "b"]), None);
+    }
+
+    #[test]
+    fn a_join_has_each_key_once() {
+        let (left, right) = (map! { "a" => 1, "b" => 2, "d" => 3 }, map! { "b" => 4, "c" => 5, "e" => 6 });
+        let int = |value: Option<&Value>| value.and_then(Value::as_int).unwrap_or(0);
+        let joined: Vec<_> = left.join(&right).map(|(key, a, b)| (key, int(a), int(b))).collect();
+        assert_eq!(joined, [("a", 1, 0), ("b", 2, 4), ("c", 0, 5), ("d", 3, 0), ("e", 0, 6)]);
     }
 
     #[test]

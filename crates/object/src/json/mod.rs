@@ -14,6 +14,9 @@ use std::fmt;
 /// How deep arrays and objects may nest. (Go allows 10,000; no schema describes such an object.)
 pub const MAX_DEPTH: usize = 1000;
 
+/// Up to this length, a string with escapes is copied byte by byte, which is faster than searching for each escape.
+const SHORT: usize = 32;
+
 /// Why a text is not JSON, in Go's words, and where: the offset in bytes that was read last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
@@ -60,6 +63,8 @@ struct Reader<'t> {
     /// size is known.
     members: Vec<(CompactString, Value)>,
     items: Vec<Value>,
+    /// The buffer for a string with escapes.
+    unescaped: Vec<u8>,
     /// Whether any key was repeated.
     repeats: bool,
 }
@@ -73,6 +78,7 @@ impl<'t> Reader<'t> {
             depth: 0,
             members: Vec::with_capacity((text.len() / 8).min(32)),
             items: Vec::new(),
+            unescaped: Vec::new(),
             repeats: false,
         }
     }
@@ -106,7 +112,7 @@ impl<'t> Reader<'t> {
         let mut more = self.enter(b'}')?;
         while more {
             let key = self.key()?;
-            let value = self.value()?;
+            let value = self.member_value()?;
             self.members.push((key, value));
             more = self.another(b'}', "after object key:value pair")?;
         }
@@ -115,6 +121,19 @@ impl<'t> Reader<'t> {
         let members = Map::from(members);
         self.repeats |= members.len() < count;
         Ok(Value::Object(members))
+    }
+
+    /// Reads a value. Strings and the empty objects of `managedFields` are most values, and need no recursion.
+    #[inline]
+    fn member_value(&mut self) -> Result<Value, Error> {
+        match self.text.get(self.at..) {
+            Some([b'"', ..]) => self.string().map(Value::String),
+            Some([b'{', b'}', ..]) if self.depth < MAX_DEPTH => {
+                self.at += 2;
+                Ok(Value::Object(Map::new()))
+            }
+            _ => self.value(),
+        }
     }
 
     fn array(&mut self) -> Result<Value, Error> {
@@ -130,6 +149,7 @@ impl<'t> Reader<'t> {
 
     /// Goes into a collection; tells whether there is anything in it before the bracket that ends it.
     // The steps of reading a collection are functions, and the loop over them is not: it recurses, and stacks are small.
+    #[inline]
     fn enter(&mut self, end: u8) -> Result<bool, Error> {
         self.at += 1;
         self.depth += 1;
@@ -145,6 +165,7 @@ impl<'t> Reader<'t> {
     }
 
     /// Reads a key and the colon behind it.
+    #[inline]
     fn key(&mut self) -> Result<CompactString, Error> {
         self.skip_space();
         match self.text.get(self.at) {
@@ -163,6 +184,7 @@ impl<'t> Reader<'t> {
     }
 
     /// Goes over what stands behind a member or item; tells whether another one follows.
+    #[inline]
     fn another(&mut self, end: u8, place: &str) -> Result<bool, Error> {
         self.skip_space();
         match self.text.get(self.at) {
@@ -184,49 +206,53 @@ impl<'t> Reader<'t> {
         self.depth -= 1;
     }
 
+    #[inline]
     fn string(&mut self) -> Result<CompactString, Error> {
         self.at += 1;
-        let start = self.at;
-        // Most strings have no escapes: find the end first and take the bytes as they are.
-        let rest = &self.text[start..];
-        let stop = scan::position(rest, ends_plain_text);
-        match stop {
-            Some(n) if rest[n] == b'"' => {
-                self.at = start + n + 1;
-                Ok(match self.valid.and_then(|text| text.get(start..start + n)) {
-                    Some(text) => text.into(),
-                    None => CompactString::from_utf8_lossy(&rest[..n]),
-                })
-            }
-            _ => self.string_with_escapes(start),
+        let rest = &self.text[self.at..];
+        if let Some(length) = scan::position(rest, ends_plain_text)
+            && rest[length] == b'"'
+            && let Some(text) = self.valid.and_then(|text| text.get(self.at..self.at + length))
+        {
+            self.at += length + 1;
+            return Ok(text.into());
         }
+        self.unusual_string()
     }
 
-    fn string_with_escapes(&mut self, start: usize) -> Result<CompactString, Error> {
-        let mut bytes = Vec::with_capacity(64);
-        self.at = start;
+    /// Reads a string that has escapes or may not be UTF-8.
+    #[inline(never)]
+    fn unusual_string(&mut self) -> Result<CompactString, Error> {
+        let mut bytes = std::mem::take(&mut self.unescaped);
+        bytes.clear();
         loop {
-            let Some(&b) = self.text.get(self.at) else { return Err(self.end()) };
-            match b {
-                b'"' => {
-                    self.at += 1;
-                    return Ok(
-                        str::from_utf8(&bytes).map_or_else(|_| CompactString::from_utf8_lossy(&bytes), Into::into)
-                    );
+            match self.text[self.at..] {
+                [] => return Err(self.end()),
+                [b'"', ..] => break,
+                [b'\\', b'"', ..] => {
+                    self.at += 2;
+                    bytes.push(b'"');
                 }
-                b'\\' => {
+                [b'\\', ..] => {
                     self.at += 1;
                     self.escape(&mut bytes)?;
                 }
-                0..0x20 => return Err(self.unexpected("in string literal")),
-                _ => {
-                    let rest = &self.text[self.at..];
+                [0..0x20, ..] => return Err(self.unexpected("in string literal")),
+                [byte, ..] if bytes.len() < SHORT => {
+                    self.at += 1;
+                    bytes.push(byte);
+                }
+                ref rest => {
                     let length = scan::position(rest, ends_plain_text).unwrap_or(rest.len());
                     bytes.extend_from_slice(&rest[..length]);
                     self.at += length;
                 }
             }
         }
+        self.at += 1;
+        let text = str::from_utf8(&bytes).map_or_else(|_| CompactString::from_utf8_lossy(&bytes), Into::into);
+        self.unescaped = bytes;
+        Ok(text)
     }
 
     fn escape(&mut self, bytes: &mut Vec<u8>) -> Result<(), Error> {
@@ -344,12 +370,14 @@ impl<'t> Reader<'t> {
         Ok(value)
     }
 
+    #[inline]
     fn skip_space(&mut self) {
         while let Some(b' ' | b'\t' | b'\n' | b'\r') = self.text.get(self.at) {
             self.at += 1;
         }
     }
 
+    #[cold]
     fn unexpected(&self, place: &str) -> Error {
         let c = self.text.get(self.at).map_or('\u{fffd}', |b| *b as char);
         let c = match c {
@@ -359,10 +387,12 @@ impl<'t> Reader<'t> {
         self.error(format!("invalid character {c} {place}"))
     }
 
+    #[cold]
     fn end(&self) -> Error {
         self.error("unexpected end of JSON input".to_owned())
     }
 
+    #[cold]
     fn error(&self, message: String) -> Error {
         Error { message, offset: self.at }
     }
@@ -404,13 +434,17 @@ pub fn write(out: &mut String, value: &Value) {
         }
         Value::Object(members) => {
             out.push('{');
-            for (i, (k, v)) in members.iter().enumerate() {
+            for (i, (key, value)) in members.iter().enumerate() {
                 if i > 0 {
                     out.push(',');
                 }
-                write_string(out, k);
+                write_string(out, key);
                 out.push(':');
-                write(out, v);
+                match value {
+                    Value::String(text) => write_string(out, text),
+                    Value::Object(members) if members.is_empty() => out.push_str("{}"),
+                    value => write(out, value),
+                }
             }
             out.push('}');
         }
@@ -419,41 +453,42 @@ pub fn write(out: &mut String, value: &Value) {
 
 /// Appends a string as a JSON literal.
 pub fn write_string(out: &mut String, s: &str) {
-    out.reserve(s.len() + 2);
     out.push('"');
-    let (mut clean, mut from) = (0, 0);
-    // What needs no escape, which is most, is passed over many bytes at a time.
-    while let Some(step) = scan::position(&s.as_bytes()[from..], may_need_escape) {
-        let i = from + step;
-        from = i + 1;
-        let b = s.as_bytes()[i];
-        let escape: &str = match b {
-            b'"' => "\\\"",
-            b'\\' => "\\\\",
-            b'\n' => "\\n",
-            b'\r' => "\\r",
-            b'\t' => "\\t",
-            8 => "\\b",
-            12 => "\\f",
-            b'<' => "\\u003c",
-            b'>' => "\\u003e",
-            b'&' => "\\u0026",
-            0xe2 if s[i..].starts_with('\u{2028}') => "\\u2028",
-            0xe2 if s[i..].starts_with('\u{2029}') => "\\u2029",
-            0..0x20 => {
-                out.push_str(&s[clean..i]);
-                let _ = fmt::Write::write_fmt(out, format_args!("\\u{b:04x}"));
-                clean = i + 1;
-                continue;
-            }
-            _ => continue,
-        };
-        out.push_str(&s[clean..i]);
-        out.push_str(escape);
-        clean = i + if b == 0xe2 { 3 } else { 1 };
+    if scan::any(s.as_bytes(), may_need_escape) {
+        write_escaped(out, s)
+    } else {
+        out.push_str(s)
     }
-    out.push_str(&s[clean..]);
     out.push('"');
+}
+
+#[inline(never)]
+fn write_escaped(out: &mut String, text: &str) {
+    out.reserve(text.len() + 1);
+    let mut rest = text.chars();
+    loop {
+        let text = rest.as_str();
+        if text.len() > SHORT {
+            let (plain, from) = text.split_at(scan::position(text.as_bytes(), may_need_escape).unwrap_or(text.len()));
+            out.push_str(plain);
+            rest = from.chars();
+        }
+        match rest.next() {
+            None => return,
+            Some('"') => out.push_str("\\\""),
+            Some('\\') => out.push_str("\\\\"),
+            Some('\n') => out.push_str("\\n"),
+            Some('\r') => out.push_str("\\r"),
+            Some('\t') => out.push_str("\\t"),
+            Some('\u{8}') => out.push_str("\\b"),
+            Some('\u{c}') => out.push_str("\\f"),
+            Some(c @ ('\0'..' ' | '<' | '>' | '&' | '\u{2028}' | '\u{2029}')) => {
+                out.push_str("\\u");
+                out.extend([12, 8, 4, 0].iter().filter_map(|shift| char::from_digit(u32::from(c) >> shift & 0xf, 16)));
+            }
+            Some(c) => out.push(c),
+        }
+    }
 }
 
 /// Marks the bytes that are more than the text of a string: the quote at its end, an escape, a control character.

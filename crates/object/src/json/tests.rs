@@ -21,6 +21,24 @@ fn every_character_is_read_as_it_was_written() {
 }
 
 #[test]
+fn escapes_do_not_depend_on_the_length_of_a_string() {
+    let (text, escaped) = ("\"é\\€\u{2029}\n\u{1f}<", r#"\"é\\€\u2029\n\u001f\u003c"#);
+    for padding in (0..70).map(|length| "a".repeat(length)) {
+        let value = Value::from(format!("{padding}{text}{padding}"));
+        let written = format!("\"{padding}{escaped}{padding}\"");
+        assert_eq!(to_string(&value), written);
+        assert_eq!(parse(written.as_bytes()).unwrap(), value);
+    }
+}
+
+#[test]
+fn an_empty_object_counts_towards_the_depth() {
+    let nested = |depth: usize| format!(r#"{}{{"a":{{}}}}{}"#, "[".repeat(depth - 2), "]".repeat(depth - 2));
+    assert!(parse(nested(MAX_DEPTH).as_bytes()).is_ok());
+    assert!(parse(nested(MAX_DEPTH + 1).as_bytes()).is_err());
+}
+
+#[test]
 fn numbers_are_ints_where_they_fit() {
     for (text, value) in [
         ("1", Value::Int(1)),
