@@ -30,7 +30,7 @@ impl FieldSet {
 
     /// The `fieldsV1` of this set.
     pub fn to_fields_v1(&self) -> Value {
-        Value::Object(write(self, false))
+        Value::Object(write(self, false, &mut String::with_capacity(64)))
     }
 
     /// Reads the text of a `fieldsV1`.
@@ -60,6 +60,10 @@ fn read(fields: &Value) -> Result<(FieldSet, bool), FieldsError> {
     for (key, below) in members.iter() {
         if key == "." {
             member = true;
+        } else if let Some(name) = key.strip_prefix("f:") {
+            let is_leaf = below.as_object().is_some_and(Map::is_empty);
+            let (children, member) = if is_leaf { (FieldSet::new(), true) } else { read(below)? };
+            nodes.push(Node { element: PathElement::field(name), member, children });
         } else if let Some(element) = read_element(key)? {
             let (children, member) = read(below)?;
             nodes.push(Node { element, member, children });
@@ -131,12 +135,16 @@ fn number_as_read(value: Value) -> Value {
     }
 }
 
-fn write(set: &FieldSet, member: bool) -> Map {
+/// Returns the wire form of a set. `key` is a scratch buffer.
+fn write(set: &FieldSet, member: bool, key: &mut String) -> Map {
     let mut out = Vec::with_capacity(set.nodes().len() + usize::from(member));
     if member && !set.is_empty() {
         out.push((CompactString::const_new("."), Value::Object(Map::new())));
     }
-    out.extend(set.nodes().iter().map(|n| (element_key(&n.element), Value::Object(write(&n.children, n.member)))));
+    for Node { element, member, children } in set.nodes() {
+        let below = if children.is_empty() { Map::new() } else { write(children, *member, key) };
+        out.push((element_key(element, key).into(), Value::Object(below)));
+    }
     out.into()
 }
 
@@ -152,47 +160,40 @@ fn write_text(set: &FieldSet, member: bool, out: &mut String) {
             out.push(',');
         }
         first = false;
-        json::write_string(out, &element_key(&n.element));
+        json::write_string(out, element_key(&n.element, &mut String::new()));
         out.push(':');
         write_text(&n.children, n.member, out);
     }
     out.push('}');
 }
 
-/// The room for most keys of list items, in bytes.
-const KEY: usize = 64;
-
-/// The key of one step.
-pub(crate) fn element_key(element: &PathElement) -> CompactString {
+/// Returns the key of one step, which replaces the content of `out`.
+fn element_key<'o>(element: &PathElement, out: &'o mut String) -> &'o str {
+    out.clear();
     match element {
         PathElement::Field(name) => {
-            let mut out = CompactString::with_capacity(name.len() + 2);
             out.push_str("f:");
             out.push_str(name);
-            out
         }
         PathElement::Key(fields) => {
-            let mut out = String::with_capacity(KEY);
             out.push_str("k:{");
             for (i, (name, value)) in fields.iter().enumerate() {
                 if i > 0 {
                     out.push(',');
                 }
-                json::write_string(&mut out, name);
+                json::write_string(out, name);
                 out.push(':');
-                json::write(&mut out, value);
+                json::write(out, value);
             }
             out.push('}');
-            out.into()
         }
         PathElement::Value(value) => {
-            let mut out = String::with_capacity(KEY);
             out.push_str("v:");
-            json::write(&mut out, value);
-            out.into()
+            json::write(out, value);
         }
-        PathElement::Index(i) => compact_str::format_compact!("i:{i}"),
+        PathElement::Index(index) => out.push_str(&format!("i:{index}")),
     }
+    out
 }
 
 #[cfg(test)]

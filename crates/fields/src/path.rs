@@ -1,6 +1,7 @@
 //! Steps and paths into an object.
 
 use compact_str::CompactString;
+use object::internal::key;
 use object::{Value, go};
 use std::cmp::Ordering;
 use std::fmt;
@@ -47,10 +48,10 @@ impl PathElement {
 impl Ord for PathElement {
     fn cmp(&self, other: &Self) -> Ordering {
         match (self, other) {
-            (PathElement::Field(a), PathElement::Field(b)) => a.as_str().cmp(b.as_str()),
+            (PathElement::Field(a), PathElement::Field(b)) => key::order(a, b),
             (PathElement::Key(a), PathElement::Key(b)) => {
                 for ((an, av), (bn, bv)) in a.iter().zip(b) {
-                    let order = an.cmp(bn).then_with(|| compare_values(av, bv));
+                    let order = key::order(an, bn).then_with(|| compare_values(av, bv));
                     if order.is_ne() {
                         return order;
                     }
@@ -155,7 +156,7 @@ pub fn compare_values(a: &Value, b: &Value) -> Ordering {
         (Value::Int(a), Value::Float(b)) => compare_floats(*a as f64, *b),
         (Value::Float(a), Value::Int(b)) => compare_floats(*a, *b as f64),
         (Value::Float(a), Value::Float(b)) => compare_floats(*a, *b),
-        (Value::String(a), Value::String(b)) => a.as_str().cmp(b.as_str()),
+        (Value::String(a), Value::String(b)) => key::order(a, b),
         (Value::Bool(a), Value::Bool(b)) => a.cmp(b),
         (Value::Array(a), Value::Array(b)) => {
             for (a, b) in a.iter().zip(b) {
@@ -184,8 +185,10 @@ pub fn equal_values(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Array(a), Value::Array(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| equal_values(a, b)),
         (Value::Object(a), Value::Object(b)) => {
-            a.len() == b.len() && a.iter().zip(b.iter()).all(|((ak, av), (bk, bv))| ak == bk && equal_values(av, bv))
+            a.len() == b.len()
+                && a.iter().zip(b.iter()).all(|((ak, av), (bk, bv))| key::same(ak, bk) && equal_values(av, bv))
         }
+        (Value::String(a), Value::String(b)) => key::same(a, b),
         _ => compare_values(a, b).is_eq(),
     }
 }

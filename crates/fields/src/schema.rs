@@ -2,6 +2,10 @@
 
 use compact_str::CompactString;
 use object::Value;
+use object::internal::key::same;
+
+/// Up to this many fields, comparing names is faster than hashing.
+const FEW: usize = 5;
 
 /// A type within a [`TypeSchema`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -111,9 +115,12 @@ impl MapType {
 
     /// The declared field of a name.
     pub fn field(&self, name: &str) -> Option<&Field> {
+        if self.fields.len() <= FEW {
+            return self.fields.iter().map(|(_, field)| field).find(|field| same(&field.name, name));
+        }
         let hash = hash(name);
         let from = self.fields.partition_point(|(h, _)| *h < hash);
-        self.fields[from..].iter().take_while(|(h, _)| *h == hash).map(|(_, f)| f).find(|f| f.name == name)
+        self.fields[from..].iter().take_while(|(h, _)| *h == hash).map(|(_, f)| f).find(|f| same(&f.name, name))
     }
 
     /// How many fields are declared.

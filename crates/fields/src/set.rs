@@ -149,6 +149,25 @@ impl FieldSet {
         FieldSet { nodes: out }
     }
 
+    /// Like [`FieldSet::union`], but moves the nodes instead of copying them.
+    pub(crate) fn into_union(self, other: FieldSet) -> FieldSet {
+        if self.is_empty() || other.is_empty() {
+            return if self.is_empty() { other } else { self };
+        }
+        let mut nodes = Vec::with_capacity(self.nodes.len().max(other.nodes.len()));
+        let mut others = other.nodes.into_iter().peekable();
+        for mut node in self.nodes {
+            nodes.extend(std::iter::from_fn(|| others.next_if(|other| other.element < node.element)));
+            if let Some(other) = others.next_if(|other| other.element == node.element) {
+                node.member |= other.member;
+                node.children = node.children.into_union(other.children);
+            }
+            nodes.push(node);
+        }
+        nodes.extend(others);
+        FieldSet { nodes }
+    }
+
     /// What is in both sets; elements are those of `self`.
     pub fn intersection(&self, other: &FieldSet) -> FieldSet {
         let mut out = FieldSet::new();
@@ -374,6 +393,7 @@ mod tests {
         let a = set(&[&["a"], &["a", "x"], &["b", "y"]]);
         let b = set(&[&["a"], &["b", "y"], &["c"]]);
         assert_eq!(show(&a.union(&b)), [".a", ".c", ".a.x", ".b.y"]);
+        assert_eq!([a.clone().into_union(b.clone()), b.clone().into_union(a.clone())], [a.union(&b), a.union(&b)]);
         assert_eq!(show(&a.intersection(&b)), [".a", ".b.y"]);
         assert_eq!(show(&a.difference(&b)), [".a.x"]);
         assert_eq!(show(&a.recursive_difference(&b)), Vec::<String>::new());

@@ -98,6 +98,10 @@ static STRIPPED: LazyLock<FieldSet> = LazyLock::new(|| {
     FieldSet::of(&paths)
 });
 
+/// The name under which an update is recorded first, to tell its changes from the fields that its manager already had.
+static CURRENT_OPERATION: LazyLock<ManagerId> =
+    LazyLock::new(|| ManagerId::new("current-operation", Operation::Update, "", ""));
+
 /// The field manager of one endpoint (a kind in one version, or a subresource of it).
 ///
 /// Objects are handed over in the version of the endpoint. Times are in seconds since 1970.
@@ -240,17 +244,16 @@ impl FieldManager {
             self.check(value, Duplicates::Allow)
                 .map_err(|e| format!("failed to convert {which} object ({}) to smd typed: {e}", describe(value)))?;
         }
-        // The write is recorded under a name of its own first, to tell what it changed from what the manager had.
-        let writer = ManagerId::new("current-operation", Operation::Update, "", "");
-        self.updater().update(live, new, &self.api_version, managers, &writer).map_err(|e| match e {
+        let writer = &*CURRENT_OPERATION;
+        self.updater().update(live, new, &self.api_version, managers, writer).map_err(|e| match e {
             UpdateError::Conflicts(c) => c.message(),
             UpdateError::Other(why) => format!("failed to update ManagedFields ({}): {why}", describe(new)),
         })?;
-        strip(managers, &writer);
-        if let Some(mut owned) = managers.remove(&writer) {
+        strip(managers, writer);
+        if let Some(mut owned) = managers.remove(writer) {
             let id = self.id(manager, Operation::Update);
-            if let Some(before) = managers.get(&id) {
-                owned.set = owned.set.union(&before.set);
+            if let Some(before) = managers.remove(&id) {
+                owned.set = owned.set.into_union(before.set);
             }
             owned.time = Some(now);
             managers.insert(id, owned);

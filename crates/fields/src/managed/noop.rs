@@ -17,8 +17,9 @@ pub fn keep_times_of_noop(old: &Value, new: &mut Value) -> bool {
 
 fn same_but_times(old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else { return old == new };
+    // In reverse, because `status` and `spec` are more likely to differ than `metadata`.
     old.len() == new.len()
-        && old.iter().zip(new.iter()).all(|((ok, ov), (nk, nv))| {
+        && old.iter().zip(new.iter()).rev().all(|((ok, ov), (nk, nv))| {
             ok == nk
                 && match (ok, ov, nv) {
                     ("metadata", Value::Object(o), Value::Object(n)) => {

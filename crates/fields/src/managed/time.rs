@@ -1,10 +1,17 @@
 //! Time stamps of entries: RFC 3339, whole seconds, UTC.
 
+use std::fmt::Write;
+
 /// Seconds since 1970 as `2006-01-02T15:04:05Z`.
 pub fn format_time(seconds: i64) -> String {
     let (days, rest) = (seconds.div_euclid(86_400), seconds.rem_euclid(86_400));
     let (year, month, day) = civil(days);
-    format!("{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}Z", rest / 3600, rest / 60 % 60, rest % 60)
+    let mut out = String::with_capacity(20);
+    let _ = write!(out, "{year:04}");
+    for (before, number) in [('-', month), ('-', day), ('T', rest / 3600), (':', rest / 60 % 60), (':', rest % 60)] {
+        out.extend([before, char::from(b'0' + number as u8 / 10), char::from(b'0' + number as u8 % 10)]);
+    }
+    out + "Z"
 }
 
 /// Reads an RFC 3339 time; fractions of a second are dropped.

@@ -229,7 +229,7 @@ impl Updater<'_> {
         let time = before.as_ref().and_then(|o| o.time);
         let mut own = before.map(|o| o.set).unwrap_or_default();
         own.take_away(&change.removed, false);
-        let set = self.filtered(version, own.union(&change.modified).union(&change.added));
+        let set = self.filtered(version, own.into_union(change.modified).into_union(change.added));
         if !set.is_empty() {
             managers.insert(writer.clone(), Owned { set, api_version: version.into(), time });
         }

@@ -5,6 +5,7 @@ use super::{Shape, Shapes, fits, zip_maps};
 use crate::path::{PathElement, equal_values};
 use crate::schema::{Atom, ListKind, ListType, MapType, TypeId, TypeSchema};
 use crate::set::{FieldFilter, FieldSet};
+use object::internal::key::same;
 use object::{Map, Value};
 
 /// How one value differs from another.
@@ -59,74 +60,82 @@ type Side<'v> = Option<&'v Value>;
 impl Walk<'_> {
     /// Compares what is below a path into `out`; the marks of the path itself are the caller's to keep.
     fn compare(&self, ty: TypeId, lhs: Side<'_>, rhs: Side<'_>, out: &mut Comparison) -> Marks {
-        let atom = self.schema.atom(ty);
-        let (left, right) = (Shapes::of(atom, lhs), Shapes::of(atom, rhs));
-        let mut marks = Marks::default();
-        let leaf = if rhs.is_none() {
-            self.shape(atom, left.first(), lhs, rhs, out, &mut marks)
-        } else if lhs.is_none() || left.first() == right.first() {
-            self.shape(atom, right.first(), lhs, rhs, out, &mut marks)
-        } else {
-            // The value changed its shape: what the old shape had goes, what the new one has comes.
-            self.shape(atom, left.first(), lhs, rhs, out, &mut marks);
-            self.shape(atom, right.first(), lhs, rhs, out, &mut marks)
+        let (lhs, rhs) = match (lhs, rhs) {
+            (Some(lhs), Some(rhs)) => (lhs, rhs),
+            (None, None) => return Marks::default(),
+            (None, Some(new)) => {
+                out.added = self.descendants(ty, new);
+                return Marks { added: true, ..Marks::default() };
+            }
+            (Some(old), None) => {
+                out.removed = self.descendants(ty, old);
+                return Marks { removed: true, ..Marks::default() };
+            }
         };
-        if !leaf {
-            marks.added |= lhs.is_none();
-            marks.removed |= lhs.is_some() && rhs.is_none();
-        }
-        marks
+        let atom = self.schema.atom(ty);
+        let (left, right) = (Shapes::of(atom, Some(lhs)).first(), Shapes::of(atom, Some(rhs)).first());
+        // If the shape changed, the fields of the old one are removed and those of the new one are added.
+        let was_leaf = left != right && self.shape(atom, left, lhs, rhs, out);
+        let is_leaf = self.shape(atom, right, lhs, rhs, out);
+        Marks { modified: (was_leaf || is_leaf) && !equal_values(lhs, rhs), ..Marks::default() }
     }
 
-    /// Compares as one shape; tells whether the path is a leaf in it.
-    fn shape(
-        &self,
-        atom: &Atom,
-        shape: Shape,
-        lhs: Side<'_>,
-        rhs: Side<'_>,
-        out: &mut Comparison,
-        marks: &mut Marks,
-    ) -> bool {
-        match shape {
-            Shape::Scalar => {
-                let Some(scalar) = atom.scalar else { return false };
-                let bad = |side: Side<'_>| side.is_some_and(|v| !fits(scalar, v));
-                if bad(lhs) && bad(rhs) {
-                    return false;
+    /// Returns all paths below a value. Items that repeat a key count as one leaf.
+    fn descendants(&self, ty: TypeId, value: &Value) -> FieldSet {
+        let atom = self.schema.atom(ty);
+        match (value, &atom.map, &atom.list) {
+            (Value::Object(members), Some(map), _) if !map.atomic => {
+                let mut out = FieldSet::with_capacity(members.len());
+                for (key, value) in members.iter() {
+                    if let Some(ty) = map.type_of(key) {
+                        out.push(PathElement::field(key), true, self.descendants(ty, value));
+                    }
                 }
+                out
             }
-            Shape::Map => {
-                let Some(map) = &atom.map else { return false };
-                let (l, r) = (lhs.and_then(Value::as_object), rhs.and_then(Value::as_object));
-                let empty = l.is_none_or(Map::is_empty) && r.is_none_or(Map::is_empty);
-                if !map.atomic && !empty {
+            (Value::Array(values), _, Some(list)) if list.kind != ListKind::Atomic => {
+                let (items, mut out) = (Items::new(self.schema, list), FieldSet::with_capacity(values.len()));
+                for group in items.sorted(values).chunk_by(|a, b| a.0 == b.0) {
+                    let below = match group {
+                        [(_, only)] => self.descendants(list.element, &values[*only]),
+                        _ => FieldSet::new(),
+                    };
+                    out.push(items.element(&group[0].0), true, below);
+                }
+                out
+            }
+            _ => FieldSet::new(),
+        }
+    }
+
+    /// Compares the children of two values as one shape. Returns whether the values are leaves in that shape.
+    fn shape(&self, atom: &Atom, shape: Shape, lhs: &Value, rhs: &Value, out: &mut Comparison) -> bool {
+        match (shape, atom) {
+            (Shape::Scalar, Atom { scalar: Some(scalar), .. }) => fits(*scalar, lhs) || fits(*scalar, rhs),
+            (Shape::Map, Atom { map: Some(map), .. }) => {
+                let (l, r) = (lhs.as_object(), rhs.as_object());
+                let is_leaf = map.atomic || l.is_none_or(Map::is_empty) && r.is_none_or(Map::is_empty);
+                if !is_leaf {
                     self.members(map, l, r, out);
-                    return false;
                 }
+                is_leaf
             }
-            Shape::List => {
-                let Some(list) = &atom.list else { return false };
-                let (l, r) = (lhs.and_then(Value::as_array), rhs.and_then(Value::as_array));
-                let (l, r) = (l.unwrap_or_default(), r.unwrap_or_default());
-                if list.kind != ListKind::Atomic && !(l.is_empty() && r.is_empty()) {
+            (Shape::List, Atom { list: Some(list), .. }) => {
+                let (l, r) = (lhs.as_array().unwrap_or_default(), rhs.as_array().unwrap_or_default());
+                let is_leaf = list.kind == ListKind::Atomic || l.is_empty() && r.is_empty();
+                if !is_leaf {
                     self.items(list, l, r, out);
-                    return false;
                 }
+                is_leaf
             }
-            Shape::Nothing => return false,
+            _ => false,
         }
-        match (lhs, rhs) {
-            (None, _) => marks.added = true,
-            (_, None) => marks.removed = true,
-            (Some(l), Some(r)) => marks.modified |= !equal_values(l, r),
-        }
-        true
     }
 
     fn members(&self, map: &MapType, lhs: Option<&Map>, rhs: Option<&Map>, out: &mut Comparison) {
         zip_maps(lhs, rhs, |key, l, r| {
-            if let Some(ty) = map.type_of(key) {
+            let is_unchanged = matches!((l, r), (Some(Value::String(l)), Some(Value::String(r))) if same(l, r));
+            if !is_unchanged && let Some(ty) = map.type_of(key) {
                 let mut below = Comparison::default();
                 let marks = self.compare(ty, l, r, &mut below);
                 keep(out, marks, below, || PathElement::field(key));

@@ -82,30 +82,6 @@ fn zip_maps<'v>(
     rhs: Option<&'v Map>,
     mut visit: impl FnMut(&'v str, Option<&'v Value>, Option<&'v Value>),
 ) {
-    let mut left = lhs.into_iter().flat_map(Map::iter).peekable();
-    let mut right = rhs.into_iter().flat_map(Map::iter).peekable();
-    loop {
-        match (left.peek(), right.peek()) {
-            (None, None) => return,
-            (Some((k, v)), None) => {
-                visit(k, Some(v), None);
-                left.next();
-            }
-            (None, Some((k, v))) => {
-                visit(k, None, Some(v));
-                right.next();
-            }
-            (Some((k, v)), Some((k2, v2))) => {
-                let order = k.cmp(k2);
-                let (take_left, take_right) = (order.is_le(), order.is_ge());
-                visit(if take_left { k } else { k2 }, take_left.then_some(*v), take_right.then_some(*v2));
-                if take_left {
-                    left.next();
-                }
-                if take_right {
-                    right.next();
-                }
-            }
-        }
-    }
+    static EMPTY: Map = Map::new();
+    lhs.unwrap_or(&EMPTY).join(rhs.unwrap_or(&EMPTY)).for_each(|(key, left, right)| visit(key, left, right));
 }

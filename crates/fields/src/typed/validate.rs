@@ -127,6 +127,9 @@ impl Walk<'_> {
     }
 
     fn below(&mut self, ty: TypeId, value: &Value, step: impl Fn() -> String) {
+        if matches!((value, self.schema.atom(ty).scalar), (Value::String(_), Some(Scalar::String))) {
+            return;
+        }
         let before = self.errors.len();
         self.value(ty, value);
         for (path, _) in &mut self.errors[before..] {
