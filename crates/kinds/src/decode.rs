@@ -10,6 +10,7 @@ mod unstructured;
 
 use crate::definitions::{Definition, Field, ListType, Schema, Type};
 use decoder::{Decoder, is_zero};
+use object::internal::key::{order, same};
 use object::json::ordered::Ordered;
 use object::{Value, go};
 use source::Source;
@@ -102,10 +103,13 @@ pub fn finish(definition: &Definition, object: &mut Value) {
     let mut missing: Vec<(&str, Value)> = Vec::new();
     let mut unwanted = false;
     for (key, value) in members.iter_mut() {
-        while let Some(field) = fields.next_if(|f| f.name < key) {
+        while let Some(field) = fields.next_if(|f| order(f.name, key).is_lt()) {
             missing.extend(field.zero().map(|zero| (field.name, zero)));
         }
-        let Some(field) = fields.next_if(|f| f.name == key) else { continue };
+        let Some(field) = fields.next_if(|f| same(f.name, key)) else { continue };
+        if value.as_str().is_some_and(|text| !text.is_empty()) {
+            continue;
+        }
         finish_value(&field.schema, value);
         if is_empty(field, value) {
             match field.zero() {
@@ -139,18 +143,17 @@ fn is_empty(field: &Field, value: &Value) -> bool {
 /// within lists that are owned as a whole stay: upstream compares such lists as Go values, which tells empty from absent.
 pub fn drop_empty(definition: &Definition, object: &mut Value) {
     let Some(members) = object.as_object_mut() else { return };
-    for field in &definition.fields {
-        let Some(value) = members.get_mut(field.name) else { continue };
+    members.retain(|key, value| {
+        let is_collection = matches!(value, Value::Array(_) | Value::Object(_));
+        let Some(field) = is_collection.then(|| definition.field(key)).flatten() else { return true };
         drop_empty_within(&field.schema, value);
-        let empty = match (&*value, &field.schema.ty) {
+        let is_empty = match (&*value, &field.schema.ty) {
             (Value::Array(items), Type::List(_)) => items.is_empty(),
             (Value::Object(m), Type::Map(_)) => m.is_empty(),
             _ => false,
         };
-        if empty && field.omit_empty {
-            members.remove(field.name);
-        }
-    }
+        !(is_empty && field.omit_empty)
+    });
 }
 
 fn drop_empty_within(schema: &Schema, value: &mut Value) {

@@ -11,17 +11,20 @@ use std::borrow::Cow;
 /// Returns `old`, spelled like `new` wherever the two are semantically equal. Copies nothing if no spelling differs.
 pub fn comparable<'o>(definition: &Definition, old: &'o Value, new: &Value) -> Cow<'o, Value> {
     let mut out = Cow::Borrowed(old);
-    if old.as_object().is_none() || new.as_object().is_none() {
+    let (Value::Object(was), Value::Object(now)) = (old, new) else { return out };
+    if definition.fields.is_empty() {
         return out;
     }
-
-    for field in &definition.fields {
-        let (ty, was, now) = (&field.schema.ty, old.get(field.name), new.get(field.name));
-        if was == now {
+    for (key, was, now) in was.join(now) {
+        // Comparing lists and maps here would visit their content once for each level of nesting.
+        if !matches!(was, Some(Value::Array(_) | Value::Object(_))) && was == now {
             continue;
         }
+        let Some(field) = definition.field(key) else { continue };
+        let ty = &field.schema.ty;
         if is_unset(ty, was) && is_unset(ty, now) {
             match now {
+                _ if was == now => {}
                 Some(now) => out.to_mut().set_at(&[field.name], now.clone()),
                 None => drop(out.to_mut().remove_at(&[field.name])),
             }

@@ -112,6 +112,9 @@ pub(crate) fn normalise(text: &str, layout: Layout) -> Result<String, String> {
     let time = date.at(hour as i8, minute as i8, second as i8, 0);
     let Ok(time) = utc.to_timestamp(time) else { return range("year") };
     let Ok(time) = jiff::Timestamp::from_second(time.as_second() - offset) else { return range("year") };
+    if layout == Layout::Seconds && text.len() == "2006-01-02T15:04:05Z".len() && text.ends_with('Z') && year >= 1000 {
+        return Ok(text.to_owned());
+    }
     let time = utc.to_datetime(time);
     let text = time.strftime("%Y-%m-%dT%H:%M:%S").to_string();
     Ok(match layout {

@@ -5,9 +5,10 @@ use super::{Decoded, Issue};
 use crate::definitions::{Definition, Field, Schema, Type};
 use crate::go_time::{self, Layout};
 use crate::quantity::Quantity;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
+use base64::{Engine, alphabet};
 use compact_str::CompactString;
+use object::internal::key::{order, same};
 use object::json::ordered::Ordered;
 use object::{Map, Value, json};
 use std::borrow::Cow;
@@ -22,7 +23,8 @@ const MAX_AGAIN: usize = 1_000_000;
 
 /// Where the decoder is in the document.
 enum Step {
-    Field(CompactString),
+    Field(&'static str),
+    Key(CompactString),
     Index(usize),
 }
 
@@ -70,13 +72,17 @@ impl Decoder {
         // Both the members and the fields are sorted: one walk over both.
         let mut fields = definition.fields.iter().peekable();
         for (key, value) in members {
-            while let Some(field) = fields.next_if(|f| f.name < key.as_str()) {
+            while let Some(field) = fields.next_if(|f| order(f.name, &key).is_lt()) {
                 out.extend(field.zero().map(|zero| (field.name.into(), zero)));
             }
-            let Some(field) = fields.next_if(|f| f.name == key.as_str()) else {
+            let Some(field) = fields.next_if(|f| same(f.name, &key)) else {
                 self.report(Issue::Unknown, &key);
                 continue;
             };
+            if matches!((&field.schema.ty, &value), (Type::String, Value::String(text)) if !text.is_empty()) {
+                out.push((key, value));
+                continue;
+            }
             match self.field(field, value, None)? {
                 Some(value) => out.push((key, value)),
                 None => out.extend(field.zero().map(|zero| (key, zero))),
@@ -131,7 +137,7 @@ impl Decoder {
         before: Option<Value>,
     ) -> Result<Option<Value>, String> {
         self.fields.push(field.name);
-        self.path.push(Step::Field(CompactString::const_new(field.name)));
+        self.path.push(Step::Field(field.name));
         let opened = source.open();
         let value = match opened {
             Opened::Scalar(Value::Null, _) => {
@@ -276,7 +282,7 @@ impl Decoder {
                 self.report(Issue::Repeated, &key);
             }
             if leads_on {
-                self.path.push(Step::Field(key.clone()));
+                self.path.push(Step::Key(key.clone()));
             }
             let value = self.value(inner, source.open(), None, go_name)?.unwrap_or_else(|| zero(&inner.ty));
             if leads_on {
@@ -346,9 +352,8 @@ impl Decoder {
         for step in &self.path {
             match step {
                 Step::Field(name) if path.is_empty() => path.push_str(name),
-                Step::Field(name) => {
-                    let _ = write!(path, ".{name}");
-                }
+                Step::Field(name) => path.extend([".", name]),
+                Step::Key(key) => path.extend([".", key]),
                 Step::Index(i) => {
                     let _ = write!(path, "[{i}]");
                 }
@@ -448,11 +453,12 @@ pub(super) fn go_type(ty: &Type, definition: Option<&Definition>) -> String {
     }
 }
 
-/// Standard base64 as Go reads it: line breaks are skipped; the error is the offset of the first bad byte.
+/// Standard base64 as Go reads it: line breaks and spare bits are ignored; the error is the offset of the first bad byte.
 pub(super) fn read_base64(text: &str) -> Result<Vec<u8>, usize> {
     let breaks = ['\r', '\n'];
     let clean: Cow<'_, str> = if text.contains(breaks) { text.replace(breaks, "").into() } else { text.into() };
-    STANDARD.decode(&*clean).map_err(|error| match error {
+    static LENIENT: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+    LENIENT.decode(&*clean).map_err(|error| match error {
         base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
         // Go tells where the group of four starts that is not whole, or where more padding would be.
         base64::DecodeError::InvalidPadding if clean.ends_with('=') => clean.len(),

@@ -25,8 +25,22 @@ pub fn conform(definition: &'static Definition, object: &mut Value) -> Result<Ve
 #[derive(Default)]
 struct Converter {
     unknown: Told,
-    /// The path, as the converter writes it.
-    path: String,
+    path: Vec<Step>,
+}
+
+enum Step {
+    Field(&'static str),
+    Index(usize),
+}
+
+/// Returns the complaint about an unknown field. The converter does not escape.
+fn unknown_field(path: &[Step], key: &str) -> String {
+    let step = |step: &Step| match step {
+        Step::Field(name) => format!(".{name}"),
+        Step::Index(index) => format!("[{index}]"),
+    };
+    let path = format!("{}.{key}", path.iter().map(step).collect::<String>());
+    format!("unknown field \"{}\"", path.strip_prefix('.').unwrap_or(&path))
 }
 
 impl Converter {
@@ -34,27 +48,25 @@ impl Converter {
         let Value::Object(members) = value else {
             return Err(format!("cannot restore struct from: {}", kind(value)));
         };
-        let end = self.path.len();
         // Go goes by the order of the declared fields.
         let mut first: Option<(usize, String)> = None;
         for (key, value) in members.iter_mut() {
-            if end > 0 {
-                self.path.push('.');
+            let Some(field) = definition.field(key) else {
+                self.unknown.add_with(|| unknown_field(&self.path, key));
+                continue;
+            };
+            if matches!((&field.schema.ty, &*value), (Type::String, Value::String(_))) {
+                continue;
             }
-            self.path.push_str(key);
-            match definition.field(key) {
-                Some(field) => {
-                    if let Err(error) = self.value(&field.schema, value, field.go_type) {
-                        let at = protobuf::declared_at(definition.name, key).unwrap_or_default();
-                        if first.as_ref().is_none_or(|(first, _)| at < *first) {
-                            first = Some((at, error));
-                        }
-                    }
+            let depth = self.path.len();
+            self.path.push(Step::Field(field.name));
+            if let Err(error) = self.value(&field.schema, value, field.go_type) {
+                let at = protobuf::declared_at(definition.name, key).unwrap_or_default();
+                if first.as_ref().is_none_or(|(first, _)| at < *first) {
+                    first = Some((at, error));
                 }
-                // The converter does not escape.
-                None => self.unknown.add_with(|| format!("unknown field \"{}\"", self.path)),
             }
-            self.path.truncate(end);
+            self.path.truncate(depth);
         }
         first.map_or(Ok(()), |(_, error)| Err(error))
     }
@@ -77,11 +89,10 @@ impl Converter {
                 let Value::Array(items) = value else {
                     return Err(format!("cannot restore slice from {}", kind(value)));
                 };
-                let end = self.path.len();
                 for (i, value) in items.iter_mut().enumerate() {
-                    self.path.push_str(&format!("[{i}]"));
+                    self.path.push(Step::Index(i));
                     self.value(item, value, item_of(go_name))?;
-                    self.path.truncate(end);
+                    self.path.pop();
                 }
                 Ok(())
             }

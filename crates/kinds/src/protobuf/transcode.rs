@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use object::Value;
+use object::internal::key::same;
 use std::ops::Range;
 
 const SCHEMA: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
@@ -34,19 +35,27 @@ impl<'t> Transcoder<'t> {
         }
         self.depth += 1;
         let (first, start) = (self.written.len(), out.len());
-        let (mut next, mut in_place) = (0, true);
+        let (mut next, mut next_order, mut in_place) = (0, 0, true);
         while self.json.next_element()? {
-            let key = self.json.key()?;
-            // Keys are usually sorted, as the fields are.
-            let Some(index) = (next..fields.len()).chain(0..next).find(|&i| fields[i].name.as_bytes() == &*key) else {
+            let index = match self.json.plain_string() {
+                Some(key) => self.json.colon().map(|()| find(fields, next, key))?,
+                None => find(fields, next, &self.json.key()?),
+            };
+            let Some(index) = index else {
                 self.json.raw()?;
                 continue;
             };
             next = index + 1;
             let (field, from) = (&fields[index], out.len());
-            self.field(out, field)?;
-            let follows = self.written[first..].last().is_none_or(|(last, _)| last.order < field.order);
-            in_place &= follows && field.embedded_in.is_empty();
+            if matches!(field.kind, Kind::String)
+                && let Some(text) = self.json.plain_string()
+            {
+                out.bytes(field.tag, text);
+            } else {
+                self.field(out, field)?;
+            }
+            in_place &= field.order >= next_order && field.embedded_in.is_empty();
+            next_order = field.order + 1;
             self.written.push((field, from..out.len()));
         }
         if !in_place {
@@ -75,7 +84,10 @@ impl<'t> Transcoder<'t> {
 
     fn items(&mut self, out: &mut Writer, tag: u32, kind: &Kind) -> Option<()> {
         while self.json.next_element()? {
-            self.value(out, tag, kind)?;
+            match (kind, self.json.peek()?) {
+                (Kind::Message(message), b'{') => out.message(tag, |out| self.message(out, message.fields()?))?,
+                _ => self.value(out, tag, kind)?,
+            }
         }
         Some(())
     }
@@ -112,11 +124,23 @@ impl<'t> Transcoder<'t> {
     }
 }
 
+/// Returns the index of a field. Keys are usually sorted, as the fields are, so the search starts at `next`.
+#[inline]
+fn find(fields: &[Field], next: usize, key: &[u8]) -> Option<usize> {
+    let (earlier, later) = fields.split_at_checked(next)?;
+    let is_named = |field: &Field| same(field.name, key);
+    later.iter().position(is_named).map(|index| next + index).or_else(|| earlier.iter().position(is_named))
+}
+
 /// Puts the fields of the message at `start` in Go's order, and wraps those of embedded messages.
 fn rearrange(out: &mut Writer, start: usize, written: &mut [(&Field, Range<usize>)]) {
     let end = out.len();
     written.sort_unstable_by_key(|(field, _)| field.order);
-    append(out, written, 0);
+    if written.iter().all(|(field, _)| field.embedded_in.is_empty()) {
+        written.iter().for_each(|(_, span)| out.repeat(span.clone()));
+    } else {
+        append(out, written, 0);
+    }
     out.remove(start..end);
 }
 

@@ -152,6 +152,14 @@ impl Writer {
     /// Writes the start of a field of `length` bytes.
     #[inline]
     pub fn header(&mut self, tag: u32, length: usize) {
+        if tag < 0x10 && length < 0x80 {
+            return self.0.extend_from_slice(&[(tag as u8) << 3 | 2, length as u8]);
+        }
+        self.long_header(tag, length);
+    }
+
+    #[inline(never)]
+    fn long_header(&mut self, tag: u32, length: usize) {
         push(&mut self.0, u64::from(tag) << 3 | 2);
         push(&mut self.0, length as u64);
     }
@@ -175,16 +183,21 @@ impl Writer {
         self.header(tag, 0);
         let start = self.0.len();
         write(self)?;
-        let end = self.0.len();
-        let length = end - start;
+        let length = self.0.len() - start;
         self.0[start - 1] = length as u8;
         if length >= 0x80 {
-            self.0[start - 1] |= 0x80;
-            push(&mut self.0, length as u64 >> 7);
-            let width = self.0.len() - end;
-            self.0[start..].rotate_right(width);
+            self.extend_length(start, length);
         }
         Some(())
+    }
+
+    /// Inserts the remaining bytes of the length of the message that begins at `start`.
+    #[inline(never)]
+    fn extend_length(&mut self, start: usize, length: usize) {
+        self.0[start - 1] |= 0x80;
+        push(&mut self.0, length as u64 >> 7);
+        let width = self.0.len() - start - length;
+        self.0[start..].rotate_right(width);
     }
 }
 
