@@ -3,6 +3,7 @@
 use super::{Matching, Place};
 use crate::api::response::Outcome;
 use object::{Status, Value, go};
+use std::borrow::Cow;
 
 /// The objects of a request, in the version that the last webhook or policy saw.
 pub(crate) struct Current<'a> {
@@ -12,7 +13,7 @@ pub(crate) struct Current<'a> {
     /// The new object. `None` for a delete.
     pub object: Option<Value>,
     /// The old object. `None` for a create.
-    pub old: Option<Value>,
+    pub old: Option<Cow<'a, Value>>,
     /// `old` before any conversion.
     original: Option<&'a Value>,
     /// Whether the object has been mutated.
@@ -24,7 +25,7 @@ impl<'a> Current<'a> {
     pub fn new(matching: &Matching<'a>, object: Option<&Value>) -> Self {
         let original = matching.attributes.old;
         let own = matching.place();
-        let (object, old) = (object.cloned(), original.cloned());
+        let (object, old) = (object.cloned(), original.map(Cow::Borrowed));
         Current { place: own.clone(), own, object, old, original, changed: false }
     }
 
@@ -52,7 +53,7 @@ impl<'a> Current<'a> {
             self.object = Some(matching.convert(object, &self.place, place).await?);
         }
         if let Some(original) = self.original {
-            self.old = Some(matching.convert(original.clone(), &matching.place(), place).await?);
+            self.old = Some(Cow::Owned(matching.convert(original.clone(), &matching.place(), place).await?));
         }
         self.place = place.clone();
         Ok(())

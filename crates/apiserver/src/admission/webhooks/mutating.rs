@@ -33,33 +33,44 @@ pub(super) async fn dispatch(
     warnings: &mut Vec<String>,
 ) -> Outcome<bool> {
     let mut matching = Matching::new(context, attributes);
-    let mut current = Current::new(&matching, object.as_deref());
+    // The object is copied once a webhook matches.
+    let mut copy: Option<Current<'_>> = None;
     for hook in hooks {
-        if reinvocation.runs(&hook.uid) {
-            one(calls, hook, &mut matching, &mut current, reinvocation, warnings).await?;
+        if !reinvocation.runs(&hook.uid) {
+            continue;
+        }
+        let (new, old) = match &copy {
+            Some(current) => (current.object.as_ref(), current.old.as_deref()),
+            None => (object.as_deref(), attributes.old),
+        };
+        if let Some(place) = matching.find_match(&hook.criteria, new, old).await? {
+            let current = copy.get_or_insert_with(|| Current::new(&matching, object.as_deref()));
+            one(calls, hook, place, &matching, current, reinvocation, warnings).await?;
         }
     }
-    current.finish(&matching, object).await
+    match copy {
+        Some(current) => current.finish(&matching, object).await,
+        None => Ok(false),
+    }
 }
 
-/// Calls one webhook, if it is to be called.
+/// Calls a webhook that matches in the version `place`, if its conditions hold.
 async fn one(
     calls: Calls<'_>,
     hook: &Hook,
-    matching: &mut Matching<'_>,
+    place: Place,
+    matching: &Matching<'_>,
     current: &mut Current<'_>,
     reinvocation: &mut Reinvocation,
     warnings: &mut Vec<String>,
 ) -> Outcome<()> {
-    let called = matching.find_match(&hook.criteria, current.object.as_ref(), current.old.as_ref()).await?;
-    let Some(place) = called else { return Ok(()) };
     current.bring_to(matching, &place).await?;
     // The kind in the client's object is ignored here, but the kind that a webhook sets is not.
     let odd = |object: &&mut Value| object.str_at(&["kind"]) != Some(&place.kind.2);
     if let Some(object) = current.object.as_mut().filter(|object| !current.changed && odd(object)) {
         object.set_at(&["kind"], place.kind.2.as_str().into());
     }
-    let (object, old) = (current.object.as_ref(), current.old.as_ref());
+    let (object, old) = (current.object.as_ref(), current.old.as_deref());
     if !conditions::hold(matching, hook, &place, object, old)? {
         return Ok(());
     }

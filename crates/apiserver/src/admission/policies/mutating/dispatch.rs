@@ -111,7 +111,7 @@ async fn one(
     };
     let (requester, check) = matching.authorizer();
     let seen = Seen::new(matching, place, &requester, &check);
-    let old = current.old.as_ref();
+    let old = current.old.as_deref();
     let (_, scope) = seen.scopes((current.object.as_ref(), old), &namespace, param);
     match check_conditions(expressions, scope) {
         ConditionsResult::Match => {}
