@@ -28,6 +28,11 @@ use crate::{Change, Expect, Key, Revision, Write, WriteError};
 const GROUP_WRITES: usize = 4096;
 /// … or so many bytes.
 const GROUP_BYTES: usize = 8 << 20;
+/// After a commit of several requests, the writer pauses for as long as the commit took, so that more writes share the
+/// next sync. A pause below this is shorter than the timer's slack.
+const SHORTEST_PAUSE: Duration = Duration::from_micros(100);
+/// The most latency that a pause adds.
+const LONGEST_PAUSE: Duration = Duration::from_millis(1);
 /// How long to wait with the next snapshot after one failed.
 const SNAPSHOT_RETRY: Duration = Duration::from_secs(10);
 /// How long expired keys stay when deleting them failed.
@@ -164,7 +169,9 @@ impl Writer {
                 }
                 message = self.receiver.try_recv().ok();
             }
+            let (is_shared, began) = (group.waiting.len() > 1, Instant::now());
             self.commit(group);
+            let pause = began.elapsed().min(LONGEST_PAUSE);
             self.upkeep();
             while !asides.is_empty() && self.unfinished {
                 self.upkeep();
@@ -174,6 +181,9 @@ impl Writer {
             }
             if closing {
                 break;
+            }
+            if is_shared && pause >= SHORTEST_PAUSE {
+                thread::sleep(pause);
             }
         }
         self.close();
