@@ -21,6 +21,9 @@ pub enum Flavor {
     Embedded,
     /// Stanchion and etcd
     Etcd,
+    /// The server of ready-made bytes in [`crate::floor`]
+    #[value(skip)]
+    Floor,
 }
 
 impl Flavor {
@@ -29,6 +32,7 @@ impl Flavor {
             Flavor::Reference => "kube-apiserver + etcd",
             Flavor::Embedded => "Stanchion",
             Flavor::Etcd => "Stanchion + etcd",
+            Flavor::Floor => "Floor",
         }
     }
 }
@@ -54,7 +58,7 @@ impl Cluster {
         std::fs::write(directory.path().join("tokens.csv"), compat::server::TOKENS)?;
         let (address, store, peer) = (free_address()?, free_address()?, free_address()?);
         let mut etcd = None;
-        if flavor != Flavor::Embedded {
+        if matches!(flavor, Flavor::Reference | Flavor::Etcd) {
             let flags = format!(
                 "--listen-client-urls=http://{store} --advertise-client-urls=http://{store} --listen-peer-urls=http://{peer}"
             );
@@ -65,6 +69,7 @@ impl Cluster {
         let (binary, flags) = match flavor {
             Flavor::Embedded => (std::path::absolute(program)?, own),
             Flavor::Etcd => (std::path::absolute(program)?, format!("{own} --storage=etcd://{store}")),
+            Flavor::Floor => (program.to_owned(), format!("--serve-floor={address}")),
             Flavor::Reference => {
                 let flags = format!(
                     "--etcd-servers=http://{store} --secure-port={} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 \
@@ -77,8 +82,11 @@ impl Cluster {
             }
         };
         let mut command = Command::new(binary);
-        command.args(flags.split(' ')).args(["--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key"]);
-        command.args(["--token-auth-file=tokens.csv", "--disable-admission-plugins=ServiceAccount"]);
+        command.args(flags.split(' '));
+        if flavor != Flavor::Floor {
+            command.args(["--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key"]);
+            command.args(["--token-auth-file=tokens.csv", "--disable-admission-plugins=ServiceAccount"]);
+        }
 
         let mut roots = rustls::RootCertStore::empty();
         roots.add(identity.cert.der().clone())?;
@@ -93,10 +101,10 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Kills the API server and starts it on the same data.
-    pub async fn restart(&mut self) -> Result<()> {
+    /// Kills the API server and starts it on the same data. Returns the value of [`Cluster::cpu`] before the start.
+    pub async fn restart(&mut self) -> Result<f64> {
         self.server = None;
-        let began = Instant::now();
+        let (began, cpu) = (Instant::now(), self.cpu()?);
         let server = self.server.insert(Process::spawn(&mut self.command, &self.directory)?);
         let is_ready = async || match Connection::open(&self.target, Protocol::Http1).await {
             Ok(mut connection) => connection.drain(&Request::new("GET", "/readyz")).await.is_ok(),
@@ -104,7 +112,7 @@ impl Cluster {
         };
         server.until(&self.directory, is_ready).await?;
         self.start_time = began.elapsed();
-        Ok(())
+        Ok(cpu)
     }
 
     /// Returns the CPU time that all processes have used, in microseconds.

@@ -6,6 +6,7 @@ mod chart;
 mod cluster;
 mod connection;
 mod fixtures;
+mod floor;
 mod load;
 mod rows;
 mod scale;
@@ -13,8 +14,15 @@ mod webhook;
 
 use clap::Parser;
 use cluster::{Cluster, Flavor};
+use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// Stanchion's allocator, for the floor.
+#[cfg(not(target_env = "msvc"))]
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
@@ -44,6 +52,10 @@ struct Args {
     /// Write the ratios to this file as an SVG chart
     #[arg(long, value_name = "FILE")]
     chart: Option<PathBuf>,
+
+    /// Run as the floor's server, in a process whose CPU time can be measured
+    #[arg(long, hide = true)]
+    serve_floor: Option<SocketAddr>,
 }
 
 /// A row's name and one server's figure for it.
@@ -52,13 +64,25 @@ type Figure = (String, f64);
 #[tokio::main]
 async fn main() -> Result<()> {
     let args = Args::parse();
+    if let Some(address) = args.serve_floor {
+        return floor::serve(address).await;
+    }
+    let mut floors = HashMap::new();
     let period = Duration::from_secs(args.seconds);
     let mut table: Vec<(String, Vec<f64>)> = Vec::new();
     for &flavor in &args.servers {
         let mut cluster = Cluster::start(flavor, &args.program).await?;
         let figures = match args.scale {
             Some(pods) => scale::measure(&mut cluster, pods, period).await?,
-            None => rows::measure(&cluster, &args.only, period).await?,
+            None => {
+                let floor = match flavor {
+                    Flavor::Embedded => Some(Cluster::start(Flavor::Floor, &std::env::current_exe()?).await?),
+                    _ => None,
+                };
+                let measured = rows::measure(&cluster, floor.as_ref(), &args.only, period).await?;
+                floors.extend(measured.floors);
+                measured.costs
+            }
         };
         table.resize(figures.len(), Default::default());
         for (row, (name, figure)) in table.iter_mut().zip(figures) {
@@ -67,10 +91,16 @@ async fn main() -> Result<()> {
         }
     }
     let titles: Vec<&str> = args.servers.iter().map(|flavor| flavor.title()).collect();
-    println!("| | {} |\n|---|{}", titles.join(" | "), "---:|".repeat(titles.len()));
+    let columns = [&titles[..], if floors.is_empty() { &[] } else { &["Floor"] }].concat();
+    println!("| | {} |\n|---|{}", columns.join(" | "), "---:|".repeat(columns.len()));
     for (name, figures) in &table {
         let others: String = figures[1..].iter().map(|own| format!(" {own:.0} ({:.1}×) |", figures[0] / own)).collect();
-        println!("| {name} | {:.0} |{others}", figures[0]);
+        let floor = match floors.get(name) {
+            Some(rows::Floor { cost, excess }) => format!(" {cost:.0} ({excess:.1}×) |"),
+            None if floors.is_empty() => String::new(),
+            None => " |".to_owned(),
+        };
+        println!("| {name} | {:.0} |{others}{floor}", figures[0]);
     }
     if let Some(file) = args.chart {
         std::fs::write(file, chart::svg(&titles, &table))?;

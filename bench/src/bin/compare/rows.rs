@@ -19,22 +19,44 @@ const ROUTES: &str = "/apis/example.com/v1/namespaces/read/routes";
 const FEW: (usize, Protocol) = (4, Protocol::Http1);
 const MANY: (usize, Protocol) = (16, Protocol::Http1);
 
-struct Run<'a> {
-    cluster: &'a Cluster,
-    only: &'a [String],
-    period: Duration,
-    figures: Vec<Figure>,
+/// The figures of one server, by row.
+#[derive(Default)]
+pub struct Measured {
+    /// The CPU time of each request in microseconds.
+    pub costs: Vec<Figure>,
+    pub floors: Vec<(String, Floor)>,
 }
 
-/// Returns the CPU time of each request in microseconds.
-pub async fn measure(cluster: &Cluster, only: &[String], period: Duration) -> Result<Vec<Figure>> {
+/// The cost of sending as many ready-made bytes as a read returns.
+pub struct Floor {
+    /// CPU time in microseconds.
+    pub cost: f64,
+    /// The cost of the read divided by this cost.
+    pub excess: f64,
+}
+
+struct Run<'a> {
+    cluster: &'a Cluster,
+    floor: Option<&'a Cluster>,
+    only: &'a [String],
+    period: Duration,
+    measured: Measured,
+}
+
+/// Measures the rows. If there is a `floor` server, each read is repeated against it at once.
+pub async fn measure(
+    cluster: &Cluster,
+    floor: Option<&Cluster>,
+    only: &[String],
+    period: Duration,
+) -> Result<Measured> {
     let token = install(cluster).await?;
-    let mut run = Run { cluster, only, period, figures: Vec::new() };
+    let mut run = Run { cluster, floor, only, period, measured: Measured::default() };
     run.reads().await?;
     run.service_account(&token).await?;
     run.watchers().await?;
     run.writes().await?;
-    Ok(run.figures)
+    Ok(run.measured)
 }
 
 impl Run<'_> {
@@ -57,11 +79,14 @@ impl Run<'_> {
             ("List 500 custom resources, other version", FEW, ROUTES.replace("v1", "v1beta1"), JSON),
             ("List 5 of 500 custom resources by field", FEW, cached(ROUTES, "fieldSelector=spec.gateway%3Dg7"), JSON),
         ] {
-            self.request(name, clients, &|_| get(&path, accept)).await?;
+            self.read(name, clients, get(&path, accept)).await?;
         }
         let first_page = get(&format!("{PODS}?limit=100"), PROTOBUF);
         let paged = async |connection: &mut Connection, _| load::all_pages(connection, &first_page).await;
-        self.row("List 500 Pods in 5 pages, protobuf", FEW, paged).await?;
+        let name = "List 500 Pods in 5 pages, protobuf";
+        if let Some(cost) = self.row(name, FEW, paged).await? {
+            self.floor(name, FEW, first_page, cost, 5.0).await?;
+        }
         for (name, list) in [
             ("Patch 5 Pods, then list 500, protobuf", get(&cached(PODS, ""), PROTOBUF)),
             ("Patch 5 Pods, then list by node", get(&cached(PODS, "fieldSelector=spec.nodeName%3Dn7"), JSON)),
@@ -84,8 +109,8 @@ impl Run<'_> {
         };
         let (few, many) = ((FEW.0, Protocol::Http2), (MANY.0, Protocol::Http2));
         let (one, all) = (format!("{PODS}/p1"), format!("{PODS}?resourceVersion=0"));
-        self.request("ServiceAccount, HTTP/2: get Pod", many, &|_| authorized(get(&one, PROTOBUF))).await?;
-        self.request("ServiceAccount, HTTP/2: list 500 Pods", few, &|_| authorized(get(&all, PROTOBUF))).await?;
+        self.read("ServiceAccount, HTTP/2: get Pod", many, authorized(get(&one, PROTOBUF))).await?;
+        self.read("ServiceAccount, HTTP/2: list 500 Pods", few, authorized(get(&all, PROTOBUF))).await?;
         let patch = |n: usize| authorized(patch_status("read", n % 500, &format!("account {n}")));
         self.request("ServiceAccount, HTTP/2: patch Pod status", many, &patch).await
     }
@@ -153,27 +178,57 @@ impl Run<'_> {
         Ok(())
     }
 
+    async fn read(&mut self, name: &str, clients: (usize, Protocol), request: Request) -> Result<()> {
+        match self.row(name, clients, async |connection, _| connection.drain(&request).await.map(drop)).await? {
+            Some(cost) => self.floor(name, clients, request, cost, 1.0).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Measures the floor of a read that took `read_cost` for `pages` responses like the one to `request`.
+    async fn floor(
+        &mut self,
+        name: &str,
+        clients: (usize, Protocol),
+        request: Request,
+        read_cost: f64,
+        pages: f64,
+    ) -> Result<()> {
+        let Some(floor) = self.floor else { return Ok(()) };
+        let mut connection = Connection::open(&self.cluster.target, clients.1).await?;
+        let size = connection.send(&request).await?.collect().await?.to_bytes().len();
+        let request = Request { path: format!("/{size}"), ..request };
+        let fetch = async |connection: &mut Connection, _| connection.drain(&request).await.map(drop);
+        let cost = pages * load::cost(floor, clients, self.period, fetch).await?;
+        eprintln!("{name}, floor of {size} bytes: {cost:.0} µs");
+        self.measured.floors.push((name.to_owned(), Floor { cost, excess: read_cost / cost }));
+        Ok(())
+    }
+
     async fn request(
         &mut self,
         name: &str,
         clients: (usize, Protocol),
         request: &dyn Fn(usize) -> Request,
     ) -> Result<()> {
-        self.row(name, clients, async |connection, number| connection.drain(&request(number)).await.map(drop)).await
+        let send = async |connection: &mut Connection, number| connection.drain(&request(number)).await.map(drop);
+        self.row(name, clients, send).await.map(drop)
     }
 
+    /// Measures a row and returns its cost, if it is selected.
     async fn row(
         &mut self,
         name: &str,
         clients: (usize, Protocol),
         operation: impl AsyncFn(&mut Connection, usize) -> Result<()>,
-    ) -> Result<()> {
-        if self.wants(name) {
-            let cost = load::cost(self.cluster, clients, self.period, operation).await?;
-            eprintln!("{name}: {cost:.0} µs");
-            self.figures.push((name.to_owned(), cost));
+    ) -> Result<Option<f64>> {
+        if !self.wants(name) {
+            return Ok(None);
         }
-        Ok(())
+        let cost = load::cost(self.cluster, clients, self.period, operation).await?;
+        eprintln!("{name}: {cost:.0} µs");
+        self.measured.costs.push((name.to_owned(), cost));
+        Ok(Some(cost))
     }
 
     fn wants(&self, name: &str) -> bool {

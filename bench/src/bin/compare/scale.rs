@@ -42,7 +42,7 @@ pub async fn measure(cluster: &mut Cluster, pods: usize, period: Duration) -> Re
     connection.drain(&get(PAGED, YAML)).await?;
     record(format!("Memory with {pods} Pods, after the lists (MB)"), cluster.memory()?);
 
-    cluster.restart().await?;
+    let before_start = cluster.restart().await?;
     let mut connection = Connection::open(&cluster.target, Protocol::Http1).await?;
     // kube-apiserver rejects this request until its watch cache is filled, which does not count toward the first list.
     let probe = get("/api/v1/namespaces/kube-public/pods?resourceVersion=0", JSON);
@@ -55,5 +55,6 @@ pub async fn measure(cluster: &mut Cluster, pods: usize, period: Duration) -> Re
     let before = cluster.cpu()?;
     connection.drain(&get(PODS, PROTOBUF)).await?;
     record(format!("First list of {pods} Pods after a restart (µs)"), cluster.cpu()? - before);
+    record("Restart and first list together (µs)".into(), cluster.cpu()? - before_start);
     Ok(figures)
 }
