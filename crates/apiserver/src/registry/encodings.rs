@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::hash::{BuildHasherDefault, Hasher};
 use store::{Entry, Revision};
 
 /// The bookkeeping per cached object, in bytes.
@@ -31,11 +32,28 @@ pub(crate) struct Encodings {
 #[derive(Default)]
 struct State {
     size: usize,
-    objects: HashMap<Slot, Cached>,
+    objects: HashMap<Slot, Cached, BuildHasherDefault<SlotHasher>>,
 }
 
 /// The resource's serial and the address of the key, which the store shares among an object's revisions.
 type Slot = (u64, usize);
+
+/// A multiplicative hash. It need not resist chosen keys, because clients do not choose addresses.
+#[derive(Default)]
+struct SlotHasher(u64);
+
+impl Hasher for SlotHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        for word in bytes.as_chunks().0 {
+            self.0 = (self.0 ^ u64::from(u32::from_ne_bytes(*word))).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        }
+    }
+
+    fn finish(&self) -> u64 {
+        // Addresses are aligned, so the low bits of the product are poorly mixed.
+        self.0.rotate_left(26)
+    }
+}
 
 struct Cached {
     /// Holding the stored bytes makes their address a proof of identity. A revision is none after a restore.
