@@ -15,7 +15,17 @@ mod sandbox;
 mod unserved;
 mod upgrade;
 mod validate;
+mod versions;
+mod worker;
 
 pub use finding::{Finding, Outcome, Severity};
 pub use sandbox::StartError;
 pub use validate::{Options, validate};
+
+/// Items for the command line. They are not part of the released API.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::validate::validate_for_requested_version;
+    pub use crate::versions::{Comparison, compare};
+    pub use crate::worker::{WorkerError, serve};
+}

@@ -17,7 +17,12 @@ pub fn describe(finding: &Finding) -> String {
 
 /// Returns the counts and findings as one JSON object.
 pub fn json(outcome: &Outcome) -> String {
-    let findings = outcome.findings.iter().map(|f| {
+    json_with(outcome, |_, _| {})
+}
+
+/// Like [`json`]. `extend` can add fields to the finding at an index.
+pub(crate) fn json_with(outcome: &Outcome, extend: impl Fn(usize, &mut Map)) -> String {
+    let findings = outcome.findings.iter().enumerate().map(|(index, f)| {
         let mut out = map! { "severity" => f.severity.name(), "file" => &*f.file, "message" => &*f.message };
         if f.line > 0 {
             out.insert("line", f.line as i64);
@@ -27,6 +32,7 @@ pub fn json(outcome: &Outcome) -> String {
                 out.insert(key, text.as_str());
             }
         }
+        extend(index, &mut out);
         out
     });
     let document = map! {

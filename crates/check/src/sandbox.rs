@@ -175,7 +175,10 @@ fn warning(header: &header::HeaderValue) -> Diagnostic {
     let quoted = header.as_bytes().strip_prefix(b"299 - ").unwrap_or(header.as_bytes());
     let text = json::parse(quoted).ok().and_then(|text| text.as_str().map(str::to_owned));
     let text = text.unwrap_or_else(|| String::from_utf8_lossy(quoted).into_owned());
-    let field = match text.strip_prefix("unknown field ") {
+    let field = match text
+        .strip_prefix("unknown field ")
+        .or_else(|| Some(text.strip_prefix("field ")?.split_once(" exists in ")?.0))
+    {
         Some(path) => path.trim_matches('"'),
         None => text.split_once(": ").map(|(path, _)| path).filter(|path| !path.contains(' ')).unwrap_or_default(),
     };

@@ -2,12 +2,20 @@
 
 use crate::finding::{Diagnostic, Severity};
 use crate::input::type_of;
+use crate::validate::Target;
 use apiserver::catalogue::{Catalogue, Resource};
+use kinds::internal::other_versions;
 use object::Value;
+use object::internal::version::selected;
 
-/// Returns an error that names the replacement, or reports that the object's CRD is missing.
-pub(crate) fn explain(catalogue: &Catalogue, object: &Value, ignore_missing_schemas: bool) -> Diagnostic {
-    let (group, _, kind) = type_of(object);
+/// Returns an error that names the replacement or the Kubernetes versions with the API, or reports that the object's CRD is missing.
+pub(crate) fn explain(
+    catalogue: &Catalogue,
+    object: &Value,
+    ignore_missing_schemas: bool,
+    target: Target,
+) -> Diagnostic {
+    let (group, version, kind) = type_of(object);
     let api_version = object.str_at(&["apiVersion"]).unwrap_or_default();
     if object.as_object().is_none() {
         return Diagnostic::new(Severity::Error, "", format!("not an object: {}", object.type_name()));
@@ -28,6 +36,16 @@ pub(crate) fn explain(catalogue: &Catalogue, object: &Value, ignore_missing_sche
     let is_related = |r: &Resource| r.group == group || !r.is_custom() && (is_built_in || is_typo(&r.group, group));
     let mut related: Vec<_> = catalogue.resources().filter(|resource| is_related(resource)).collect();
     related.sort_by_cached_key(|resource| (strsim::osa_distance(&resource.kind, kind), resource.group != group));
+    if let Some(span) = other_versions::of_kind(group, version, kind) {
+        // Unless the user names a version, the cluster may well have the API.
+        let may_exist = target == Target::Assumed && (ignore_missing_schemas || !is_built_in);
+        let remedy = match related.first().filter(|other| other.kind == kind && span.until < selected()) {
+            Some(successor) => format!("use {}", successor.api_version()),
+            None => "choose the version with --kubernetes-version".to_owned(),
+        };
+        let severity = if may_exist { Severity::Unchecked } else { Severity::Error };
+        return report(severity, "apiVersion", &format!("it exists in Kubernetes {span}; {remedy}"));
+    }
     match related.first() {
         Some(other) if other.kind == kind => {
             report(Severity::Error, "apiVersion", &format!("use {}", other.api_version()))
@@ -38,7 +56,9 @@ pub(crate) fn explain(catalogue: &Catalogue, object: &Value, ignore_missing_sche
         _ if is_built_in && kind == "PodSecurityPolicy" => {
             report(Severity::Error, "kind", "removed in Kubernetes 1.25; use Pod Security labels on the namespace")
         }
-        _ if is_built_in => report(Severity::Error, "kind", "Kubernetes 1.33 does not serve this kind"),
+        _ if is_built_in => {
+            report(Severity::Error, "kind", &format!("Kubernetes {} does not serve this kind", selected()))
+        }
         Some(_) if catalogue.group(group).is_some() && !ignore_missing_schemas => {
             report(Severity::Error, "kind", "none of the group's CRDs defines it; add its CRD to the files")
         }

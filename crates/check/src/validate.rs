@@ -27,19 +27,50 @@ impl Default for Options {
 
 /// Validates each manifest as a create, or as an update if `previous` has the same object.
 pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> Result<Outcome, StartError> {
-    let objects: Vec<&Value> = input.manifests.iter().map(|manifest| &manifest.value).collect();
-    let old: Vec<&Value> = previous.iter().flat_map(|input| &input.manifests).map(|manifest| &manifest.value).collect();
+    let diagnostics = diagnose(&values(Some(input)), &values(previous), options, Target::Assumed)?;
+    Ok(outcome(input, previous, options, diagnostics))
+}
+
+/// Like [`validate`], when the user has named the Kubernetes version. An API of another version is then an error.
+pub fn validate_for_requested_version(
+    input: &Input,
+    previous: Option<&Input>,
+    options: &Options,
+) -> Result<Outcome, StartError> {
+    let diagnostics = diagnose(&values(Some(input)), &values(previous), options, Target::Requested)?;
+    Ok(outcome(input, previous, options, diagnostics))
+}
+
+/// How the Kubernetes version of a check was chosen.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Target {
+    /// It is the default, and the user's cluster may be newer.
+    Assumed,
+    Requested,
+}
+
+pub(crate) fn values(input: Option<&Input>) -> Vec<&Value> {
+    input.iter().flat_map(|input| &input.manifests).map(|manifest| &manifest.value).collect()
+}
+
+/// Returns the diagnostics of each object. `old` are the previous versions.
+pub(crate) fn diagnose(
+    objects: &[&Value],
+    old: &[&Value],
+    options: &Options,
+    target: Target,
+) -> Result<Vec<Vec<Diagnostic>>, StartError> {
     let sandbox = Sandbox::start(&options.namespace)?;
-    platform::install_crds(&sandbox, &objects, &old);
-    let mut run = Run { sandbox: &sandbox, options, parameters: parameter_kinds(&objects), previous: HashMap::new() };
-    run.deploy_previous(&old, &objects);
-    let renderings = platform::render(&sandbox, &objects, &options.namespace);
-    let installed = run.install(&objects, &renderings);
+    platform::install_crds(&sandbox, objects, old);
+    let mut run =
+        Run { sandbox: &sandbox, options, target, parameters: parameter_kinds(objects), previous: HashMap::new() };
+    run.deploy_previous(old, objects);
+    let renderings = platform::render(&sandbox, objects, &options.namespace);
+    let installed = run.install(objects, &renderings);
     let has_policies = objects.iter().any(|object| run.stage(object) == Stage::Policy);
 
-    let indexed: Vec<_> = input.manifests.iter().zip(&renderings).enumerate().collect();
-    let located = parallel::map(&indexed, |&(index, (manifest, rendering))| {
-        let object = &manifest.value;
+    let indexed: Vec<_> = objects.iter().zip(&renderings).enumerate().collect();
+    Ok(parallel::map(&indexed, |&(index, (&object, rendering))| {
         // A second default PriorityClass is rejected even under the same name.
         let is_settled = |v: &&Verdict| !has_policies || v.error().is_some() || object.get("globalDefault").is_some();
         let verdict = installed.get(&index).filter(is_settled).cloned();
@@ -47,13 +78,35 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
         if verdict.error().is_none() {
             verdict.diagnostics.extend_from_slice(&rendering.diagnostics);
             verdict.diagnostics.extend(rendering.objects.iter().flat_map(|object| run.validate_rendered(object)));
+            verdict.diagnostics.extend(unsatisfiable_bounds(object));
         }
         if let Some(Ok(old)) = run.previous_of(object).filter(|_| is_crd(object)) {
             verdict.diagnostics.extend(breaking::changes(old, object));
         }
-        manifest.locate(index, verdict.diagnostics)
-    });
+        verdict.diagnostics
+    }))
+}
 
+fn unsatisfiable_bounds(object: &Value) -> impl Iterator<Item = Diagnostic> {
+    let found = is_crd(object).then(|| schema::internal::unsatisfiable_bounds(object));
+    found
+        .into_iter()
+        .flatten()
+        .map(|(field, why)| Diagnostic::new(Severity::Warning, &field, format!("{field}: {why}")))
+}
+
+/// Locates the diagnostics of each manifest, and adds the findings about files.
+pub(crate) fn outcome(
+    input: &Input,
+    previous: Option<&Input>,
+    options: &Options,
+    diagnostics: Vec<Vec<Diagnostic>>,
+) -> Outcome {
+    let objects = values(Some(input));
+    let mut flagged: Vec<_> = input.manifests.iter().zip(diagnostics).enumerate().collect();
+    flagged.retain(|(_, (manifest, diagnostics))| !diagnostics.is_empty() || manifest.has_duplicate_keys());
+    let located =
+        parallel::map(&flagged, |(index, (manifest, diagnostics))| manifest.locate(*index, diagnostics.clone()));
     let mut findings = input.findings.clone();
     findings
         .extend(previous.iter().flat_map(|input| &input.findings).filter(|f| f.severity != Severity::Note).cloned());
@@ -63,7 +116,7 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
     failing.extend(options.strict.then_some(Severity::Warning));
     failing.extend((options.strict && !options.ignore_missing_schemas).then_some(Severity::Unchecked));
     let definitions = objects.iter().filter(|object| is_crd(object)).count();
-    Ok(Outcome { files: input.files, definitions, objects: objects.len() - definitions, findings, failing })
+    Outcome { files: input.files, definitions, objects: objects.len() - definitions, findings, failing }
 }
 
 /// When an object is stored, so that it affects the objects of later stages.
@@ -82,6 +135,7 @@ enum Stage {
 struct Run<'a> {
     sandbox: &'a Sandbox,
     options: &'a Options,
+    target: Target,
     /// The groups and kinds that policies use as parameters.
     parameters: HashSet<(&'a str, &'a str)>,
     /// The stored previous versions, or why they were not stored.
@@ -162,7 +216,8 @@ impl<'a> Run<'a> {
 
     fn submit(&self, object: &'a Value, mode: Mode) -> Verdict {
         let Some(resource) = self.sandbox.resource(object) else {
-            return unserved::explain(&self.sandbox.catalogue(), object, self.options.ignore_missing_schemas).into();
+            let catalogue = self.sandbox.catalogue();
+            return unserved::explain(&catalogue, object, self.options.ignore_missing_schemas, self.target).into();
         };
         let needs_webhook = resource.definition.as_ref().is_some_and(|crd| crd.converts);
         let obstacle = match self.previous_of(object) {

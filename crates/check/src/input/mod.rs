@@ -147,6 +147,10 @@ impl Manifest {
         positions.line(&[self.prefix.clone(), path::parse(field, is_crd(&self.value))].concat()).unwrap_or(lines.start)
     }
 
+    pub(crate) fn has_duplicate_keys(&self) -> bool {
+        !self.duplicates.is_empty()
+    }
+
     /// Returns the findings of the manifest at `index`: its duplicate keys, then `diagnostics`.
     pub(crate) fn locate(&self, index: usize, diagnostics: Vec<Diagnostic>) -> Vec<Finding> {
         let duplicate = |text: &String| self.finding_at(line_in(text), Diagnostic::new(Severity::Warning, "", text));

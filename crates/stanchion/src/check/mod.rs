@@ -5,11 +5,12 @@ mod cost;
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, print_error};
 use ::check::input::{self, Pattern};
-use ::check::{Finding, Options, Outcome, Severity, report};
+use ::check::{Finding, Options, Outcome, Severity, internal, report};
 use clap::{Args as ClapArgs, ValueEnum};
+use object::internal::version::{self, Version};
 use std::io::IsTerminal;
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
 /// Validate manifests offline, as the API server would.
 ///
@@ -20,6 +21,14 @@ pub struct Args {
     /// YAML or JSON files, or directories to search recursively; - for standard input
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
+
+    /// Kubernetes versions to validate for, separated by commas; with several, each finding lists its versions [default: 1.33]
+    #[arg(long, value_name = "VERSION", env = "STANCHION_KUBERNETES_VERSION", value_delimiter = ',')]
+    kubernetes_version: Vec<Version>,
+
+    /// Validate the objects that a parent process sends, for one of its versions
+    #[arg(long, hide = true)]
+    worker: bool,
 
     /// Also fail on warnings, objects without a CRD, and empty input
     #[arg(long)]
@@ -73,12 +82,38 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.cost && !matches!(args.output, Output::Text | Output::Json) {
         return Err("--cost supports only the text and json output formats".into());
     }
+    let mut versions = args.kubernetes_version;
+    versions.sort_unstable();
+    versions.dedup();
+    match versions[..] {
+        [only] => version::select(only),
+        [_, _, ..] if args.cost => return Err("--cost supports only one --kubernetes-version".into()),
+        _ => {}
+    }
+    if args.worker {
+        internal::serve(std::io::stdin(), std::io::stdout())?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let mut input = input::read(&args.files, &args.exclude);
     input.manifests.retain(|manifest| !args.cost || input::is_crd(&manifest.value));
     let previous = (!args.previous.is_empty()).then(|| input::read(&args.previous, &args.exclude));
     let Args { namespace, strict, ignore_missing_schemas, .. } = args;
     let options = Options { namespace, strict, ignore_missing_schemas };
-    let mut outcome = ::check::validate(&input, previous.as_ref(), &options)?;
+    let (mut outcome, json) = match versions[..] {
+        [] => (::check::validate(&input, previous.as_ref(), &options)?, None),
+        [_] => (internal::validate_for_requested_version(&input, previous.as_ref(), &options)?, None),
+        _ => {
+            let program = std::env::current_exe()?;
+            let worker = |version: Version| {
+                let mut command = Command::new(&program);
+                command.args(["check", "--worker", "--kubernetes-version", &version.to_string(), "-"]);
+                command
+            };
+            let comparison = internal::compare(&input, previous.as_ref(), &options, &versions, worker)?;
+            let json = (args.output == Output::Json).then(|| comparison.json());
+            (comparison.into_outcome(), json)
+        }
+    };
     match args.output {
         _ if args.cost => {
             // An exceeded budget is the report's subject. Any other error leaves the estimates unreliable.
@@ -89,7 +124,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
             print_error(&text(&outcome.findings, false));
         }
         Output::Text => print(&text(&outcome.findings, std::io::stdout().is_terminal())),
-        Output::Json => print(&report::json(&outcome)),
+        Output::Json => print(&json.unwrap_or_else(|| report::json(&outcome))),
         Output::Junit => print(&report::junit(&input, &outcome)),
         Output::Sarif => print(&report::sarif(&outcome)),
         Output::Github => print(&report::github(&outcome)),

@@ -1,0 +1,165 @@
+//! Checks manifests against several Kubernetes versions, and reports each finding once.
+
+use crate::input::Input;
+use crate::validate::{self, Options};
+use crate::worker::{self, WorkerError};
+use crate::{Finding, Outcome, report};
+use object::internal::version::Version;
+use std::collections::HashMap;
+use std::process::Command;
+
+/// The findings of several versions.
+#[derive(Debug)]
+pub struct Comparison {
+    outcome: Outcome,
+    /// The versions that each finding applies to, by its index.
+    versions: Vec<Vec<Version>>,
+}
+
+impl Comparison {
+    /// Returns the JSON report, in which each finding has `kubernetesVersions`.
+    pub fn json(&self) -> String {
+        report::json_with(&self.outcome, |index, finding| {
+            finding.insert("kubernetesVersions", names(&self.versions[index]));
+        })
+    }
+
+    /// Returns the outcome, with the versions at the end of each message about an object.
+    pub fn into_outcome(mut self) -> Outcome {
+        for (finding, versions) in self.outcome.findings.iter_mut().zip(&self.versions) {
+            if finding.manifest.is_some() {
+                finding.message += &format!(" [{}]", names(versions).join(", "));
+            }
+        }
+        self.outcome
+    }
+}
+
+fn names(versions: &[Version]) -> Vec<String> {
+    versions.iter().map(Version::to_string).collect()
+}
+
+/// Validates the input on each of `versions`, which are in ascending order. `worker` returns a command that selects a
+/// version and calls [`worker::serve`].
+pub fn compare(
+    input: &Input,
+    previous: Option<&Input>,
+    options: &Options,
+    versions: &[Version],
+    worker: impl Fn(Version) -> Command,
+) -> Result<Comparison, WorkerError> {
+    let request = worker::request(&validate::values(Some(input)), &validate::values(previous), options);
+    let (request, count) = (request.as_str(), input.manifests.len());
+    let replies: Vec<_> = std::thread::scope(|scope| {
+        let commands = versions.iter().map(|version| worker(*version));
+        let calls: Vec<_> =
+            commands.map(|command| scope.spawn(move || worker::call(command, request, count))).collect();
+        calls.into_iter().map(|call| call.join().unwrap_or(Err(WorkerError::Malformed))).collect()
+    });
+    let (mut outcome, mut merged) = (Outcome::default(), Merged::default());
+    for (version, reply) in versions.iter().zip(replies) {
+        outcome = validate::outcome(input, previous, options, reply?);
+        merged.add(*version, std::mem::take(&mut outcome.findings));
+    }
+    merged.findings.sort_by_key(|(finding, _)| finding.manifest);
+    let (findings, versions) = merged.findings.into_iter().unzip();
+    Ok(Comparison { outcome: Outcome { findings, ..outcome }, versions })
+}
+
+#[derive(Default)]
+struct Merged {
+    /// Each finding in the wording of its latest version, and its versions.
+    findings: Vec<(Finding, Vec<Version>)>,
+    /// The indices of the findings about each manifest, file, line and field.
+    by_place: HashMap<(Option<usize>, String, usize, String), Vec<usize>>,
+}
+
+impl Merged {
+    /// Adds the findings of the next version. Equal messages are paired before reworded ones.
+    fn add(&mut self, version: Version, mut findings: Vec<Finding>) {
+        findings.retain(|new| !self.pair(version, new, |old, _| old.message == new.message));
+        findings.retain(|new| !self.pair(version, new, |old, last| is_reworded((old, last), (new, version))));
+        for finding in findings {
+            self.by_place.entry(place(&finding)).or_default().push(self.findings.len());
+            self.findings.push((finding, vec![version]));
+        }
+    }
+
+    /// Merges a finding into the first one of an earlier version that `is_same` accepts, if there is one.
+    fn pair(&mut self, version: Version, new: &Finding, is_same: impl Fn(&Finding, Version) -> bool) -> bool {
+        for &index in self.by_place.get(&place(new)).into_iter().flatten() {
+            let (old, versions) = &mut self.findings[index];
+            if old.severity == new.severity
+                && versions.last().is_some_and(|last| *last != version && is_same(old, *last))
+            {
+                old.message.clone_from(&new.message);
+                versions.push(version);
+                return true;
+            }
+        }
+        false
+    }
+}
+
+fn place(finding: &Finding) -> (Option<usize>, String, usize, String) {
+    (finding.manifest, finding.file.clone(), finding.line, finding.field.clone())
+}
+
+/// Returns whether two messages about one field describe the same fault. They may differ in the version that they
+/// name, in how they print the value, in a plural, and in whether the detail starts with the field's name.
+fn is_reworded(old: (&Finding, Version), new: (&Finding, Version)) -> bool {
+    let without_version = |(finding, version): (&Finding, Version)| finding.message.replace(&version.to_string(), "");
+    if without_version(old) == without_version(new) {
+        return true;
+    }
+    let (Some((old_type, old)), Some((new_type, new))) = (type_and_detail(old.0), type_and_detail(new.0)) else {
+        return false;
+    };
+    let has_no_detail = matches!(old_type, "Duplicate value" | "Not found");
+    old_type == new_type && (has_no_detail || old.ends_with(new) || new.ends_with(old))
+}
+
+/// Splits a field error into its type and the last part of its detail, without a plural ending.
+fn type_and_detail(finding: &Finding) -> Option<(&str, &str)> {
+    let (_, body) =
+        finding.message.split_once(&format!("{}: ", finding.field)).filter(|_| !finding.field.is_empty())?;
+    let (error_type, rest) = body.split_once(": ").unwrap_or((body, ""));
+    Some((error_type, rest.rsplit(": ").next()?.trim_end_matches('s')))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Severity;
+
+    fn merge(older: &[&str], newer: &[&str]) -> Vec<(String, usize)> {
+        let finding = |text: &&str| Finding {
+            field: "spec".to_owned(),
+            ..Finding::in_file(Severity::Error, "a.yaml", 1, format!("spec: {text}"))
+        };
+        let mut merged = Merged::default();
+        merged.add(Version::OLDEST, older.iter().map(finding).collect());
+        merged.add(Version::NEWEST, newer.iter().map(finding).collect());
+        merged.findings.into_iter().map(|(finding, versions)| (finding.message, versions.len())).collect()
+    }
+
+    #[test]
+    fn a_reworded_error_is_reported_once_in_its_latest_wording() {
+        for (older, newer) in [
+            (r#"Invalid value: "object": too large"#, "Invalid value: too large"),
+            (r#"Duplicate value: map[string]interface {}{"id":"a"}"#, r#"Duplicate value: {"id":"a"}"#),
+            ("Too many: 2: must have at most 1 items", "Too many: 2: must have at most 1 item"),
+            (r#"Invalid value: "": kind must not be empty"#, r#"Invalid value: "": must not be empty"#),
+            ("Required value: schemas are required", "Required value"),
+        ] {
+            assert_eq!(merge(&[older], &[newer]), [(format!("spec: {newer}"), 2)]);
+        }
+    }
+
+    #[test]
+    fn different_errors_of_one_field_stay_apart() {
+        let older = [r#"Invalid value: "integer": too large"#, r#"Invalid value: "integer": odd"#];
+        let merged = merge(&older, &["Invalid value: 7: prime", "Invalid value: 7: odd", "Forbidden: too large"]);
+        assert_eq!(merged.iter().map(|(_, versions)| *versions).collect::<Vec<_>>(), [1, 2, 1, 1]);
+    }
+}

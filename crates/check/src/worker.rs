@@ -1,0 +1,92 @@
+//! Validates objects in another process, because a process has only one Kubernetes version.
+//!
+//! The parent reads the files, since a pipe can be read only once. Both directions carry one JSON value per line: the
+//! options, the objects and their previous versions; and in reply, the diagnostics of each object.
+
+use crate::finding::{Diagnostic, Severity};
+use crate::sandbox::StartError;
+use crate::validate::{self, Options, Target};
+use object::{Value, json, map};
+use std::io::{self, Read, Write};
+use std::process::{Command, ExitStatus, Stdio};
+
+const SEVERITIES: [Severity; 5] =
+    [Severity::Unreadable, Severity::Error, Severity::Warning, Severity::Unchecked, Severity::Note];
+
+/// Why a worker process returned no result.
+#[derive(Debug, thiserror::Error)]
+pub enum WorkerError {
+    /// The process did not start, or a pipe failed.
+    #[error("failed to communicate with a validating process: {0}")]
+    Io(#[from] io::Error),
+    /// The process failed, and has printed why.
+    #[error("a validating process failed ({0})")]
+    Exit(ExitStatus),
+    /// A request or a reply is incomplete.
+    #[error("a validating process sent or received a malformed message")]
+    Malformed,
+    /// The worker's API server did not start.
+    #[error(transparent)]
+    Start(#[from] StartError),
+}
+
+/// Encodes the request that every worker of a check receives.
+pub(crate) fn request(objects: &[&Value], old: &[&Value], options: &Options) -> String {
+    let header = Value::Object(map! {
+        "namespace" => options.namespace.as_str(),
+        "ignoreMissingSchemas" => options.ignore_missing_schemas,
+        "objects" => objects.len() as i64,
+    });
+    [&header].iter().chain(objects).chain(old).map(|value| json::to_string(value) + "\n").collect()
+}
+
+/// Runs a command that calls [`serve`], and returns its diagnostics for each of `count` objects.
+pub(crate) fn call(mut command: Command, request: &str, count: usize) -> Result<Vec<Vec<Diagnostic>>, WorkerError> {
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    // The worker reads everything before it writes.
+    let sent = child.stdin.take().map_or(Ok(()), |mut stdin| stdin.write_all(request.as_bytes()));
+    let output = child.wait_with_output()?;
+    if !output.status.success() {
+        return Err(WorkerError::Exit(output.status));
+    }
+    sent?;
+    let decode = |line: &Value| line.as_array()?.iter().map(decode).collect::<Option<Vec<_>>>();
+    let diagnostics: Option<Vec<_>> = lines(&output.stdout)?.iter().map(decode).collect();
+    diagnostics.filter(|all| all.len() == count).ok_or(WorkerError::Malformed)
+}
+
+/// Reads a request, validates its objects on the version of this process, and writes the reply.
+pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerError> {
+    let mut request = Vec::new();
+    input.read_to_end(&mut request)?;
+    let values = lines(&request)?;
+    let (header, values) = values.split_first().ok_or(WorkerError::Malformed)?;
+    let values: Vec<&Value> = values.iter().collect();
+    let count = header.get("objects").and_then(Value::as_int).and_then(|count| usize::try_from(count).ok());
+    let (objects, old) = count.and_then(|count| values.split_at_checked(count)).ok_or(WorkerError::Malformed)?;
+    let options = Options {
+        namespace: header.str_at(&["namespace"]).ok_or(WorkerError::Malformed)?.to_owned(),
+        ignore_missing_schemas: header.get("ignoreMissingSchemas") == Some(&Value::Bool(true)),
+        ..Options::default()
+    };
+    let line =
+        |diagnostics: &Vec<Diagnostic>| json::to_string(&Value::Array(diagnostics.iter().map(encode).collect())) + "\n";
+    let reply: String = validate::diagnose(objects, old, &options, Target::Requested)?.iter().map(line).collect();
+    output.write_all(reply.as_bytes())?;
+    Ok(output.flush()?)
+}
+
+fn lines(text: &[u8]) -> Result<Vec<Value>, WorkerError> {
+    let lines = text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
+    lines.map(|line| json::parse(line).map_err(|_| WorkerError::Malformed)).collect()
+}
+
+fn encode(Diagnostic { severity, field, message }: &Diagnostic) -> Value {
+    vec![format!("{severity:?}"), field.clone(), message.clone()].into()
+}
+
+fn decode(value: &Value) -> Option<Diagnostic> {
+    let [severity, field, message] = value.as_array()? else { return None };
+    let severity = SEVERITIES.into_iter().find(|known| severity.as_str() == Some(&format!("{known:?}")))?;
+    Some(Diagnostic::new(severity, field.as_str()?, message.as_str()?))
+}
