@@ -258,7 +258,7 @@ impl Run {
             self.text += variables.value.as_str().map_or(0, str::len);
         }
         let mut stop = false;
-        let error = match self.message(compiled, variables) {
+        let error = match self.message(rule, compiled, variables) {
             Message::None => failure(plain()),
             Message::Made(text) => failure(text),
             Message::Stop(detail) => {
@@ -271,7 +271,7 @@ impl Run {
     }
 
     /// The message that an expression makes; none where there is no expression or its result is of no use.
-    fn message(&mut self, compiled: &CompiledRule, variables: &Variables<'_>) -> Message {
+    fn message(&mut self, rule: &Rule, compiled: &CompiledRule, variables: &Variables<'_>) -> Message {
         let Some(program) = &compiled.message else { return Message::None };
         let evaluation = program.eval(variables, Limits::cost(CALL_LIMIT));
         if evaluation.cost > self.budget {
@@ -287,10 +287,10 @@ impl Run {
                 text if text.len() > MAX_MESSAGE || text.contains('\n') => Message::None,
                 text => Message::Made(text.to_owned()),
             },
-            Err(error) if error.kind() != CelErrorKind::Evaluation => Message::Stop(
-                "no further validation rules will be run due to call cost exceeds limit for messageExpression"
-                    .to_owned(),
-            ),
+            Err(error) if error.kind() != CelErrorKind::Evaluation => Message::Stop(format!(
+                "no further validation rules will be run due to call cost exceeds limit for messageExpression: {}",
+                object::go::quote(&rule.message_expression)
+            )),
             _ => Message::None,
         }
     }

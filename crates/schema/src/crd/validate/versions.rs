@@ -109,7 +109,9 @@ fn set_of_versions(hoisted: &Hoisted<'_>, path: &Path<'_>, errors: &mut Vec<Fiel
 fn deprecation(version: &Value, path: &Path<'_>, errors: &mut Vec<FieldError>) {
     let Some(warning) = version.get("deprecationWarning").and_then(Value::as_str) else { return };
     let path = path.child("deprecationWarning");
-    let mut invalid = |detail: String| errors.push(FieldError::invalid(&path, warning, detail));
+    // The field is a pointer upstream, so it is not quoted like a plain string.
+    let shown = || Shown::go_or_json(|| go::quote(warning), &warning.into());
+    let mut invalid = |detail: String| errors.push(FieldError::invalid(&path, shown(), detail));
     if !flag(version, "deprecated") {
         return invalid("can only be set for deprecated versions".to_owned());
     }
