@@ -52,14 +52,14 @@ macro_rules! add {
 fn add_all(generator: &mut SchemaGenerator) {
     add!(
         generator,
-        k8s_openapi::api::admissionregistration::v1: MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration;
+        k8s_openapi::api::admissionregistration::v1: MutatingAdmissionPolicy MutatingAdmissionPolicyBinding MutatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding ValidatingWebhookConfiguration;
         k8s_openapi::api::apps::v1: ControllerRevision DaemonSet Deployment ReplicaSet StatefulSet;
         k8s_openapi::api::authentication::v1: SelfSubjectReview TokenRequest TokenReview;
         k8s_openapi::api::authorization::v1: LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview;
         k8s_openapi::api::autoscaling::v1: HorizontalPodAutoscaler Scale;
         k8s_openapi::api::autoscaling::v2: HorizontalPodAutoscaler;
         k8s_openapi::api::batch::v1: CronJob Job;
-        k8s_openapi::api::certificates::v1: CertificateSigningRequest;
+        k8s_openapi::api::certificates::v1: CertificateSigningRequest ClusterTrustBundle PodCertificateRequest;
         k8s_openapi::api::coordination::v1: Lease;
         k8s_openapi::api::core::v1: Binding ComponentStatus ConfigMap Endpoints Event LimitRange Namespace Node PersistentVolume PersistentVolumeClaim Pod PodTemplate ReplicationController ResourceQuota Secret Service ServiceAccount;
         k8s_openapi::api::discovery::v1: EndpointSlice;
@@ -69,8 +69,10 @@ fn add_all(generator: &mut SchemaGenerator) {
         k8s_openapi::api::node::v1: RuntimeClass;
         k8s_openapi::api::policy::v1: Eviction PodDisruptionBudget;
         k8s_openapi::api::rbac::v1: ClusterRole ClusterRoleBinding Role RoleBinding;
+        k8s_openapi::api::resource::v1: DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice;
         k8s_openapi::api::scheduling::v1: PriorityClass;
-        k8s_openapi::api::storage::v1: CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment;
+        k8s_openapi::api::storage::v1: CSIDriver CSINode CSIStorageCapacity StorageClass VolumeAttachment VolumeAttributesClass;
+        k8s_openapi::api::storagemigration::v1: StorageVersionMigration;
         k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1: CustomResourceDefinition;
         k8s_openapi::apimachinery::pkg::apis::meta::v1: APIGroup APIVersions DeleteOptions Status APIGroupList APIResourceList;
         k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1: APIService;

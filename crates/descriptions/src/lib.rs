@@ -1,7 +1,7 @@
 //! What the fields of built-in kinds are, in words: the texts that `kubectl explain` shows.
 //!
-//! The texts come from the types of the crate `k8s-openapi`, which is read when this crate is built. They lie compressed
-//! in the program and are unpacked when somebody asks, so that they cost no memory while nobody does.
+//! The texts come from the types of the crate `k8s-openapi`, which is read when this crate is built. Those of the newest
+//! Kubernetes version serve for all. They lie compressed in the program and are unpacked on demand.
 //!
 //! ```
 //! let texts = descriptions::read();

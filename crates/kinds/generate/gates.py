@@ -14,6 +14,12 @@ HEADER = """\
 # VERSION:STAGE:DEFAULT, followed by :locked if the gate cannot be switched, or VERSION:removed.
 """
 
+# Before 1.36, the list has the names of these gates' Go constants instead of their own.
+ACTUAL_NAMES = {
+    "CPUCFSQuotaPeriod": "CustomCPUCFSQuotaPeriod",
+    "RuntimeClassInImageCriAPI": "RuntimeClassInImageCriApi",
+}
+
 
 def minor(version: str) -> int:
     """Returns the minor number of a version such as `1.33`."""
@@ -41,7 +47,7 @@ def states(path: Path, release: int) -> dict[str, str]:
             default = "on" if spec["default"] == "true" else "off"
             locked = ":locked" if spec["lockToDefault"] == "true" else ""
             found[name] = f"{spec['preRelease'].lower()}:{default}{locked}"
-    return found
+    return found | {actual: found[listed] for listed, actual in ACTUAL_NAMES.items() if listed in found}
 
 
 def main() -> None:

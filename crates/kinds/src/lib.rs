@@ -47,6 +47,7 @@ mod pod;
 pub mod protobuf;
 pub mod quantity;
 pub mod read;
+mod repeats;
 pub mod resize;
 mod resource;
 pub mod scale;
@@ -68,6 +69,6 @@ pub use resource::{
 pub mod internal {
     /// The Kubernetes versions that have what the selected one lacks.
     pub mod other_versions {
-        pub use crate::other_versions::{of_field, of_kind, of_resource};
+        pub use crate::other_versions::{of_field, of_kind, of_resource, resources};
     }
 }

@@ -32,6 +32,11 @@ static ABSENT: LazyLock<HashMap<(&str, &str), Span>> = LazyLock::new(|| {
     absent
 });
 
+/// Returns the resources that only some versions serve, whether or not the selected one does.
+pub fn resources() -> &'static [Resource] {
+    ADDED
+}
+
 /// Returns the versions that serve a kind, if the selected version does not.
 pub fn of_kind(group: &str, version: &str, kind: &str) -> Option<Span> {
     of_added(group, version, |resource| resource.kind == kind)

@@ -1,6 +1,7 @@
 //! Selecting and opening the storage backend: a directory, memory or etcd.
 
 mod keys;
+pub mod version;
 
 use self::keys::Keys;
 use crate::cluster::Kubeconfig;
@@ -144,6 +145,8 @@ impl ServerArgs {
             }
             Backend::Etcd(options, hooks) => {
                 let store = open_etcd(*options, hooks).await?;
+                // Re-encryption writes.
+                version::check(&store, object::internal::version::selected()).await?;
                 if self.common.encryption_provider_config.is_some()
                     && let Err(error) = store.reencode().await
                 {

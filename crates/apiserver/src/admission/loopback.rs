@@ -29,7 +29,7 @@ impl Loopback {
             .method(method)
             .uri(path)
             .header(header::CONTENT_TYPE, "application/json")
-            .header(header::USER_AGENT, "kube-apiserver/v1.33.13")
+            .header(header::USER_AGENT, format!("kube-apiserver/{}", object::internal::version::selected().release()))
             .body(Bytes::from(body.map(json::to_vec).unwrap_or_default()));
         Box::pin(async move {
             let request = request.map_err(Status::internal)?;

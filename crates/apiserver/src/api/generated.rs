@@ -1,7 +1,8 @@
 //! Values that the server generates: timestamps, UIDs and name suffixes.
 
 use super::response::Outcome;
-use object::Status;
+use object::internal::version::Behavior;
+use object::{Map, Status, Value};
 use std::sync::Arc;
 
 /// How many characters are generated.
@@ -40,4 +41,18 @@ pub(crate) fn random_suffix() -> Outcome<String> {
     let mut random = [0u8; RANDOM];
     getrandom::fill(&mut random).map_err(Status::internal)?;
     Ok(random.iter().map(|b| char::from(ALPHABET[usize::from(*b) % ALPHABET.len()])).collect())
+}
+
+/// Gives metadata without a creation time the null that Kubernetes writes for it, in the versions that do.
+pub(crate) fn add_zero_creation_time(metadata: &mut Map) {
+    if !Behavior::OmitZeroCreationTimestamp.is_active() {
+        metadata.get_or_insert("creationTimestamp", || Value::Null);
+    }
+}
+
+/// Returns the metadata of an object that has none.
+pub(crate) fn empty_metadata() -> Map {
+    let mut metadata = Map::new();
+    add_zero_creation_time(&mut metadata);
+    metadata
 }

@@ -205,6 +205,10 @@ impl Warnings {
         texts.into_iter().for_each(|text| self.add(text));
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
+    }
+
     /// Writes the `Warning` headers, within upstream's size limits.
     pub fn write_to(&self, response: &mut Response) {
         let whole: usize = self.0.iter().map(|text| text.chars().count()).sum();

@@ -10,6 +10,7 @@ mod get;
 mod list;
 pub(crate) mod openapi;
 pub(crate) mod openid;
+mod other_versions;
 mod patch;
 mod quote;
 mod scale;
@@ -49,7 +50,7 @@ pub(crate) async fn handle(
     let catalogue = registry.catalogue();
     let (resource, hooks) = match find(rest, &catalogue, info) {
         Ok(found) => found,
-        Err(failure) => return (Err(failure), Warnings::default()),
+        Err(failure) => return (Err(failure), other_versions::for_resource(info)),
     };
     let custom = resource.is_custom();
     let offer = Offer { custom, watch: info.verb == Verb::Watch, protobuf: !custom };
@@ -83,6 +84,7 @@ pub(crate) async fn handle(
         request.warnings.add(request.resource.deprecation.clone());
     }
     let outcome = deadline::scope(timeout, dispatch(&mut request)).await;
+    other_versions::add_for_fields(&request.resource, outcome.as_ref().err(), &mut request.warnings);
     (outcome, request.warnings)
 }
 

@@ -14,7 +14,7 @@ const FLOW: &str = "flowcontrol.apiserver.k8s.io";
 const AUTOUPDATE: [&str; 3] = ["metadata", "annotations", "apf.kubernetes.io/autoupdate-spec"];
 
 /// How the specifications of local APIServices order groups and versions: group, version, the two numbers.
-const PRIORITIES: [(&str, &str, i64, i64); 22] = [
+const PRIORITIES: [(&str, &str, i64, i64); 24] = [
     ("", "v1", 18_000, 1),
     ("admissionregistration.k8s.io", "v1", 16_700, 15),
     ("admissionregistration.k8s.io", "v1beta1", 16_700, 12),
@@ -35,8 +35,10 @@ const PRIORITIES: [(&str, &str, i64, i64); 22] = [
     ("node.k8s.io", "v1", 16_300, 15),
     ("policy", "v1", 17_100, 15),
     ("rbac.authorization.k8s.io", "v1", 17_000, 15),
+    ("resource.k8s.io", "v1", 16_200, 21),
     ("scheduling.k8s.io", "v1", 16_600, 15),
     ("storage.k8s.io", "v1", 16_800, 15),
+    ("storagemigration.k8s.io", "v1", 15_800, 15),
 ];
 
 /// Returns the group and version priorities of a local API. The fallback is that of CRDs.

@@ -8,10 +8,12 @@ use object::{Value, map};
 /// Returns the status of the only component: the store, under upstream's name.
 fn statuses(resource: &Resource) -> Vec<(&'static str, Stored)> {
     let healthy = map! { "type" => "Healthy", "status" => "True", "message" => "ok" };
+    let mut metadata = crate::api::generated::empty_metadata();
+    metadata.insert("name", "etcd-0");
     let status = map! {
         "apiVersion" => "v1",
         "kind" => "ComponentStatus",
-        "metadata" => map! { "name" => "etcd-0", "creationTimestamp" => Value::Null },
+        "metadata" => metadata,
         "conditions" => vec![healthy],
     };
     let fingerprint = resource.strategy.fingerprint();

@@ -4,10 +4,8 @@ use super::Server;
 use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Response, json_value, plain};
 use http::request::Parts;
+use object::internal::version;
 use object::{Value, map};
-
-/// The Kubernetes release whose behaviour the server has.
-const RELEASE: &str = "v1.33.13";
 
 /// Returns the response if the path is one of these endpoints.
 pub fn respond(server: &Server, info: &RequestInfo, parts: &Parts) -> Option<Response> {
@@ -95,9 +93,9 @@ fn report(page: &str, checks: &[Check], mut excluded: Vec<&str>, verbose: bool) 
     }
 }
 
-/// The release, and whose.
+/// Returns the Kubernetes release, with Stanchion's as its build metadata.
 pub(crate) fn git_version() -> String {
-    format!("{RELEASE}+stanchion-{}", env!("CARGO_PKG_VERSION"))
+    format!("{}+stanchion-{}", version::selected().release(), env!("CARGO_PKG_VERSION"))
 }
 
 /// Returns the operating system and architecture under Go's names.
@@ -107,13 +105,14 @@ pub(crate) fn platform() -> String {
 
 /// `/version`
 fn version() -> Value {
+    let minor = version::selected().minor();
     Value::Object(map! {
         "major" => "1",
-        "minor" => "33",
+        "minor" => minor.to_string(),
         "emulationMajor" => "1",
-        "emulationMinor" => "33",
+        "emulationMinor" => minor.to_string(),
         "minCompatibilityMajor" => "1",
-        "minCompatibilityMinor" => "32",
+        "minCompatibilityMinor" => (minor - 1).to_string(),
         "gitVersion" => git_version(),
         "gitCommit" => "",
         "gitTreeState" => "clean",

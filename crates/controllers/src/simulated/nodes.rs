@@ -141,7 +141,8 @@ fn status(name: &str, time: &str) -> Map {
         "capacity" => amounts(), "allocatable" => amounts(), "conditions" => conditions, "addresses" => addresses,
         "nodeInfo" => map! {
             "architecture" => "amd64", "operatingSystem" => "linux", "kernelVersion" => "simulated",
-            "osImage" => "simulated", "containerRuntimeVersion" => "simulated://1", "kubeletVersion" => "v1.33.0",
+            "osImage" => "simulated", "containerRuntimeVersion" => "simulated://1",
+            "kubeletVersion" => format!("v{}.0", object::internal::version::selected()),
             "kubeProxyVersion" => "", "machineID" => "", "systemUUID" => "", "bootID" => "",
         },
     }

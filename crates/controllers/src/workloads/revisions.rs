@@ -30,9 +30,25 @@ pub(crate) fn restore(set: &Value, revision: &Value) -> Value {
     set
 }
 
-/// Whether two revisions keep the same.
+/// Returns whether two revisions have the same template.
 pub(crate) fn is_equal(a: &Value, b: &Value) -> bool {
-    a.sub("data") == b.sub("data")
+    has_data(a, b.sub("data"))
+}
+
+/// Returns whether a revision has this data. Kubernetes 1.33 writes null creation times into templates and later
+/// versions omit them, which must not restart Pods after an upgrade.
+pub(crate) fn has_data(revision: &Value, data: &Value) -> bool {
+    fn without_null_times(value: &Value) -> Value {
+        match value {
+            Value::Object(members) => {
+                let kept = members.iter().filter(|(key, value)| !(*key == "creationTimestamp" && value.is_null()));
+                Value::Object(kept.map(|(key, value)| (key, without_null_times(value))).collect())
+            }
+            Value::Array(items) => Value::Array(items.iter().map(without_null_times).collect()),
+            scalar => scalar.clone(),
+        }
+    }
+    revision.sub("data") == data || without_null_times(revision.sub("data")) == without_null_times(data)
 }
 
 /// The number of a revision.

@@ -227,3 +227,8 @@ fn schemas_of_schemas_are_read_with_errors_of_the_place_outside() {
         assert_eq!(decoded.map(|d| d.issues), expected.map_err(str::to_owned), "{text}");
     }
 }
+
+#[test]
+fn spare_bits_of_base64_are_ignored() {
+    assert_eq!(super::decoder::read_base64("YR=="), Ok(b"a".to_vec()));
+}

@@ -16,27 +16,15 @@ pub(crate) enum Line {
 /// Returns the definitions and fields of all versions. A field's span applies within the span of its definition.
 pub(crate) fn all_lines() -> impl Iterator<Item = (Span, Line)> {
     TEXT.lines().skip_while(|line| line.starts_with('#')).take_while(|line| *line != SEPARATOR).map(|line| {
-        let (span, text) = split_span(line.trim_start_matches(' '));
+        let (span, text) = Span::split_off(line.trim_start_matches(' '));
         (span, if line.starts_with(' ') { Line::Field(text) } else { Line::Definition(text) })
     })
 }
 
 /// Returns the protobuf messages of one version.
 pub(crate) fn messages(version: Version) -> impl Iterator<Item = &'static str> {
-    let lines = TEXT.lines().rev().take_while(|line| *line != SEPARATOR).map(split_span);
+    let lines = TEXT.lines().rev().take_while(|line| *line != SEPARATOR).map(Span::split_off);
     lines.filter_map(move |(span, text)| span.contains(version).then_some(text))
-}
-
-fn split_span(mut line: &'static str) -> (Span, &'static str) {
-    let mut span = Span::ALL;
-    for (key, end) in [("since=", &mut span.since), ("until=", &mut span.until)] {
-        if let Some((version, rest)) = line.strip_prefix(key).and_then(|rest| rest.split_once(' '))
-            && let Ok(version) = version.parse()
-        {
-            (*end, line) = (version, rest);
-        }
-    }
-    (span, line)
 }
 
 /// Returns the first word of a line: the name of its definition or field.

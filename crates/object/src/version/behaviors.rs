@@ -75,6 +75,62 @@ behaviors! {
     DetailedCrdTable = 37,
     /// The error about a failed precondition of a CRD's deletion starts in lower case.
     LowerCaseCrdPrecondition = 37,
+
+    // Built-in kinds.
+    /// The Pod spec and the claim templates of a StatefulSet are validated.
+    StatefulSetPodValidation = 34,
+    /// The references in a HorizontalPodAutoscaler need a valid `apiVersion`.
+    AutoscalerApiVersions = 34,
+    /// A Pod's AppArmor fields are no longer copied to annotations.
+    AppArmorFieldsOnly = 34,
+    /// Any container can have a `restartPolicy`, which a feature gate keeps or drops.
+    ContainerRestartPolicies = 34,
+    /// A Pod in a user namespace cannot have `volumeDevices`.
+    UserNamespacesWithoutDevices = 34,
+    /// A memory limit can be decreased without a restart.
+    MemoryLimitDecrease = 34,
+    /// A headless Service gets warnings for the fields that it ignores.
+    HeadlessServiceWarnings = 34,
+    /// The Pod failure policy in a CronJob gets the defaults of a Job's.
+    CronJobFailurePolicyDefaults = 34,
+    /// A PersistentVolumeClaim can drop a VolumeAttributesClass that has not taken effect.
+    AttributesClassRollback = 34,
+    /// Updates of DaemonSets, ReplicaSets and Services are validated once.
+    WorkloadUpdatesValidatedOnce = 34,
+    /// The suggested FlowSchemas for leader election with Endpoints and ConfigMaps are gone.
+    LeaseOnlyFlowSchemas = 34,
+    /// Updates of RBAC objects, ReplicationControllers and most storage kinds are validated once.
+    RoleUpdatesValidatedOnce = 35,
+    /// Dynamic Resource Allocation has the limits and the errors of declarative validation.
+    RevisedDeviceValidation = 35,
+    /// An init container with restart rules needs a `restartPolicy`.
+    InitRestartRulesNeedPolicy = 35,
+    /// Tolerations know the operators `Lt` and `Gt`, and their errors in a RuntimeClass have the right path.
+    ComparisonTolerations = 35,
+    /// An empty CSI driver name is only reported as required.
+    EmptyDriverNameOnlyRequired = 35,
+    /// `trafficDistribution: PreferClose` gets a deprecation warning.
+    PreferCloseDeprecated = 35,
+    /// A new ResourceQuota gets a warning for requests above its limits.
+    QuotaRequestWarnings = 35,
+    /// The table of Pods shows a failed container in preference to a completed one.
+    FailedContainerInTables = 35,
+    /// Updates of NetworkPolicies and CSINodes are validated once.
+    NetworkPolicyUpdatesValidatedOnce = 36,
+    /// Errors of built-in kinds match those of declarative validation, which reports a missing value as required.
+    RevisedBuiltInErrors = 36,
+    /// The attributes of a device can be lists, and their values are limited in number.
+    DeviceAttributeLists = 36,
+    /// Only a sidecar among the init containers can have the resize policy `RestartContainer`.
+    InitContainerResizePolicies = 36,
+    /// `externalIPs` of a Service gets a deprecation warning.
+    ExternalIpsDeprecated = 36,
+    /// Names of admission configurations that end in `.static.k8s.io` are reserved.
+    StaticAdmissionNames = 36,
+    /// A CSIDriver has `preventPodSchedulingIfMissing`, which its older gate defaults.
+    CsiDriverSchedulingField = 36,
+    /// Tables mark the default IngressClass and show a Node's architecture.
+    DetailedNodeAndClassTables = 36,
 }
 
 impl Behavior {

@@ -56,6 +56,12 @@ impl Version {
         self.0
     }
 
+    /// Returns the patch release whose source or server was the model, such as `v1.33.13`.
+    pub fn release(self) -> &'static str {
+        const RELEASES: [&str; Version::COUNT] = ["v1.33.13", "v1.34.3", "v1.35.6", "v1.36.3", "v1.37.0"];
+        RELEASES[self.index()]
+    }
+
     fn index(self) -> usize {
         usize::from(self.0 - Version::OLDEST.0)
     }
@@ -118,6 +124,19 @@ impl Span {
     /// Returns whether `version` is one of them.
     pub fn contains(self, version: Version) -> bool {
         (self.since..=self.until).contains(&version)
+    }
+
+    /// Splits the optional words `since=1.N` and `until=1.N` off the start of a line of a table.
+    pub fn split_off(mut line: &str) -> (Span, &str) {
+        let mut span = Span::ALL;
+        for (key, end) in [("since=", &mut span.since), ("until=", &mut span.until)] {
+            if let Some((version, rest)) = line.strip_prefix(key).and_then(|rest| rest.split_once(' '))
+                && let Ok(version) = version.parse()
+            {
+                (*end, line) = (version, rest);
+            }
+        }
+        (span, line)
     }
 }
 

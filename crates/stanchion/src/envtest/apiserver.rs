@@ -2,13 +2,14 @@
 
 use super::flags::Flags;
 use super::scratch::Scratch;
-use super::{Error, ignored};
+use super::{Error, assets, ignored};
 use crate::server;
 use crate::server::flag_values::parse_bool;
 use crate::terminal::say;
 use apiserver::admission::plugins::Plugins;
 use apiserver::auth::{SigningKey, VerifyingKey};
 use clap::{Arg, ArgAction, Command, CommandFactory, Parser};
+use object::internal::version::{self, Version};
 use std::any::TypeId;
 use std::path::Path;
 
@@ -31,20 +32,23 @@ struct Server {
     args: server::Args,
 }
 
-/// Runs the API server until it is signalled or its parent exits.
-pub fn run(words: &[String]) -> Result<(), Error> {
+/// Runs the API server until it is signalled or its parent exits. `assets` is the directory that it was started from.
+pub fn run(words: &[String], assets: Option<&Path>) -> Result<(), Error> {
     let mut flags = Flags::read(words)?;
     if flags.has("help") || flags.has("h") {
         help();
         return Ok(());
     }
+    let selected = kubernetes_version(&mut flags, assets)?;
+    version::select(selected);
     if flags.take("version").is_some() {
-        say!("Kubernetes v1.33.13+stanchion-{}", env!("CARGO_PKG_VERSION"));
+        say!("Kubernetes {}+stanchion-{}", selected.release(), env!("CARGO_PKG_VERSION"));
         return Ok(());
     }
     super::parent::exit_with_parent();
     let (etcd, prefix) = (flags.take("etcd-servers"), flags.take("etcd-prefix"));
     let mut translation = Translation::new(flags, &Server::command());
+    translation.set("kubernetes-version", selected);
     let mut args = Server::try_parse_from(&translation.words)?.args;
     let scratch = etcd.and_then(|servers| {
         let reserved = Scratch::reserve(&servers, prefix.as_deref().unwrap_or("/registry"));
@@ -53,6 +57,23 @@ pub fn run(words: &[String]) -> Result<(), Error> {
     args.scratch_store = scratch.as_ref().map(|scratch| scratch.directory.clone());
     args.ignored_flags = translation.ignored;
     server::run(args)
+}
+
+/// Returns the version from `--kubernetes-version`, a supported `--emulated-version`, the environment or the assets
+/// directory, in that order. Removes the flags that it honors.
+fn kubernetes_version(flags: &mut Flags, assets: Option<&Path>) -> Result<Version, Error> {
+    let emulated =
+        flags.values("emulated-version").last().and_then(|text| text.trim_start_matches("kube=").parse().ok());
+    let variable = std::env::var("STANCHION_KUBERNETES_VERSION").ok().filter(|text| !text.is_empty());
+    let selected = match (flags.take("kubernetes-version"), emulated, variable) {
+        (Some(text), ..) | (None, None, Some(text)) => text.parse()?,
+        (None, Some(emulated), _) => emulated,
+        (None, None, None) => assets.map(assets::version).transpose()?.unwrap_or_default(),
+    };
+    if emulated == Some(selected) {
+        flags.take("emulated-version");
+    }
+    Ok(selected)
 }
 
 /// A command line for `stanchion server`, and the flags that were left out of it, with the reasons.

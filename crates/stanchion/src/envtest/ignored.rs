@@ -13,7 +13,7 @@ const FIXED: &[(&str, &[&str])] = &[
     ("aggregator-reject-forwarding-redirect", &["true"]),
     ("audit-log-format", &["json"]),
     ("disable-http2-serving", &["false"]),
-    ("emulated-version", &["1.33", "kube=1.33"]),
+    ("emulated-version", &[]),
     ("enable-bootstrap-token-auth", &["false"]),
     ("enable-garbage-collector", &["true"]),
     ("enable-logs-handler", &["false"]),

@@ -15,6 +15,7 @@ mod scratch;
 use crate::server::shell_word;
 use crate::terminal::say;
 use clap::{Args as ClapArgs, Subcommand};
+use object::internal::version::Version;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
@@ -39,6 +40,9 @@ enum Command {
         /// Print only the absolute path of the directory, for use in a Makefile
         #[arg(long)]
         print_path: bool,
+        /// Kubernetes version that this directory's kube-apiserver behaves as, from 1.33 to 1.37
+        #[arg(long, value_name = "VERSION", default_value_t, env = "STANCHION_KUBERNETES_VERSION")]
+        kubernetes_version: Version,
     },
     /// Run the API server with kube-apiserver's flags
     #[command(name = "kube-apiserver", disable_help_flag = true)]
@@ -59,12 +63,12 @@ enum Command {
 /// Runs `stanchion envtest`.
 pub fn run(args: Args) -> Result<(), Error> {
     match args.command {
-        Command::Assets { dir, print_path } => {
-            let path = assets::install(&dir)?.display().to_string();
+        Command::Assets { dir, print_path, kubernetes_version } => {
+            let path = assets::install(&dir, kubernetes_version)?.display().to_string();
             say!("{}", if print_path { path } else { format!("export KUBEBUILDER_ASSETS={}", shell_word(&path)) });
             Ok(())
         }
-        Command::KubeApiserver { flags } => apiserver::run(&flags),
+        Command::KubeApiserver { flags } => apiserver::run(&flags, None),
         Command::Etcd { flags } => etcd::run(&flags),
     }
 }
@@ -74,5 +78,6 @@ pub fn by_name(mut words: impl Iterator<Item = OsString>) -> Option<Result<(), E
     let called = PathBuf::from(words.next()?);
     let name = called.file_name()?.to_str().filter(|name| PROGRAMS.contains(name))?;
     let flags: Vec<String> = words.map(|w| w.to_string_lossy().into_owned()).collect();
-    Some(if name == "etcd" { etcd::run(&flags) } else { apiserver::run(&flags) })
+    let assets = called.parent().filter(|directory| !directory.as_os_str().is_empty());
+    Some(if name == "etcd" { etcd::run(&flags) } else { apiserver::run(&flags, assets) })
 }

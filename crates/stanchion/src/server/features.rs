@@ -2,6 +2,7 @@
 
 use super::gates::{Gates, MUTATING_POLICIES};
 use clap::Args as ClapArgs;
+use object::internal::version;
 
 /// Flags about what is off by default.
 #[derive(ClapArgs, Debug)]
@@ -38,7 +39,7 @@ impl Args {
         // Upstream's components have gates of their own; there is one here.
         let named = switches(&self.feature_gates)?.into_iter();
         let named: Vec<_> = named.map(|(name, on)| (name.strip_prefix("kube:").unwrap_or(name), on)).collect();
-        let gates = Gates::with(&named).map_err(|why| format!("--feature-gates: {why}"))?;
+        let gates = Gates::with(version::selected(), &named).map_err(|why| format!("--feature-gates: {why}"))?;
         for (name, enabled) in gates.unsupported() {
             tracing::warn!(feature = name, enabled, "ignoring unsupported feature gate");
         }
@@ -49,7 +50,8 @@ impl Args {
             }
         }
         // What names the version itself goes before what names many.
-        let served = alpha.into_iter().flatten().next().unwrap_or(false);
+        let is_stable = kinds::optional().is_empty();
+        let served = is_stable || alpha.into_iter().flatten().next().unwrap_or(false);
         Ok(Features { mutating_policies: gates.is_on(MUTATING_POLICIES) && served, gates })
     }
 }

@@ -1,173 +1,88 @@
-//! Upstream's feature gates as of 1.33: which there are, which are on, and which can be switched.
+//! `--feature-gates`: checks the switches against the gates of a Kubernetes version.
 
 use kinds::gates::Gate;
+use object::internal::version::{self, GateSpec, Stage, Version};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-/// How far a feature is, and what may be done with its gate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    /// Off unless asked for.
-    Alpha,
-    Beta,
-    /// On for good.
-    Locked,
-    /// Part of every server, and still to be switched off.
-    Stable,
-    Deprecated,
-    /// Off for good.
-    Dropped,
-}
-
-impl Stage {
-    /// As upstream's metric calls it.
-    fn label(self) -> &'static str {
-        match self {
-            Stage::Alpha => "ALPHA",
-            Stage::Beta => "BETA",
-            Stage::Locked | Stage::Stable => "",
-            Stage::Deprecated | Stage::Dropped => "DEPRECATED",
-        }
-    }
-}
-
-/// Names of gates with what they are by default.
-const GATES: [(Stage, bool, &str); 9] = [
-    (
-        Stage::Alpha,
-        false,
-        "AllowUnsafeMalformedObjectDeletion APIServingWithRoutine CBORServingAndStorage CloudControllerManagerWebhook \
-         ComponentFlagz ComponentStatusz ContainerStopSignals CPUCFSQuotaPeriod CPUManagerPolicyAlphaOptions \
-         CrossNamespaceVolumeDataSource CSIVolumeHealth DeploymentReplicaSetTerminatingReplicas DRAAdminAccess \
-         DRADeviceTaints DRAPartitionableDevices DRAPrioritizedList EventedPLEG ExternalServiceAccountTokenSigner \
-         HPAConfigurableTolerance HPAScaleToZero InPlacePodVerticalScalingExclusiveCPUs InTreePluginPortworxUnregister \
-         KubeletCrashLoopBackOffMax KubeletEnsureSecretPulledImages KubeletInUserNamespace \
-         KubeletPodResourcesDynamicResources KubeletPodResourcesGet KubeletPSI \
-         KubeletServiceAccountTokenForCredentialProviders ListFromCacheSnapshot LoggingAlphaOptions \
-         MaxUnavailableStatefulSet MemoryQoS MutableCSINodeAllocatableCount MutatingAdmissionPolicy \
-         PodAndContainerStatsFromCRI PodLevelResources PodLogsQuerySplitStreams PodObservedGenerationTracking \
-         PodTopologyLabelsAdmission PreferSameTrafficDistribution QOSReserved ReduceDefaultCrashLoopBackOffDecay \
-         ResourceHealthStatus RuntimeClassInImageCriAPI StorageCapacityScoring StorageVersionAPI StorageVersionMigrator \
-         StrictIPCIDRValidation TopologyManagerPolicyAlphaOptions UnknownVersionInteroperabilityProxy \
-         UserNamespacesPodSecurityStandards WindowsCPUAndMemoryAffinity WindowsGracefulNodeShutdown",
-    ),
-    (
-        Stage::Beta,
-        true,
-        "AllowParsingUserUIDFromCertAuth AnonymousAuthConfigurableEndpoints APIResponseCompression APIServerIdentity \
-         APIServerTracing AuthorizeNodeWithSelectors AuthorizeWithSelectors ConsistentListFromCache ContainerCheckpoint \
-         ContextualLogging CPUManagerPolicyBetaOptions DeclarativeValidation DisableCPUQuotaWithExclusiveCPUs \
-         DRAResourceClaimDeviceStatus GracefulNodeShutdown GracefulNodeShutdownBasedOnPodPriority ImageMaximumGCAge \
-         InPlacePodVerticalScaling JobManagedBy JobPodReplacementPolicy KubeletCgroupDriverFromCRI KubeletFineGrainedAuthz \
-         KubeletSeparateDiskGC KubeletTracing LoggingBetaOptions MatchLabelKeysInPodTopologySpread NodeSwap OpenAPIEnums \
-         OrderedNamespaceDeletion PodDeletionCost PodLifecycleSleepAction PodLifecycleSleepActionAllowZero \
-         PodReadyToStartContainersCondition PortForwardWebsockets ProcMountType RecoverVolumeExpansionFailure \
-         RelaxedDNSSearchValidation RelaxedEnvironmentVariableValidation ReloadKubeletServerCertificateFile \
-         RemoteRequestHeaderUID ResilientWatchCacheInitialization RotateKubeletServerCertificate SchedulerAsyncPreemption \
-         SchedulerPopFromBackoffQ SchedulerQueueingHints SELinuxChangePolicy SELinuxMountReadWriteOncePod \
-         SeparateTaintEvictionController ServiceAccountNodeAudienceRestriction StorageVersionHash \
-         StreamingCollectionEncodingToJSON StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration \
-         SupplementalGroupsPolicy SystemdWatchdog TopologyManagerPolicyBetaOptions TranslateStreamCloseWebsocketRequests \
-         UnauthenticatedHTTP2DOSMitigation UserNamespacesSupport WinDSR WinOverlay",
-    ),
-    (
-        Stage::Beta,
-        false,
-        "ClusterTrustBundle ClusterTrustBundleProjection ConcurrentWatchObjectDecode CoordinatedLeaderElection \
-         DeclarativeValidationTakeover DisableAllocatorDualWrite DynamicResourceAllocation ImageVolume \
-         LocalStorageCapacityIsolationFSQuotaMonitoring NodeLogQuery SELinuxMount VolumeAttributesClass \
-         WatchCacheInitializationPostStartHook WatchList",
-    ),
-    (
-        Stage::Locked,
-        true,
-        "AnyVolumeDataSource BtreeWatchCache ComponentSLIs CPUManagerPolicyOptions CRDValidationRatcheting \
-         CronJobsScheduledAnnotation CSIMigrationPortworx CustomResourceFieldSelectors DevicePluginCDIDevices \
-         HonorPVReclaimPolicy JobBackoffLimitPerIndex JobSuccessPolicy LoadBalancerIPMode LogarithmicScaleDown \
-         MatchLabelKeysInPodAffinity MemoryManager NFTablesProxyMode NodeInclusionPolicyInPodTopologySpread PodIndexLabel \
-         PodSchedulingReadiness RecursiveReadOnlyMounts RetryGenerateName ServiceAccountTokenJTI \
-         ServiceAccountTokenNodeBinding ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo \
-         ServiceTrafficDistribution SidecarContainers SizeMemoryBackedVolumes StatefulSetAutoDeletePVC \
-         StrictCostEnforcementForVAP StrictCostEnforcementForWebhooks StructuredAuthorizationConfiguration \
-         TopologyAwareHints",
-    ),
-    (Stage::Stable, true, "ExecProbeTimeout MultiCIDRServiceAllocator TopologyManagerPolicyOptions"),
-    (Stage::Deprecated, true, "AggregatedDiscoveryRemoveBetaType DisableNodeKubeProxyVersion StorageNamespaceIndex"),
-    (
-        Stage::Deprecated,
-        false,
-        "AllowDNSOnlyNodeCSR AllowInsecureKubeletCertificateSigningRequests AllowOverwriteTerminationGracePeriodSeconds \
-         GitRepoVolumeDriver InPlacePodVerticalScalingAllocatedStatus KMSv1 KubeletRegistrationGetOnExistsOnly \
-         LegacySidecarContainers SeparateCacheWatchRPC WindowsHostNetwork",
-    ),
-    (Stage::Dropped, false, "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion"),
-    // They switch all of a stage.
-    (Stage::Alpha, false, ALL_ALPHA),
-];
-
-const ALL_ALPHA: &str = "AllAlpha";
-const ALL_BETA: &str = "AllBeta";
+/// The gates that switch all others of their stage.
+const GROUPS: [(&str, Stage); 2] = [("AllAlpha", Stage::Alpha), ("AllBeta", Stage::Beta)];
 pub(super) const MUTATING_POLICIES: &str = "MutatingAdmissionPolicy";
+
+/// The gates that the server implements in both positions, besides those of [`Gate`].
+const IMPLEMENTED: &str = "CRDObservedGenerationTracking CSIServiceAccountTokenSecrets \
+    ClearingNominatedNodeNameAfterBinding ContainerRestartRules DRAAdminAccess DRAConsumableCapacity \
+    DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList \
+    DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization DeploymentReplicaSetTerminatingReplicas \
+    EnvFiles HPAConfigurableTolerance HPAGeneration HPAScaleToZero HostnameOverride \
+    InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingInitContainers \
+    MatchLabelKeysInPodTopologySpreadSelectorMerge MaxUnavailableStatefulSet MutableCSINodeAllocatableCount \
+    MutablePodResourcesForSuspendedJobs MutableSchedulingDirectivesForSuspendedJobs MutatingAdmissionPolicy \
+    NodeDeclaredFeatures PodLevelResources PodLevelResourcesFixDefaulting PodObservedGenerationTracking \
+    PodTopologyLabelsAdmission PreferSameTrafficDistribution RelaxedServiceNameValidation ResourceHealthStatus \
+    ResourceHealthStatusMessage RestartAllContainersOnContainerExits ServiceCIDRStatusFieldWiping \
+    StrictIPCIDRValidation TokenRequestServiceAccountUIDValidation VolumeLimitScaling WatchList";
 
 /// Returns whether the server implements both positions of a gate.
 fn is_supported(name: &str) -> bool {
-    [ALL_ALPHA, ALL_BETA, MUTATING_POLICIES].contains(&name) || Gate::ALL.iter().any(|(known, _)| *known == name)
+    let others = GROUPS.iter().map(|(name, _)| *name).chain(Gate::ALL.iter().map(|(name, _)| *name));
+    IMPLEMENTED.split(' ').chain(others).any(|known| known == name)
 }
 
-/// All gates and whether they are on.
+/// The gates of one version, and whether each is enabled.
 #[derive(Clone, Debug)]
-pub struct Gates(BTreeMap<&'static str, (Stage, bool)>);
-
-impl Default for Gates {
-    fn default() -> Self {
-        let mut all = BTreeMap::from([(ALL_BETA, (Stage::Beta, false))]);
-        for (stage, on, names) in GATES {
-            all.extend(names.split_ascii_whitespace().map(|name| (name, (stage, on))));
-        }
-        Gates(all)
-    }
-}
+pub struct Gates(BTreeMap<&'static str, (GateSpec, bool)>);
 
 impl Gates {
-    /// The gates when these are switched, in this order; those of a whole stage give way to single ones.
+    /// Returns the gates of `version` with the switches applied in order. A named gate takes precedence over its stage.
     ///
     /// # Errors
-    /// What upstream says of gates that there are not, or that cannot be switched.
-    pub fn with(switches: &[(&str, bool)]) -> Result<Self, String> {
-        let mut gates = Gates::default();
-        for (all, of) in [(ALL_ALPHA, Stage::Alpha), (ALL_BETA, Stage::Beta)] {
-            if let Some((_, on)) = switches.iter().rev().find(|(name, _)| *name == all) {
-                gates.0.values_mut().filter(|(stage, _)| *stage == of).for_each(|(_, is)| *is = *on);
+    /// Upstream's message for an unknown or locked gate.
+    pub fn with(version: Version, switches: &[(&str, bool)]) -> Result<Self, String> {
+        let groups = GROUPS.map(|(name, stage)| (name, GateSpec { stage, default: false, locked: false }));
+        let specs = version::gates().iter().filter_map(|gate| Some((gate.name(), gate.spec(version)?)));
+        let mut gates: BTreeMap<_, _> = specs.chain(groups).map(|(name, spec)| (name, (spec, spec.default))).collect();
+        for (group, stage) in GROUPS {
+            if let Some((_, on)) = switches.iter().rev().find(|(name, _)| *name == group) {
+                gates.values_mut().filter(|(spec, _)| spec.stage == stage).for_each(|(_, is)| *is = *on);
             }
         }
         for (name, on) in switches {
-            let Some((stage, is)) = gates.0.get_mut::<str>(name) else {
-                return Err(format!("unrecognized feature gate: {name}"));
+            let Some((spec, is)) = gates.get_mut::<str>(name) else {
+                let span = version::gate(name).map(|gate| gate.span());
+                let hint = span
+                    .map(|span| format!(" (it exists in Kubernetes {span}, but the selected version is {version})"));
+                return Err(format!("unrecognized feature gate: {name}{}", hint.unwrap_or_default()));
             };
-            if matches!(stage, Stage::Locked | Stage::Dropped) && is != on {
-                return Err(format!("cannot set feature gate {name} to {on}, feature is locked to {is}"));
+            if spec.locked && spec.default != *on {
+                return Err(format!("cannot set feature gate {name} to {on}, feature is locked to {}", spec.default));
             }
             *is = *on;
         }
-        Ok(gates)
+        Ok(Gates(gates))
     }
 
-    /// Whether a feature is on.
+    /// Returns whether a gate of this version is enabled.
     pub fn is_on(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|(_, on)| *on)
     }
 
-    /// Returns the gates that were moved from their default but have no effect, with the requested position.
-    pub fn unsupported(&self) -> impl Iterator<Item = (&'static str, bool)> {
-        let defaults = Gates::default();
-        let positions = self.0.iter().map(|(name, (_, on))| (*name, *on));
-        positions.filter(move |(name, on)| !is_supported(name) && defaults.is_on(name) != *on)
+    /// Returns the gates that were moved from their default, with the requested position.
+    fn switched(&self) -> impl Iterator<Item = (&'static str, bool)> {
+        self.0.iter().filter(|(_, (spec, on))| spec.default != *on).map(|(name, (_, on))| (*name, *on))
     }
 
-    /// Applies the gates that admit or drop fields to this process.
+    /// Returns the gates that were moved from their default but have no effect, with the requested position.
+    pub fn unsupported(&self) -> impl Iterator<Item = (&'static str, bool)> {
+        self.switched().filter(|(name, _)| !is_supported(name))
+    }
+
+    /// Applies the supported gates to this process.
     pub fn install(&self) {
-        for (name, gate) in Gate::ALL {
-            gate.set(self.is_on(name));
+        for (name, on) in self.switched().filter(|(name, _)| is_supported(name)) {
+            if let Some(gate) = version::gate(name) {
+                gate.set(on);
+            }
         }
     }
 
@@ -176,11 +91,16 @@ impl Gates {
         let name = "kubernetes_feature_enabled";
         let mut out =
             format!("# HELP {name} Whether a feature gate is enabled, by name and stage.\n# TYPE {name} gauge\n");
-        let ignored: BTreeMap<&str, bool> = self.unsupported().collect();
-        for (feature, (stage, on)) in &self.0 {
-            let on = *on && !ignored.contains_key(feature);
+        for (feature, (spec, on)) in &self.0 {
+            let on = *on && (spec.default || is_supported(feature));
+            let stage = match spec.stage {
+                Stage::Alpha => "ALPHA",
+                Stage::Beta => "BETA",
+                Stage::Stable => "",
+                Stage::Deprecated => "DEPRECATED",
+            };
             // Writing to memory does not fail.
-            let _ = writeln!(out, "{name}{{name=\"{feature}\",stage=\"{}\"}} {}", stage.label(), u8::from(on));
+            let _ = writeln!(out, "{name}{{name=\"{feature}\",stage=\"{stage}\"}} {}", u8::from(on));
         }
         out
     }
@@ -190,15 +110,20 @@ impl Gates {
 mod tests {
     use super::*;
 
-    #[test]
-    fn every_gate_is_named_once() {
-        let names = GATES.iter().flat_map(|(_, _, names)| names.split_ascii_whitespace()).count();
-        assert_eq!(Gates::default().0.len(), names + 1, "and AllBeta");
+    fn with(switches: &[(&str, bool)]) -> Result<Gates, String> {
+        Gates::with(Version::DEFAULT, switches)
     }
 
     #[test]
-    fn a_gate_goes_before_those_of_its_stage() {
-        let on = |switches: &[(&str, bool)], name: &str| Gates::with(switches).unwrap().is_on(name);
+    fn every_implemented_gate_exists() {
+        for name in IMPLEMENTED.split(' ').chain(Gate::ALL.iter().map(|(name, _)| *name)) {
+            assert!(version::gate(name).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_named_gate_takes_precedence_over_its_stage() {
+        let on = |switches: &[(&str, bool)], name: &str| with(switches).unwrap().is_on(name);
         assert!(!on(&[], "MutatingAdmissionPolicy"));
         assert!(on(&[("AllAlpha", true)], "MutatingAdmissionPolicy"));
         assert!(!on(&[("MutatingAdmissionPolicy", false), ("AllAlpha", true)], "MutatingAdmissionPolicy"));
@@ -207,22 +132,28 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_switched_is_refused_in_upstreams_words() {
+    fn unknown_and_locked_gates_get_upstreams_errors() {
         for (switch, error) in [
             (("Nonsense", true), "unrecognized feature gate: Nonsense"),
+            (
+                ("EnvFiles", true),
+                "unrecognized feature gate: EnvFiles (it exists in Kubernetes 1.34 and later, but the selected version is 1.33)",
+            ),
             (
                 ("SidecarContainers", false),
                 "cannot set feature gate SidecarContainers to false, feature is locked to true",
             ),
         ] {
-            assert_eq!(Gates::with(&[switch]).unwrap_err(), error);
+            assert_eq!(with(&[switch]).unwrap_err(), error);
         }
-        assert!(Gates::with(&[("SidecarContainers", true)]).is_ok());
+        assert!(with(&[("SidecarContainers", true)]).is_ok());
+        let removed = Gates::with(Version::NEWEST, &[("SidecarContainers", true)]).unwrap_err();
+        assert!(removed.contains("exists in Kubernetes 1.33 to 1.36"), "{removed}");
     }
 
     #[test]
     fn the_metric_has_every_gate() {
-        let text = Gates::with(&[("ImageVolume", true), ("NodeLogQuery", true)]).unwrap().metric();
+        let text = with(&[("ImageVolume", true), ("NodeLogQuery", true)]).unwrap().metric();
         for line in [
             "kubernetes_feature_enabled{name=\"ImageVolume\",stage=\"BETA\"} 1",
             "kubernetes_feature_enabled{name=\"NodeLogQuery\",stage=\"BETA\"} 0",

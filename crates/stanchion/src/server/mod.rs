@@ -36,6 +36,7 @@ use apiserver::limits::Limits;
 use apiserver::webhooks::WebhookClient;
 use apiserver::webhooks::conversion::WebhookConverter;
 use clap::Args as ClapArgs;
+use object::internal::version::{self, Version};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -66,6 +67,10 @@ pub struct Args {
     /// Address and port to listen on; port 0 selects a free port
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443", env = "STANCHION_LISTEN")]
     listen: SocketAddr,
+
+    /// Kubernetes version to behave as, from 1.33 to 1.37; stored data can move to a later version, but not back
+    #[arg(long, value_name = "VERSION", default_value_t, env = "STANCHION_KUBERNETES_VERSION")]
+    kubernetes_version: Version,
 
     /// Store data in memory only; it is lost when the server exits
     #[arg(long, env = "STANCHION_IN_MEMORY", conflicts_with = "storage")]
@@ -210,6 +215,7 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 /// Runs the server until SIGTERM or SIGINT.
 pub fn run(args: Args) -> Result<(), Error> {
     let started = Instant::now();
+    version::select(args.kubernetes_version);
     let level = match args.verbosity {
         Some(number) => logging::filter(&number.to_string(), &args.log_level)?,
         None => args.log_level.clone(),
@@ -277,6 +283,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
         ..apiserver::Options::default()
     };
+    // An upgrade cannot be undone, so it is recorded only after every flag has been checked.
+    storage::version::record(&*store, args.kubernetes_version).await?;
     let server = apiserver::Server::with_settings(store.clone(), options, cluster).await?;
     let settings = Settings { queues, ..settings(&args, &pki)? };
     if args.manager {

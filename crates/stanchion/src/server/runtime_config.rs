@@ -2,6 +2,8 @@
 
 use super::flag_values::{FlagError, parse_bool};
 use apiserver::settings::RuntimeConfig;
+use kinds::internal::other_versions;
+use object::internal::version::Span;
 
 /// Parses `KEY[=BOOL]` entries. Logs a warning for each entry that names an API that this server does not implement.
 pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
@@ -17,18 +19,31 @@ pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
             _ => key.trim().to_owned(),
         };
         if matches!(key.as_str(), "api/all" | "api/beta" | "api/alpha") {
-            if enabled {
+            if enabled && kinds::optional().is_empty() {
+                tracing::warn!(key, "--runtime-config: no alpha or beta API is served in this Kubernetes version");
+            } else if enabled {
                 tracing::warn!(
                     key,
                     "--runtime-config: the only alpha or beta API is admissionregistration.k8s.io/v1alpha1"
                 );
             }
+        } else if let Some(span) = other_versions_of(&key) {
+            tracing::warn!(key, "ignoring --runtime-config entry for an API of Kubernetes {span}");
         } else if !is_implemented(&key) {
             tracing::warn!(key, "ignoring --runtime-config entry for an unsupported API");
         }
         config.0.insert(key, enabled);
     }
     Ok(config)
+}
+
+/// Returns the Kubernetes versions that serve an API, if the selected one does not.
+fn other_versions_of(key: &str) -> Option<Span> {
+    let mut parts = key.split('/');
+    let (group, version, plural) = (parts.next()?, parts.next()?, parts.next());
+    let named = other_versions::resources().iter().filter(|resource| plural.is_none_or(|p| p == resource.plural));
+    let spans = named.filter_map(|resource| other_versions::of_resource(group, version, resource.plural));
+    spans.min_by_key(|span| span.since).filter(|_| !is_implemented(key))
 }
 
 fn is_implemented(key: &str) -> bool {

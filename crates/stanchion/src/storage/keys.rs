@@ -12,9 +12,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The API group of each built-in resource. Their storage keys do not include it.
+/// The API group of each built-in resource of any Kubernetes version. Their storage keys do not include it.
 static GROUPS: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
-    let stored = kinds::resources().chain(kinds::optional()).filter_map(|resource| resource.storage);
+    let stored = kinds::resources().chain(kinds::internal::other_versions::resources());
+    let stored = stored.filter_map(|resource| resource.storage);
     stored.map(|storage| (storage.resource, storage.group)).collect()
 });
 

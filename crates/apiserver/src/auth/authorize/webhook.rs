@@ -145,7 +145,7 @@ fn review(attributes: Attributes<'_>, review_version: &str) -> Value {
     Value::from(map! {
         "apiVersion" => format!("authorization.k8s.io/{review_version}"),
         "kind" => "SubjectAccessReview",
-        "metadata" => map! { "creationTimestamp" => Value::Null },
+        "metadata" => crate::api::generated::empty_metadata(),
         "spec" => spec,
         "status" => map! { "allowed" => false },
     })

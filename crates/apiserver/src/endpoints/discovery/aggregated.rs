@@ -28,7 +28,7 @@ fn list(items: Vec<Map>) -> Value {
 }
 
 fn group(group: &Listed<'_>) -> Map {
-    let mut metadata = map! { "creationTimestamp" => Value::Null };
+    let mut metadata = crate::api::generated::empty_metadata();
     if !group.name.is_empty() {
         metadata.insert("name", group.name);
     }

@@ -53,7 +53,7 @@ pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'stat
     let scheme = map! { "in" => "header", "name" => "authorization", "type" => "apiKey" };
     Value::Object(map! {
         "swagger" => "2.0",
-        "info" => map! { "title" => "Kubernetes", "version" => "1.33" },
+        "info" => map! { "title" => "Kubernetes", "version" => object::internal::version::selected().to_string() },
         "definitions" => schemas,
         "paths" => all,
         "security" => vec![map! { "BearerToken" => Value::Array(Vec::new()) }],

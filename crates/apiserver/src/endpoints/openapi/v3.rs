@@ -132,7 +132,7 @@ fn finish(paths: Map, mut schemas: Map, texts: &Descriptions) -> Value {
     }
     Value::Object(map! {
         "openapi" => "3.0.0",
-        "info" => map! { "title" => "Kubernetes", "version" => "1.33" },
+        "info" => map! { "title" => "Kubernetes", "version" => object::internal::version::selected().to_string() },
         "components" => components,
         "paths" => paths,
     })

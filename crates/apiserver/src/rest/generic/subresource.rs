@@ -75,9 +75,7 @@ pub(crate) fn read(request: &mut Request<'_>, wanted: SubresourceKind, validatio
         _ => {}
     }
     let mut object = decoded.object;
-    if object.at(&["metadata", "creationTimestamp"]).is_none() {
-        object.metadata_mut().insert("creationTimestamp", Value::Null);
-    }
+    crate::api::generated::add_zero_creation_time(object.metadata_mut());
     Ok(object)
 }
 

@@ -329,8 +329,7 @@ async fn admit(request: &mut Request<'_>, change: &Change<'_>, live: &Value, obj
         Some(view) => view.wanted(),
         None => external(request, object),
     };
-    // Clients need not send it, and upstream's types always have it.
-    new.metadata_mut().get_or_insert("creationTimestamp", || Value::Null);
+    crate::api::generated::add_zero_creation_time(new.metadata_mut());
     let mut warnings = Vec::new();
     let options = options_object("UpdateOptions", change.options);
     let attributes = attributes(request, "UPDATE", change.part, change.options, &options).with_old(&old);
@@ -588,7 +587,11 @@ fn check_version(request: &Request<'_>, change: &Change<'_>, current: Revision, 
     }
     let path = Path::ROOT.child("metadata");
     let path = path.child("resourceVersion");
-    let error = FieldError::invalid(&path, ShownValue::raw("0x0"), "must be specified for an update");
+    let error = FieldError::invalid(
+        &path,
+        ShownValue::go_or_json(|| "0x0".to_owned(), &Value::Int(0)),
+        "must be specified for an update",
+    );
     Err(Status::invalid(request.resource.qualified(), &request.info.name, &[error]).into())
 }
 

@@ -5,6 +5,7 @@ use crate::api::response::Outcome;
 use crate::auth::rbac::Kind;
 use crate::auth::rbac::rule::{Rule, rules_of, uncovered};
 use crate::registry::{self, Registry, Stored};
+use object::internal::version::{self, Span, Version};
 use object::{Status, Value, map};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -29,7 +30,7 @@ struct Wanted {
 
 /// Creates the missing roles and bindings and restores lost permissions, in one round trip.
 pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()> {
-    let wanted = policy().map_err(Status::internal)?;
+    let wanted = policy(version::selected()).map_err(Status::internal)?;
     let mut there: HashMap<Arc<str>, store::Entry> = HashMap::new();
     for kind in Kind::ALL {
         let page = registry.store.list(&Range::prefix(kind.prefix()), ListOptions::default()).await;
@@ -128,14 +129,19 @@ fn reconciled(kind: Kind, live: &Value, wanted: &Value) -> Option<Value> {
     (out != *live).then_some(out)
 }
 
-/// Reads the policy; an error names the line.
-fn policy() -> Result<Vec<Wanted>, String> {
+/// Returns the roles and bindings of a Kubernetes version. An error names the line.
+fn policy(version: Version) -> Result<Vec<Wanted>, String> {
     let mut out: Vec<Wanted> = Vec::new();
     let mut bindings: Vec<Wanted> = Vec::new();
+    // Whether this version has the object that the next rules belong to.
+    let mut has_object = true;
     for (i, line) in POLICY.lines().enumerate() {
         let bad = || format!("failed to parse line {} of the policy: {line}", i + 1);
-        let words: Vec<&str> = line.split_whitespace().collect();
-        match (line.starts_with(' '), &words[..]) {
+        let (is_rule, (span, text)) = (line.starts_with(' '), Span::split_off(line.trim_start()));
+        has_object = if is_rule { has_object } else { span.contains(version) };
+        let words: Vec<&str> = text.split_whitespace().collect();
+        match (is_rule, &words[..]) {
+            _ if !has_object || !span.contains(version) => {}
             (_, [] | ["#", ..]) => {}
             (true, words) => {
                 let rule = rule(words).ok_or_else(bad)?;
@@ -280,7 +286,7 @@ mod tests {
     use object::json;
 
     fn find(kind: Kind, name: &str) -> Value {
-        policy().unwrap().into_iter().find(|w| w.kind == kind && w.name == name).unwrap().object
+        policy(Version::DEFAULT).unwrap().into_iter().find(|w| w.kind == kind && w.name == name).unwrap().object
     }
 
     #[test]
@@ -302,13 +308,15 @@ mod tests {
 
     #[test]
     fn every_binding_has_its_role() {
-        let all = policy().unwrap();
-        for binding in all.iter().filter(|w| matches!(w.kind, Kind::ClusterRoleBinding | Kind::RoleBinding)) {
-            let role = binding.object.str_at(&["roleRef", "name"]).unwrap();
-            let there = all.iter().any(|w| {
-                w.name == role && w.namespace == binding.namespace && matches!(w.kind, Kind::ClusterRole | Kind::Role)
-            });
-            assert!(there, "{}: {role}", binding.name);
+        for version in Version::all() {
+            let all = policy(version).unwrap();
+            let (roles, bindings): (Vec<_>, Vec<_>) =
+                all.iter().partition(|w| matches!(w.kind, Kind::ClusterRole | Kind::Role));
+            for binding in bindings {
+                let role = binding.object.str_at(&["roleRef", "name"]).unwrap();
+                let exists = roles.iter().any(|w| w.name == role && w.namespace == binding.namespace);
+                assert!(exists, "{version}: {}: {role}", binding.name);
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use super::Request;
 use super::generic::encode::{self, Versioned};
 use super::generic::{decode, write};
 use super::hooks::{Handler, Hooks};
+use crate::api::generated::{add_zero_creation_time, empty_metadata};
 use crate::api::request::Verb;
 use crate::api::request::options::{self, WriteOptions};
 use crate::api::response::{Outcome, Response};
@@ -25,14 +26,14 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let mut object = decode::read_body(request, options.validation)?;
     write::match_namespace(request, &mut object)?;
     write::drop_repeated_owners(request, &mut object, "");
-    for key in ["uid", "selfLink", "deletionTimestamp", "deletionGracePeriodSeconds"] {
+    for key in ["uid", "selfLink", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"] {
         object.remove_at(&["metadata", key]);
     }
-    object.metadata_mut().insert("creationTimestamp", Value::Null);
+    add_zero_creation_time(object.metadata_mut());
     let object = write::admitted(request, Part::Main, object, &options).await?;
     let manager = request.manager(&options.field_manager);
     let mut object = request.resource.strategy.ownership().created(object, &manager, request.now.as_second());
-    object.metadata_mut().get_or_insert("creationTimestamp", || Value::Null);
+    add_zero_creation_time(object.metadata_mut());
     let review = match request.resource.kind.as_str() {
         "SelfSubjectReview" => self_subject(request),
         "TokenReview" => token(request, object).await?,
@@ -132,7 +133,7 @@ async fn rules(request: &Request<'_>, object: &Value) -> Outcome<Value> {
     Ok(Value::Object(map! {
         "apiVersion" => request.resource.api_version(),
         "kind" => "SelfSubjectRulesReview",
-        "metadata" => map! { "creationTimestamp" => Value::Null },
+        "metadata" => empty_metadata(),
         "spec" => Map::new(),
         "status" => status,
     }))

@@ -38,7 +38,7 @@ impl DaemonSets {
                 changed.metadata_mut().object_entry("labels").insert(revisions::POD_REVISION, name);
                 revision = Arc::new(api.update(&changed).await?);
             }
-            if *revision.sub("data") == data { same.push(revision) } else { old.push(revision) }
+            if revisions::has_data(&revision, &data) { same.push(revision) } else { old.push(revision) }
         }
         let number = old.iter().map(|r| revisions::number(r)).fold(0, i64::max).saturating_add(1);
         let current = match same.iter().max_by_key(|r| revisions::number(r)).cloned() {

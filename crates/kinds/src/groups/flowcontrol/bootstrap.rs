@@ -1,6 +1,7 @@
-//! The priority levels and flow schemas that every cluster has (1.33). Those called `exempt` and `catch-all` must be what
+//! The priority levels and flow schemas that every cluster has. Those called `exempt` and `catch-all` must be what
 //! they are; the others are proposals that administrators may change.
 
+use object::internal::version::Behavior;
 use object::{Map, Value, map};
 
 /// Who keeps an object: the server brings it back as long as this says so.
@@ -54,7 +55,7 @@ pub fn flow_schemas() -> Vec<Value> {
         resources(&["*"], "coordination.k8s.io", &["leases"], false),
     ];
     let probes = pages(&["get"], &["/healthz", "/readyz", "/livez"]);
-    vec![
+    let mut schemas = vec![
         schema("exempt", "exempt", 1, "", everything(groups(&["system:masters"]))),
         schema("probes", "exempt", 2, "", rules(everybody(), vec![], vec![probes])),
         schema("system-leader-election", "leader-election", 100, "ByUser", rules(leading, vec![leases()], vec![])),
@@ -80,7 +81,11 @@ pub fn flow_schemas() -> Vec<Value> {
         schema("service-accounts", "workload-low", 9000, "ByUser", everything(groups(&["system:serviceaccounts"]))),
         schema("global-default", "global-default", 9900, "ByUser", everything(everybody())),
         schema("catch-all", "catch-all", 10_000, "ByUser", everything(everybody())),
-    ]
+    ];
+    if Behavior::LeaseOnlyFlowSchemas.is_active() {
+        schemas.retain(|schema| !matches!(schema.name(), "endpoint-controller" | "workload-leader-election"));
+    }
+    schemas
 }
 
 fn object(kind: &str, name: &str, spec: Map) -> Value {

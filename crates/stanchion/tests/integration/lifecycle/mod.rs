@@ -1,6 +1,7 @@
-//! The manager under failures and partial installations, and upgrades from earlier releases.
+//! The manager under failures and partial installations, and upgrades from earlier releases and Kubernetes versions.
 
 mod failures;
 mod installation;
 mod releases;
 mod support;
+mod versions;
