@@ -4,6 +4,7 @@ use crate::gostruct;
 use crate::quantity::Quantity;
 use crate::read::Read;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::Behavior;
 use object::names::{self, NameCheck};
 use object::{Map, Value, go, selector};
 
@@ -11,6 +12,11 @@ pub(crate) type Errors = Vec<FieldError>;
 
 pub(crate) const IMMUTABLE: &str = "field is immutable";
 const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
+
+/// Returns the values of one string field of a list's items, so that lookups in a long list stay cheap.
+pub(crate) fn texts<'v>(items: &'v [Value], key: &str) -> std::collections::HashSet<&'v str> {
+    items.iter().map(|item| item.text(key)).collect()
+}
 
 /// The errors of a name check, at a path.
 pub(crate) fn name(check: NameCheck, value: &str, path: &Path<'_>, out: &mut Errors) {
@@ -229,8 +235,11 @@ pub(crate) fn go_string_map(map: &Map) -> String {
     format!("map[string]string{{{}}}", pairs.join(", "))
 }
 
-/// A list of a named string type in Go's syntax: `[]core.ResourceQuotaScope{"a"}`.
+/// Shows a list of a named string type, in Go's syntax as `[]core.ResourceQuotaScope{"a"}`.
 pub(crate) fn go_list(ty: &str, items: &[&str]) -> Shown {
+    if Behavior::JsonValuesInErrors.is_active() {
+        return Shown::strings(items);
+    }
     let quoted: Vec<String> = items.iter().map(|s| go::quote(s)).collect();
     Shown::raw(format!("[]{ty}{{{}}}", quoted.join(", ")))
 }
@@ -250,7 +259,7 @@ pub(crate) fn positive_int_or_percent(value: &Value, path: &Path<'_>, out: &mut 
         Value::String(s) if percent(s).is_none() => {
             let text = "a valid percent string must be a numeric string followed by an ending '%'";
             let why = names::pattern_text(text, "[0-9]+%", &["1%", "93%"]);
-            out.push(FieldError::invalid(path, Shown::raw(gostruct::int_or_string(value)), why));
+            out.push(FieldError::invalid(path, gostruct::shown_int_or_string(value), why));
         }
         Value::Int(i) if *i < 0 => out.push(FieldError::invalid(path, *i, NOT_NEGATIVE)),
         _ => {}
@@ -262,11 +271,7 @@ pub(crate) fn not_more_than_all(value: &Value, path: &Path<'_>, out: &mut Errors
     if let Some(s) = value.as_str()
         && percent(s).is_some_and(|p| p > 100)
     {
-        out.push(FieldError::invalid(
-            path,
-            Shown::raw(gostruct::int_or_string(value)),
-            "must not be greater than 100%",
-        ));
+        out.push(FieldError::invalid(path, gostruct::shown_int_or_string(value), "must not be greater than 100%"));
     }
 }
 
@@ -297,5 +302,50 @@ pub(crate) fn immutable_selector(new: &Value, old: &Value, path: &Path<'_>, out:
     if new.sub("selector") != old.sub("selector") {
         let shown = gostruct::label_selector(new.sub("selector"));
         out.push(FieldError::invalid(&path.child("selector"), shown, IMMUTABLE));
+    }
+}
+
+/// Rejects a list of `count` items if that is more than `max`.
+pub(crate) fn at_most(count: usize, max: usize, path: &Path<'_>, out: &mut Errors) {
+    if count > max {
+        out.push(FieldError::too_many(path, count, max as i64));
+    }
+}
+
+/// Rejects a string of more than `max` bytes.
+pub(crate) fn max_bytes(text: &str, max: usize, path: &Path<'_>, out: &mut Errors) {
+    if text.len() > max {
+        out.push(FieldError::too_long(path, max as i64));
+    }
+}
+
+/// Validates the metadata of a template that may only have labels and annotations.
+pub(crate) fn template_metadata(meta: &Value, path: &Path<'_>, out: &mut Errors) {
+    out.extend(object::metadata::validate_annotations(meta.members("annotations"), &path.child("annotations")));
+    out.extend(object::metadata::validate_labels(meta.members("labels"), &path.child("labels")));
+    let members = meta.as_object().into_iter().flat_map(Map::iter);
+    for (key, value) in members.filter(|(key, _)| !matches!(*key, "annotations" | "labels")) {
+        if !value.is_null() && value.as_str() != Some("") {
+            out.push(FieldError::forbidden(&path.child(key), "cannot be set"));
+        }
+    }
+}
+
+/// Returns the detail of an error, which later versions have made more concise.
+pub(crate) fn detail<'t>(verbose: &'t str, concise: &'t str) -> &'t str {
+    if Behavior::ConciseErrorDetails.is_active() { concise } else { verbose }
+}
+
+/// Returns whether errors follow declarative validation.
+pub(crate) fn is_revised() -> bool {
+    Behavior::RevisedBuiltInErrors.is_active()
+}
+
+/// Validates the name of a Service.
+pub(crate) fn service_name(name: &str) -> Vec<String> {
+    if object::internal::version::gate_enabled("RelaxedServiceNameValidation") {
+        names::dns1123_label(name)
+    } else {
+        names::dns1035_label(name)
     }
 }

@@ -52,12 +52,16 @@ pub(crate) fn spec(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         check::name(names::dns1123_label, reference.text("namespace"), &path.child("dataSourceRef.namespace"), out);
         if spec.has("dataSource") {
             let why = "may not be specified when dataSourceRef.namespace is specified";
-            out.push(FieldError::invalid(path, Shown::raw(path.child("dataSource").to_string()), why));
+            out.push(FieldError::invalid(path, shown_source(path), why));
         }
     } else if spec.has("dataSource") && spec.has("dataSourceRef") && !same {
-        let field = path.child("dataSource").to_string();
-        out.push(FieldError::invalid(path, Shown::raw(field), "must match dataSourceRef"));
+        out.push(FieldError::invalid(path, shown_source(path), "must match dataSourceRef"));
     }
+}
+
+/// Shows the path of `dataSource`, which upstream passes in place of a value.
+fn shown_source(spec: &Path<'_>) -> Shown {
+    Shown::by_version(|| spec.child("dataSource").to_string(), || "{}".to_owned())
 }
 
 /// Warnings about parts of bytes of storage, which nobody can give.

@@ -35,11 +35,11 @@ fn one(condition: &Value, path: &Path<'_>, out: &mut Errors) {
         out.push(FieldError::invalid(&path.child("observedGeneration"), generation, why));
     }
     if condition.text("lastTransitionTime").is_empty() {
-        out.push(FieldError::required(&path.child("lastTransitionTime"), "must be set"));
+        out.push(FieldError::required(&path.child("lastTransitionTime"), check::detail("must be set", "")));
     }
     let (reason, at) = (condition.text("reason"), path.child("reason"));
     if reason.is_empty() {
-        out.push(FieldError::required(&at, "must be set"));
+        out.push(FieldError::required(&at, check::detail("must be set", "")));
     } else if !is_reason(reason) {
         out.push(FieldError::invalid(&at, reason, reason_text()));
     }

@@ -48,6 +48,12 @@ pub enum Fault {
 pub trait Compiler {
     /// Compiles an expression; the error is upstream's text.
     fn compile(&mut self, expression: &Expression<'_>) -> Result<(), Fault>;
+
+    /// Compiles the selector of a device and returns its estimated cost. A stored one may use every library.
+    #[doc(hidden)]
+    fn compile_device_selector(&mut self, _text: &str, _stored: bool) -> Result<u64, Fault> {
+        Ok(0)
+    }
 }
 
 /// Takes every expression, for checks of everything else.

@@ -1,8 +1,11 @@
 //! Addresses and networks, as Go reads them.
 
 use crate::check::Errors;
+use crate::read::Read;
 use object::field::{FieldError, Path};
-use object::go;
+use object::internal::version::gate_enabled;
+use object::{Value, go};
+use std::collections::HashSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 pub(crate) use goformat::ip::{parse_cidr_lenient as parse_cidr, parse_lenient as parse_ip};
@@ -12,6 +15,8 @@ pub(crate) fn ip(text: &str, path: &Path<'_>, out: &mut Errors) {
     if parse_ip(text).is_none() {
         let why = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
         out.push(FieldError::invalid(path, text, why));
+    } else if let Some(why) = ambiguous_ip(text).filter(|_| is_strict()) {
+        out.push(FieldError::invalid(path, text, why));
     }
 }
 
@@ -20,7 +25,68 @@ pub(crate) fn cidr(text: &str, path: &Path<'_>, out: &mut Errors) {
     if parse_cidr(text).is_none() {
         let why = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
         out.push(FieldError::invalid(path, text, why));
+    } else if let Some(why) = ambiguous_cidr(text).filter(|_| is_strict()) {
+        out.push(FieldError::invalid(path, text, why));
     }
+}
+
+const PADDED_IP: &str = "must not have leading 0s";
+const MAPPED_IP: &str = "must not be an IPv4-mapped IPv6 address";
+const PADDED_CIDR: &str = "must not have leading 0s in IP or prefix length";
+const MAPPED_CIDR: &str = "must not have an IPv4-mapped IPv6 address";
+const HOST_BITS: &str = "must not have bits set beyond the prefix length";
+
+fn is_strict() -> bool {
+    gate_enabled("StrictIPCIDRValidation")
+}
+
+/// Returns why programs may disagree about a valid address.
+fn ambiguous_ip(text: &str) -> Option<&'static str> {
+    text.parse().map_or(Some(PADDED_IP), |ip| is_mapped(ip).then_some(MAPPED_IP))
+}
+
+/// Returns why programs may disagree about a valid network.
+fn ambiguous_cidr(text: &str) -> Option<&'static str> {
+    let ((address, length), (ip, prefix)) = (parse_cidr(text)?, text.split_once('/')?);
+    if ip.parse::<IpAddr>().is_err() || prefix != length.to_string() {
+        Some(PADDED_CIDR)
+    } else if is_mapped(address) {
+        Some(MAPPED_CIDR)
+    } else {
+        (bits(address) & !mask(length) != 0).then_some(HOST_BITS)
+    }
+}
+
+/// Removes the errors about ambiguous values that `old` already has, so that an object from before strict
+/// validation stays updatable.
+pub(crate) fn tolerate_stored(errors: &mut Errors, old: &Value) {
+    let is_ambiguous =
+        |error: &FieldError| [PADDED_IP, MAPPED_IP, PADDED_CIDR, MAPPED_CIDR, HOST_BITS].contains(&&*error.detail);
+    if !errors.iter().any(is_ambiguous) || !is_strict() {
+        return;
+    }
+    let (mut pending, mut stored) = (vec![old], HashSet::new());
+    while let Some(value) = pending.pop() {
+        match value {
+            // An annotation of Services separates networks with commas.
+            Value::String(text) => stored.extend(text.split(',').map(|part| go::quote(part.trim()))),
+            Value::Array(items) => pending.extend(items),
+            Value::Object(members) => pending.extend(members.values()),
+            _ => {}
+        }
+    }
+    let is_stored = |error: &FieldError| error.body().split(": ").nth(1).is_some_and(|value| stored.contains(value));
+    errors.retain(|error| !(is_ambiguous(error) && is_stored(error)));
+}
+
+/// Returns what a warning says about a non-standard value.
+fn verdict() -> &'static str {
+    if crate::check::is_revised() { "is invalid" } else { "will be considered invalid in a future Kubernetes release" }
+}
+
+/// Returns whether [`ip`] accepts an address.
+pub(crate) fn is_valid_ip(text: &str) -> bool {
+    parse_ip(text).is_some() && (ambiguous_ip(text).is_none() || !is_strict())
 }
 
 /// What is wrong with an address that must be in the one form that all write it in.
@@ -28,13 +94,7 @@ pub(crate) fn canonical_ip(text: &str) -> Vec<String> {
     let Some(ip) = parse_ip(text) else {
         return vec!["must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()];
     };
-    if text.parse::<IpAddr>().is_err() {
-        return vec!["must not have leading 0s".to_owned()];
-    }
-    if is_mapped(ip) {
-        return vec!["must not be an IPv4-mapped IPv6 address".to_owned()];
-    }
-    form(text, &ip.to_string())
+    ambiguous_ip(text).map_or_else(|| form(text, &ip.to_string()), |why| vec![why.to_owned()])
 }
 
 /// The same for a network.
@@ -42,17 +102,19 @@ pub(crate) fn canonical_cidr(text: &str) -> Vec<String> {
     let Some((address, length)) = parse_cidr(text) else {
         return vec!["must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)".to_owned()];
     };
-    let (ip, prefix) = text.split_once('/').unwrap_or_default();
-    if ip.parse::<IpAddr>().is_err() || prefix != length.to_string() {
-        return vec!["must not have leading 0s in IP or prefix length".to_owned()];
+    ambiguous_cidr(text).map_or_else(|| form(text, &format!("{address}/{length}")), |why| vec![why.to_owned()])
+}
+
+/// Returns warnings about the addresses in the status of a Service or an Ingress.
+pub(crate) fn load_balancer_warnings(object: &Value) -> Vec<String> {
+    let mut out = Vec::new();
+    let status = Path::ROOT.child("status");
+    let balancer = status.child("loadBalancer");
+    let at = balancer.child("ingress");
+    for (i, ingress) in object.sub("status").sub("loadBalancer").list("ingress").iter().enumerate() {
+        ip_warning(ingress.text("ip"), &at.index(i), &mut out);
     }
-    if is_mapped(address) {
-        return vec!["must not have an IPv4-mapped IPv6 address".to_owned()];
-    }
-    if bits(address) & !mask(length) != 0 {
-        return vec!["must not have bits set beyond the prefix length".to_owned()];
-    }
-    form(text, &format!("{address}/{length}"))
+    out
 }
 
 /// The warning about an address that is in no standard form; of one that cannot be read nothing is said.
@@ -60,7 +122,7 @@ pub(crate) fn ip_warning(text: &str, path: &Path<'_>, out: &mut Vec<String>) {
     let Some(ip) = parse_ip(text) else { return };
     let plain = unmapped(ip);
     if text.parse::<IpAddr>().is_err() || is_mapped(ip) {
-        let why = "will be considered invalid in a future Kubernetes release";
+        let why = verdict();
         out.push(format!("{path}: non-standard IP address {} {why}: use \"{plain}\"", go::quote(text)));
     } else if ip.is_ipv6() && ip.to_string() != text {
         let quoted = go::quote(text);
@@ -86,7 +148,7 @@ pub(crate) fn cidr_warning(text: &str, path: &Path<'_>, out: &mut Vec<String>) {
         out.push(format!("{path}: CIDR value {quoted} is ambiguous in this context {should}"));
     }
     if ip.parse::<IpAddr>().is_err() || prefix.len() > 1 && prefix.starts_with('0') || is_mapped(address) {
-        let why = "will be considered invalid in a future Kubernetes release";
+        let why = verdict();
         out.push(format!("{path}: non-standard CIDR value {quoted} {why}: use \"{network}/{length}\""));
     }
     let canonical = format!("{address}/{length}");

@@ -7,6 +7,7 @@ use crate::pod;
 use crate::read::{Read, list_mut};
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::{Behavior, gate_enabled};
 
 /// The lists of containers that can be resized.
 const LISTS: [&str; 2] = ["containers", "initContainers"];
@@ -18,6 +19,9 @@ const MUTABLE: [&str; 2] = ["cpu", "memory"];
 /// Takes from a sent pod nothing but its containers' resources and resize policies: the rest stays as in `old`.
 pub fn prepare(object: &mut Value, old: &Value) {
     take(object, old, |sent, kept| {
+        if resizes_pod_level() {
+            crate::resource::restore(kept, sent, &[&["spec", "resources"]]);
+        }
         for list in LISTS {
             let Some(spec) = kept.get_mut("spec") else { return };
             for container in list_mut(spec, list) {
@@ -42,9 +46,9 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
     pod::validate_pod(new, &mut out);
     let (root, spec) = (Path::ROOT, Path::ROOT.child("spec"));
     let empty = root.child("");
-    if old.sub("spec").has("resources") {
-        out.push(FieldError::forbidden(&spec.child("resources"), "pods with pod-level resources cannot be resized"));
-        return out;
+    let is_pod_level = pod::level::is_set(old.sub("spec")) || pod::level::is_set(new.sub("spec"));
+    if is_pod_level && !resizes_pod_level() {
+        return vec![FieldError::forbidden(&empty, "pods with pod-level resources cannot be resized")];
     }
     if old.sub("metadata").members("annotations").contains_key("kubernetes.io/config.mirror") {
         return vec![FieldError::forbidden(&empty, "static pods cannot be resized")];
@@ -62,6 +66,9 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
         out.push(FieldError::forbidden(&spec, "Pod running on node without support for resize"));
     }
     let mut unresized = new.sub("spec").clone();
+    if is_pod_level {
+        pod_level(&mut unresized, old.sub("spec"), &spec, &mut out);
+    }
     for list in LISTS {
         let path = spec.child(list);
         let held = old.sub("spec").list(list);
@@ -69,6 +76,13 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
             let at = path.index(i);
             amounts(new, old, &at.child("resources"), &mut out);
             if list == "containers" || old.text("restartPolicy") == "Always" {
+                take_back(new, old);
+            } else if gate_enabled("InPlacePodVerticalScalingInitContainers") {
+                let restarts = |policy: &Value| policy.text("restartPolicy") == "RestartContainer";
+                if new != old && new.list("resizePolicy").iter().any(restarts) {
+                    let why = "non-sidecar init containers with a resize policy of RestartContainer cannot be resized";
+                    out.push(FieldError::forbidden(&at, why));
+                }
                 take_back(new, old);
             }
         }
@@ -78,6 +92,31 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
         out.push(FieldError::forbidden(&spec, format!("only cpu and memory resources are mutable\n{difference}")));
     }
     out
+}
+
+fn resizes_pod_level() -> bool {
+    gate_enabled("InPlacePodLevelResourcesVerticalScaling")
+}
+
+/// Validates a change of Pod-level resources, and reverts what may change in `spec`.
+fn pod_level(spec: &mut Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
+    let at = path.child("resources");
+    if !spec.has("resources") {
+        return out.push(FieldError::forbidden(&at, "pod-level resources cannot be removed"));
+    }
+    for part in ["requests", "limits"] {
+        if old.sub("resources").members(part).keys().any(|name| !spec.sub("resources").members(part).contains_key(name))
+        {
+            out.push(FieldError::forbidden(&at.child(part), format!("pod-level resource {part} cannot be removed")));
+        }
+    }
+    take_back(spec, old);
+    if !old.has("resources") && spec.members("resources").is_empty() {
+        spec.remove_at(&["resources"]);
+    }
+    if spec.sub("resources") != old.sub("resources") {
+        out.push(FieldError::forbidden(path, "only cpu and memory resources are mutable at pod-level"));
+    }
 }
 
 /// Gives a container the amounts again that it had of what may be resized.
@@ -111,6 +150,7 @@ fn amounts(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     if let (Some(now), Some(before)) = (limit(new), limit(old))
         && now.minus(before).sign().is_lt()
         && !restarts
+        && !Behavior::MemoryLimitDecrease.is_active()
     {
         let why = "memory limits cannot be decreased unless resizePolicy is RestartContainer";
         out.push(FieldError::forbidden(&path.child("limits"), why));

@@ -328,6 +328,9 @@ impl Resource {
             Generation::Counts(parts) | Generation::Later(parts) => {
                 parts.iter().any(|part| new.at(part) != old.at(part))
             }
+            Generation::None if self.kind == "HorizontalPodAutoscaler" => {
+                new.get("spec") != old.get("spec") && version::gate_enabled("HPAGeneration")
+            }
             Generation::None | Generation::One => false,
         };
         let meta = object.metadata_mut();
@@ -401,6 +404,7 @@ impl Resource {
         let mut errors = self.validate_new_metadata(object, self.strategy.name);
         errors.extend(self.validate_finalizers(object));
         errors.extend(own);
+        errors.extend(crate::groups::admissionregistration::reserved_name(self.group, object));
         self.validate_gated(object, &Value::Null, &mut errors);
         errors
     }
@@ -415,7 +419,7 @@ impl Resource {
         let old = &*self.comparable(old, object);
         let checks = self.strategy.metadata;
         let mut errors = Vec::new();
-        for _ in 0..checks.anew {
+        for _ in usize::from(crate::repeats::is_removed(self.kind))..checks.anew {
             errors.extend(self.validate_new_metadata(object, self.strategy.name));
             errors.extend(self.validate_finalizers(object));
         }
@@ -429,12 +433,13 @@ impl Resource {
         }
         errors.extend((self.strategy.validate_update)(object, old));
         self.validate_gated(object, old, &mut errors);
+        crate::net::tolerate_stored(&mut errors, old);
         errors
     }
 
     /// Rejects values in a Pod or Pod template that need a disabled feature gate.
     fn validate_gated(&self, object: &Value, old: &Value, out: &mut Vec<FieldError>) {
-        // Kubernetes 1.33 does not validate the Pod spec of a StatefulSet.
+        // A StatefulSet decides for itself whether its Pod spec is validated.
         if self.kind == "Pod" || !self.strategy.template.is_empty() && self.kind != "StatefulSet" {
             let path = [self.strategy.template, &["spec"]].concat();
             let [spec, old] = [object, old].map(|object| object.at(&path).unwrap_or(&Value::Null));
@@ -472,6 +477,7 @@ impl Resource {
             errors.extend(self.validate_finalizers(object));
         }
         errors.extend((self.strategy.validate_status)(object, &self.comparable(old, object)));
+        crate::net::tolerate_stored(&mut errors, old);
         errors
     }
 

@@ -10,6 +10,7 @@ mod component_status;
 pub(crate) mod config;
 mod connect;
 pub(crate) mod crd;
+mod device_claims;
 pub(crate) mod generic;
 pub(crate) mod hooks;
 mod minor;
@@ -94,6 +95,7 @@ impl Rest {
             ("networking.k8s.io", "servicecidrs") => &service::ServiceRanges,
             (rbac::GROUP, "clusterroles") => &self.cluster_roles,
             (rbac::GROUP, _) => &rbac::RolesAndBindings,
+            ("resource.k8s.io", "resourceclaims" | "resourceclaimtemplates") => &device_claims::DeviceClaims,
             ("scheduling.k8s.io", "priorityclasses") => &minor::PriorityClasses,
             _ => &NoHooks,
         }

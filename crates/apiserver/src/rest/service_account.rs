@@ -12,6 +12,7 @@ use crate::auth::{Bound, Claims};
 use crate::registry::strategy::Part;
 use crate::registry::{self, Stored};
 use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 use object::status::Qualified;
 use object::{Status, Value, go, json, map};
 
@@ -33,6 +34,7 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let name = request.info.name.clone();
     match_name(&object, &name)?;
     let account = find(request, "serviceaccounts", &name).await?;
+    match_uid(&mut object, &account)?;
     let tokens = &request.rest.tokens;
     let Some(signer) = &tokens.accounts else {
         return Err(Status::internal("service account token signing is not configured").into());
@@ -185,6 +187,21 @@ async fn find(request: &Request<'_>, plural: &str, name: &str) -> Outcome<Value>
     let entry = request.registry.store.get(&key, None).await.map_err(registry::read_failure)?;
     let stored = entry.and_then(|e| Stored::read(e.value)).map(|s| s.value(0));
     stored.ok_or_else(|| Status::not_found(resource.qualified(), name).into())
+}
+
+/// Rejects a TokenRequest that has the UID of another ServiceAccount, and otherwise sets the account's.
+fn match_uid(request: &mut Value, account: &Value) -> Outcome<()> {
+    if !gate_enabled("TokenRequestServiceAccountUIDValidation") {
+        return Ok(());
+    }
+    let (given, uid) = (request.meta_str("uid"), account.meta_str("uid"));
+    if !given.is_empty() && given != uid {
+        let why =
+            format!("the UID in the token request ({given}) does not match the UID of the service account ({uid})");
+        return Err(Status::conflict(KIND.qualified(), account.name(), &why).into());
+    }
+    request.metadata_mut().insert("uid", uid);
+    Ok(())
 }
 
 pub(super) struct ServiceAccounts;

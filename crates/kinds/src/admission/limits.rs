@@ -1,6 +1,6 @@
 //! The plugin LimitRanger: what limit ranges give to pods, and what they refuse.
 
-use super::totals::{Amounts, amounts, of_container, total};
+use crate::pod::totals::{Amounts, amounts, of_container, total};
 use crate::quantity::Quantity;
 use crate::read::{Read, list_mut};
 use object::{Map, Value, map};
@@ -64,7 +64,12 @@ pub fn violations(range: &Value, plural: &str, object: &Value) -> Vec<String> {
                 }
             }
             ("pods", "Pod") => {
-                let of = |part: &str| total(object.sub("spec"), |c| of_container(c, part));
+                let spec = object.sub("spec");
+                let of = |part: &str| {
+                    let mut all = total(spec, |c| of_container(c, part));
+                    all.extend(crate::pod::level::of_pod(spec, part));
+                    all
+                };
                 check(limit, &of("requests"), &of("limits"), &mut out);
             }
             ("persistentvolumeclaims", "PersistentVolumeClaim") => {

@@ -9,4 +9,3 @@ mod quota_usage;
 pub mod service_account;
 pub mod service_ips;
 pub mod tolerations;
-mod totals;

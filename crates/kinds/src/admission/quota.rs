@@ -1,7 +1,7 @@
 //! The plugin ResourceQuota: what objects take of quotas, and when there is not enough.
 
 use super::quota_usage::{Counted, in_scope, unsaid};
-use super::totals::{Amounts, add, amounts, sum};
+use crate::pod::totals::{Amounts, add, amounts, sum};
 use crate::quantity::Quantity;
 use crate::read::Read;
 use jiff::Timestamp;

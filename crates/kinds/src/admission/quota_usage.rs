@@ -1,7 +1,7 @@
 //! What an object takes of a quota.
 
-use super::totals::{Amounts, add, amounts, of_container, raise, total};
 use crate::pod;
+use crate::pod::totals::{Amounts, add, amounts, of_container, raise, total};
 use crate::quantity::Quantity;
 use crate::read::Read;
 use jiff::{SignedDuration, Timestamp};
@@ -17,6 +17,8 @@ pub(super) struct Counted<'a> {
 /// The ends of names that count claims of one storage class.
 const CLASS_CLAIMS: &str = ".storageclass.storage.k8s.io/persistentvolumeclaims";
 const CLASS_STORAGE: &str = ".storageclass.storage.k8s.io/requests.storage";
+/// The end of names that count the devices of one DeviceClass.
+const CLASS_DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
 /// What pods are asked to say where a quota is about it.
 const REQUIRED: [&str; 6] = ["cpu", "limits.cpu", "limits.memory", "memory", "requests.cpu", "requests.memory"];
 
@@ -79,6 +81,7 @@ impl Counted<'_> {
                     || name.starts_with("requests.hugepages-")
                     || name.starts_with("requests.") && name.contains('/') && !name.contains("kubernetes.io/")
             }
+            ("resource.k8s.io", "resourceclaims") => name.ends_with(CLASS_DEVICES),
             ("", "services") => matches!(name, "services.nodeports" | "services.loadbalancers"),
             ("", "persistentvolumeclaims") => {
                 name == "requests.storage" || name.ends_with(CLASS_CLAIMS) || name.ends_with(CLASS_STORAGE)
@@ -98,6 +101,7 @@ impl Counted<'_> {
                 }
                 return out;
             }
+            ("resource.k8s.io", "resourceclaims") => device_usage(object, &mut out),
             ("", "services") => service_usage(object, &mut out),
             ("", "persistentvolumeclaims") => claim_usage(object, &mut out),
             _ => {}
@@ -120,6 +124,21 @@ fn lives(pod: &Value, now: Timestamp) -> bool {
     deleted.saturating_add(SignedDuration::from_secs(grace)).is_ok_and(|end| now <= end)
 }
 
+/// Adds the most devices of each class that a ResourceClaim can be allocated.
+fn device_usage(claim: &Value, out: &mut Amounts) {
+    /// The size limit of an allocation, which a request for all devices can reach.
+    const ALL: i64 = 32;
+    for request in claim.sub("spec").sub("devices").list("requests") {
+        let mut most = Amounts::new();
+        for choice in request.list("firstAvailable").iter().chain(request.get("exactly")) {
+            let count = if choice.text("allocationMode") == "All" { ALL } else { choice.int("count") };
+            let name = format!("{}{CLASS_DEVICES}", choice.text("deviceClassName"));
+            raise(&mut most, &Amounts::from([(name, Quantity::of_integer(count))]));
+        }
+        add(out, &most);
+    }
+}
+
 fn pod_usage(pod: &Value, out: &mut Amounts) {
     let spec = pod.sub("spec");
     let mut requests = total(spec, |container| {
@@ -134,6 +153,8 @@ fn pod_usage(pod: &Value, out: &mut Amounts) {
         wanted
     });
     let mut limits = total(spec, |container| of_container(container, "limits"));
+    requests.extend(pod::level::of_pod(spec, "requests"));
+    limits.extend(pod::level::of_pod(spec, "limits"));
     let overhead = amounts(spec.members("overhead"));
     add(&mut requests, &overhead);
     for (name, more) in overhead.iter() {
@@ -204,6 +225,9 @@ fn claim_usage(claim: &Value, out: &mut Amounts) {
 /// What a pod has to say where quotas are about these resources, and does not: `cpu for: a,b; memory for: a`.
 pub(super) fn unsaid(pod: &Value, names: &[&str]) -> Option<String> {
     let spec = pod.sub("spec");
+    if pod::level::is_set(spec) {
+        return None;
+    }
     let missing = REQUIRED.iter().filter(|name| names.contains(name)).filter_map(|name| {
         let containers = spec.list("containers").iter().chain(spec.list("initContainers"));
         let silent = containers.filter(|container| {

@@ -2,8 +2,10 @@
 //!
 //! Two lines of context around what differs, four entries of what is the same, zero values left out, keys lined up.
 
+use super::json::Json;
 use super::types::{INT_OR_STRING, QUANTITY, SPEC, Shape, fields};
 use crate::check::quantity;
+use object::internal::version::Behavior;
 
 use object::{Value, go, map};
 
@@ -18,6 +20,10 @@ const MAX_LINE: usize = 80;
 
 /// The difference of two objects of a structure; empty where there is none.
 pub(crate) fn diff(kind: &'static str, old: &Value, new: &Value) -> String {
+    if Behavior::JsonValuesInErrors.is_active() {
+        let [old, new] = [old, new].map(|value| Json::of_shape(Shape::Struct(kind), value).indented());
+        return super::unified::unified(&old, &new);
+    }
     let root = Node::of(Shape::Struct(kind), Some(old), Some(new));
     if root.differing == 0 {
         return String::new();
@@ -34,7 +40,7 @@ pub(crate) fn pod_spec_diff(old: &Value, new: &Value) -> String {
     diff(SPEC, &internal(old), &internal(new))
 }
 
-fn internal(spec: &Value) -> Value {
+pub(super) fn internal(spec: &Value) -> Value {
     let mut spec = spec.clone();
     for key in ["hostNetwork", "hostPID", "hostIPC", "shareProcessNamespace", "hostUsers"] {
         if let Some(value) = spec.remove_at(&[key]) {

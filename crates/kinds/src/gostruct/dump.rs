@@ -10,7 +10,7 @@ use object::{Value, go};
 /// Prints `value` as the type `name`, for example `core.v1.Toleration`.
 pub(crate) fn dump(name: &str, value: &Value) -> Shown {
     match definitions().get(&format!("io.k8s.api.{name}")) {
-        Some(definition) if !value.is_null() => Shown::raw(structure(definition, value)),
+        Some(definition) if !value.is_null() => super::shown(name, value, || structure(definition, value)),
         _ => value.into(),
     }
 }
@@ -77,8 +77,18 @@ fn package(definition: &Definition) -> &'static str {
 }
 
 /// Returns the Go name of a JSON field.
-fn exported(name: &str) -> String {
-    let acronym = [("seLinux", 2), ("api", 3), ("uid", 3), ("ip", 2)].into_iter().find(|(a, _)| name.starts_with(a));
+pub(super) fn exported(name: &str) -> String {
+    if matches!(name, "bool" | "int" | "string" | "version") {
+        // The fields of a DeviceAttribute.
+        return format!("{}Value", capitalized(name));
+    }
+    capitalized(name)
+}
+
+fn capitalized(name: &str) -> String {
+    let acronym = [("seLinux", 2), ("api", 3), ("uid", 3), ("ip", 2), ("cel", 3), ("cidr", 4)]
+        .into_iter()
+        .find(|(a, _)| name.starts_with(a));
     let (head, tail) = name.split_at_checked(acronym.map_or(1, |(_, length)| length)).unwrap_or((name, ""));
     head.to_ascii_uppercase() + tail
 }

@@ -1,19 +1,43 @@
-//! Go's syntax for the few structures that error messages show.
+//! The values that error messages show: in Go's syntax, or in later versions as the JSON of Go's internal types.
 
 mod diff;
 mod dump;
+mod json;
 mod template;
 mod types;
+mod unified;
 
 pub(crate) use diff::{diff, pod_spec_diff};
 pub(crate) use dump::dump;
-pub(crate) use template::pod_template;
+pub(crate) use template::{pod_spec, pod_template};
 pub(crate) use types::{CLAIM, VOLUME_SOURCE};
 
 use crate::check::go_string_map;
+use crate::quantity::Quantity;
 use crate::read::Read;
+use json::Json;
 use object::field::Shown;
 use object::{Value, go};
+
+/// Shows a value of the published type `name`, or a list of them. `go_syntax` returns its text for earlier versions.
+pub(crate) fn shown(name: &str, value: &Value, go_syntax: impl FnOnce() -> String) -> Shown {
+    Shown::by_version(go_syntax, || Json::of_published(name, value).compact())
+}
+
+/// Shows a quantity, given its text in Go's syntax.
+pub(crate) fn quantity(amount: Quantity, go_syntax: String) -> Shown {
+    Shown::go_or_json(|| go_syntax, &amount.to_string().into())
+}
+
+/// Shows the name of a resource, which Go's syntax prints without quotes.
+pub(crate) fn resource_name(name: &str) -> Shown {
+    Shown::go_or_json(|| name.to_owned(), &name.into())
+}
+
+/// Shows an integer or a string.
+pub(crate) fn shown_int_or_string(value: &Value) -> Shown {
+    Shown::go_or_json(|| int_or_string(value), if value.is_null() { &Value::Int(0) } else { value })
+}
 
 /// A label selector: `v1.LabelSelector{MatchLabels:…}`.
 pub(crate) fn label_selector(selector: &Value) -> Shown {
@@ -44,7 +68,8 @@ pub(crate) fn label_selector(selector: &Value) -> Shown {
             format!("[]v1.LabelSelectorRequirement{{{}}}", shown.join(", "))
         }
     };
-    Shown::raw(format!("v1.LabelSelector{{MatchLabels:{labels}, MatchExpressions:{expressions}}}"))
+    let text = format!("v1.LabelSelector{{MatchLabels:{labels}, MatchExpressions:{expressions}}}");
+    Shown::by_version(|| text, || Json::of_meta("LabelSelector", selector).compact())
 }
 
 /// What an event is about.
@@ -62,13 +87,13 @@ pub(crate) fn object_reference(reference: &Value) -> Shown {
         part("ResourceVersion", "resourceVersion"),
         part("FieldPath", "fieldPath"),
     ];
-    Shown::raw(format!("core.ObjectReference{{{}}}", parts.join(", ")))
+    shown("core.v1.ObjectReference", reference, || format!("core.ObjectReference{{{}}}", parts.join(", ")))
 }
 
 /// Where an event comes from.
 pub(crate) fn event_source(source: &Value) -> Shown {
     let (component, host) = (go::quote(source.text("component")), go::quote(source.text("host")));
-    Shown::raw(format!("core.EventSource{{Component:{component}, Host:{host}}}"))
+    shown("core.v1.EventSource", source, || format!("core.EventSource{{Component:{component}, Host:{host}}}"))
 }
 
 /// A time as Go prints it: `2025-01-01 00:00:00.5 +0000 UTC`; none at all is the year 1.
@@ -78,7 +103,7 @@ pub(crate) fn time(time: &str) -> Shown {
         Err(_) if time.is_empty() => "0001-01-01 00:00:00 +0000 UTC".to_owned(),
         Err(_) => time.to_owned(),
     };
-    Shown::raw(text)
+    Shown::go_or_json(|| text, &if time.is_empty() { Value::Null } else { time.into() })
 }
 
 /// A driver of a CSINode.
@@ -89,8 +114,8 @@ pub(crate) fn csi_node_driver(driver: &Value) -> Shown {
     };
     let (name, id) = (go::quote(driver.text("name")), go::quote(driver.text("nodeID")));
     let allocatable = address("storage.VolumeNodeResources", driver, "allocatable");
-    let shown = format!("Name:{name}, NodeID:{id}, TopologyKeys:{keys}, Allocatable:{allocatable}");
-    Shown::raw(format!("storage.CSINodeDriver{{{shown}}}"))
+    let fields = format!("Name:{name}, NodeID:{id}, TopologyKeys:{keys}, Allocatable:{allocatable}");
+    shown("storage.v1.CSINodeDriver", driver, || format!("storage.CSINodeDriver{{{fields}}}"))
 }
 
 /// The spec of a VolumeAttachment.
@@ -100,7 +125,9 @@ pub(crate) fn attachment_spec(spec: &Value) -> Shown {
     let volume = address("core.PersistentVolumeSpec", source, "inlineVolumeSpec");
     let source = format!("storage.VolumeAttachmentSource{{PersistentVolumeName:{name}, InlineVolumeSpec:{volume}}}");
     let (attacher, node) = (go::quote(spec.text("attacher")), go::quote(spec.text("nodeName")));
-    Shown::raw(format!("storage.VolumeAttachmentSpec{{Attacher:{attacher}, Source:{source}, NodeName:{node}}}"))
+    shown("storage.v1.VolumeAttachmentSpec", spec, || {
+        format!("storage.VolumeAttachmentSpec{{Attacher:{attacher}, Source:{source}, NodeName:{node}}}")
+    })
 }
 
 /// The specification of a disruption budget.
@@ -109,9 +136,11 @@ pub(crate) fn budget_spec(spec: &Value) -> Shown {
     let selector = address("v1.LabelSelector", spec, "selector");
     let most = address("intstr.IntOrString", spec, "maxUnavailable");
     let policy = address("policy.UnhealthyPodEvictionPolicyType", spec, "unhealthyPodEvictionPolicy");
-    Shown::raw(format!(
-        "policy.PodDisruptionBudgetSpec{{MinAvailable:{least}, Selector:{selector}, MaxUnavailable:{most}, UnhealthyPodEvictionPolicy:{policy}}}"
-    ))
+    shown("policy.v1.PodDisruptionBudgetSpec", spec, || {
+        format!(
+            "policy.PodDisruptionBudgetSpec{{MinAvailable:{least}, Selector:{selector}, MaxUnavailable:{most}, UnhealthyPodEvictionPolicy:{policy}}}"
+        )
+    })
 }
 
 /// Something that is reached by a pointer.
@@ -121,7 +150,11 @@ fn address(ty: &str, parent: &Value, key: &str) -> String {
 
 /// Labels as a field of their own: `map[string]string{"a":"b"}`.
 pub(crate) fn labels(labels: &object::Map) -> Shown {
-    Shown::raw(if labels.is_empty() { "map[string]string(nil)".to_owned() } else { go_string_map(labels) })
+    if labels.is_empty() {
+        Shown::go_or_json(|| "map[string]string(nil)".to_owned(), &Value::Null)
+    } else {
+        Shown::go_or_json(|| go_string_map(labels), &labels.clone().into())
+    }
 }
 
 /// `intstr.IntOrString{Type:0, IntVal:1, StrVal:""}`

@@ -1,12 +1,23 @@
-//! Prints a Pod template in the style of Go's `%#v`.
+//! Prints a Pod template, as JSON or in the style of Go's `%#v`.
 
-use super::types::{Shape, TEMPLATE, fields};
+use super::json::Json;
+use super::types::{SPEC, Shape, TEMPLATE, fields};
 use crate::check::quantity;
+use object::field::Shown;
 use object::{Value, go};
 
-/// Returns the text of a `core.PodTemplateSpec`.
-pub(crate) fn pod_template(template: &Value) -> String {
-    literal(Shape::Struct(TEMPLATE), template)
+/// Shows a `core.PodTemplateSpec`.
+pub(crate) fn pod_template(template: &Value) -> Shown {
+    shown(Shape::Struct(TEMPLATE), template)
+}
+
+/// Shows a `core.PodSpec`.
+pub(crate) fn pod_spec(spec: &Value) -> Shown {
+    shown(Shape::Struct(SPEC), spec)
+}
+
+fn shown(shape: Shape, value: &Value) -> Shown {
+    Shown::by_version(|| literal(shape, value), || Json::of_shape(shape, value).compact())
 }
 
 fn literal(shape: Shape, value: &Value) -> String {

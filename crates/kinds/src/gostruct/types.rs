@@ -1,7 +1,7 @@
 //! The layout of kube-apiserver's internal Pod and volume types, for errors that print them.
 //!
 //! `types.txt` has a line for each struct: its name, then `GoName:jsonName:type` for each field in order. An embedded
-//! struct has no JSON name. A type that is not listed is a string.
+//! struct has no JSON name. A type that is not listed is a string. `?` marks a field that only some versions have.
 
 use crate::read::Read;
 use object::Value;
@@ -77,14 +77,29 @@ impl Shape {
     }
 }
 
-/// Returns the Go name, the shape and the value of each field of the struct `name`.
+/// Returns the Go name, the shape and the value of each field of the struct `owner`.
 pub(super) fn fields<'v>(
-    name: &'static str,
+    owner: &'static str,
     value: &'v Value,
 ) -> impl Iterator<Item = (&'static str, Shape, &'v Value)> {
-    STRUCTS.get(name).copied().unwrap_or_default().split(' ').filter_map(move |field| {
+    STRUCTS.get(owner).copied().unwrap_or_default().split(' ').filter_map(move |field| {
         let (name, rest) = field.split_once(':')?;
         let (key, ty) = rest.split_once(':')?;
+        let name = match name.strip_prefix('?') {
+            Some(name) => is_published(owner, key).then_some(name)?,
+            None => name,
+        };
         Some((name, Shape::of(ty), if key.is_empty() { value } else { value.sub(key) }))
     })
+}
+
+fn is_published(owner: &str, key: &str) -> bool {
+    let name = owner.trim_start_matches("core.").trim_end_matches("Common");
+    crate::definitions().get(&format!("io.k8s.api.core.v1.{name}")).is_some_and(|found| found.field(key).is_some())
+}
+
+/// Returns whether a field of the struct `owner` is an embedded struct.
+pub(super) fn is_embedded(owner: &str, field: &str) -> bool {
+    let mut fields = STRUCTS.get(owner).copied().unwrap_or_default().split(' ');
+    field == "ObjectMeta" || fields.any(|entry| entry.strip_prefix(field).is_some_and(|rest| rest.starts_with("::")))
 }

@@ -4,7 +4,7 @@ use crate::check::Errors;
 use crate::read::Read;
 use crate::resource::{Resource, Strategy, Version};
 use object::Value;
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
 use object::go;
 
 const GROUP: &str = "authorization.k8s.io";
@@ -64,7 +64,11 @@ fn attributes(object: &Value, about_somebody: bool) -> Errors {
                 go::quote(attributes.text("path")),
                 go::quote(attributes.text("verb"))
             );
-            out.push(FieldError::invalid(&path.child("nonResourceAttributes"), Shown::raw(shown), why));
+            out.push(FieldError::invalid(
+                &path.child("nonResourceAttributes"),
+                crate::gostruct::shown("authorization.v1.NonResourceAttributes", attributes, || shown),
+                why,
+            ));
         }
         (false, false) => {
             let why = "exactly one of nonResourceAttributes or resourceAttributes must be specified";

@@ -11,6 +11,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::Behavior;
 use object::{Map, Value, go, names};
 use std::collections::HashSet;
 
@@ -199,7 +200,8 @@ fn conditions(object: &Value, old: Option<&Value>, out: &mut Errors) {
         denied |= kind == "Denied";
         if approved && denied && matches!(kind, "Approved" | "Denied") && !decided_twice {
             let why = "Approved and Denied conditions are mutually exclusive";
-            out.push(FieldError::invalid(&at.child("type"), kind, why));
+            let at = if Behavior::ConciseErrorDetails.is_active() { path } else { at.child("type") };
+            out.push(FieldError::invalid(&at, kind, why));
         }
         if again.next_if_eq(&i).is_some() {
             out.push(FieldError::duplicate(&at.child("type"), kind));
@@ -224,8 +226,9 @@ fn is_request(text: &str) -> bool {
 
 /// An error about the bytes of a request.
 pub(crate) fn unfit_request(bytes: &[u8], path: &Path<'_>, why: impl Into<String>) -> FieldError {
-    let shown = if bytes.is_empty() { "[]byte(nil)".to_owned() } else { go::bytes(bytes) };
-    FieldError::invalid(path, Shown::raw(shown), why)
+    let go_syntax = || if bytes.is_empty() { "[]byte(nil)".to_owned() } else { go::bytes(bytes) };
+    let encoded = if bytes.is_empty() { Value::Null } else { STANDARD.encode(bytes).into() };
+    FieldError::invalid(path, Shown::go_or_json(go_syntax, &encoded), why)
 }
 
 pub(crate) fn signer_name(name: &str, path: &Path<'_>, out: &mut Errors) {

@@ -8,6 +8,7 @@ use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Ve
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 use object::{Value, metadata, names};
 use std::collections::HashSet;
 
@@ -72,10 +73,10 @@ fn drop_topology(object: &mut Value, old: &Value) {
     }
 }
 
-/// Drops for which nodes an endpoint is, which is off.
+/// Drops `hints.forNodes` if its gate is off.
 fn drop_nodes(object: &mut Value, old: &Value) {
     let has = |endpoint: &Value| !endpoint.sub("hints").list("forNodes").is_empty();
-    if old.list("endpoints").iter().any(has) {
+    if gate_enabled("PreferSameTrafficDistribution") || old.list("endpoints").iter().any(has) {
         return;
     }
     for endpoint in list_mut(object, "endpoints") {
@@ -210,7 +211,7 @@ fn validate(object: &Value) -> Errors {
                 "IPv6" if !net::canonical_ip(address).is_empty() => {
                     check::name(net::canonical_ip, address, &here, &mut out)
                 }
-                "IPv4" if net::parse_ip(address).is_none() => net::ip(address, &here, &mut out),
+                "IPv4" if !net::is_valid_ip(address) => net::ip(address, &here, &mut out),
                 "IPv4" | "IPv6" => {
                     if net::parse_ip(address).is_none_or(|a| a.is_ipv4() != (kind == "IPv4")) {
                         out.push(FieldError::invalid(&addresses, address, format!("must be an {kind} address")));

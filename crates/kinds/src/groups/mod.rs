@@ -11,6 +11,7 @@ mod authorization;
 mod autoscaling;
 mod batch;
 pub(crate) mod certificates;
+pub(crate) mod certificates_bundles;
 mod coordination;
 pub(crate) mod core;
 mod discovery;
@@ -20,8 +21,10 @@ mod networking;
 mod node;
 mod policy;
 mod rbac;
+mod resource;
 pub(crate) mod scheduling;
 mod storage;
+mod storagemigration;
 
 /// The groups in the order in which discovery lists them.
 pub(crate) const GROUPS: [&[Resource]; 20] = [
@@ -51,4 +54,13 @@ pub(crate) const GROUPS: [&[Resource]; 20] = [
 pub(crate) const ADDED: &[Resource] = &[
     admissionregistration::MUTATING_POLICIES,
     admissionregistration::MUTATING_BINDINGS,
+    certificates_bundles::CLUSTER_TRUST_BUNDLES,
+    certificates_bundles::POD_CERTIFICATE_REQUESTS,
+    resource::DEVICE_CLASSES,
+    resource::DEVICE_TAINT_RULES,
+    resource::RESOURCE_CLAIMS,
+    resource::RESOURCE_CLAIM_TEMPLATES,
+    resource::RESOURCE_SLICES,
+    storage::attributes::VOLUME_ATTRIBUTES_CLASSES,
+    storagemigration::STORAGE_VERSION_MIGRATIONS,
 ];

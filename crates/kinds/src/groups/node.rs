@@ -7,6 +7,7 @@ use crate::read::Read;
 use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Value, map, metadata, names};
 use std::collections::HashSet;
 
@@ -35,7 +36,11 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
 
 fn validate(object: &Value) -> Errors {
     let mut out = Errors::new();
-    check::name(names::dns1123_label, object.text("handler"), &Path::ROOT.child("handler"), &mut out);
+    if check::is_revised() {
+        check::required_name(names::dns1123_label, object, "handler", &Path::ROOT, &mut out);
+    } else {
+        check::name(names::dns1123_label, object.text("handler"), &Path::ROOT.child("handler"), &mut out);
+    }
     if object.has("overhead") {
         // Upstream takes the overhead for the limits of a container.
         let limits = map! { "limits" => object.sub("overhead").sub("podFixed").clone() };
@@ -45,7 +50,8 @@ fn validate(object: &Value) -> Errors {
     let path = Path::ROOT.child("scheduling");
     out.extend(metadata::validate_labels(scheduling.members("nodeSelector"), &path.child("nodeSelector")));
     let (list, at, mut seen) = (scheduling.list("tolerations"), path.child("tolerations"), HashSet::new());
-    pod::tolerations(list, &at.child("tolerations"), &mut out);
+    let repeated = at.child("tolerations");
+    pod::tolerations(list, if Behavior::ComparisonTolerations.is_active() { &at } else { &repeated }, &mut out);
     for (i, toleration) in list.iter().enumerate() {
         if !seen.insert(["key", "operator", "value", "effect"].map(|key| toleration.text(key))) {
             out.push(FieldError::duplicate(&at.index(i), gostruct::dump("core.v1.Toleration", toleration)));

@@ -2,6 +2,7 @@
 
 use crate::check::{self, Errors};
 use crate::read::{Read, default_text, list_mut, object_mut};
+use crate::repeats;
 use crate::resource::{Column, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use jiff::Timestamp;
@@ -40,7 +41,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         cells: table::name_and_creation,
         strategy: Strategy {
             validate: validate_cluster_role,
-            validate_update: |new, _| twice(validate_cluster_role(new)),
+            validate_update: |new, _| repeats::on_update("Role", validate_cluster_role(new)),
             ..STRATEGY
         },
         ..Resource::new(
@@ -70,7 +71,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         cells: table::name_and_creation,
         strategy: Strategy {
             validate: |object| rules(object, true),
-            validate_update: |new, _| twice(rules(new, true)),
+            validate_update: |new, _| repeats::on_update("Role", rules(new, true)),
             ..STRATEGY
         },
         ..Resource::new(GROUP, "Role", "roles", &[Version::stored("v1", "io.k8s.api.rbac.v1.Role")])
@@ -121,12 +122,6 @@ fn default_binding(object: &mut Value) {
     }
 }
 
-/// Upstream runs the checks of a new object twice when it is updated, and reports what they find as often.
-fn twice(mut errors: Errors) -> Errors {
-    errors.extend_from_within(..);
-    errors
-}
-
 fn rules(object: &Value, namespaced: bool) -> Errors {
     let mut out = Errors::new();
     let list = Path::ROOT.child("rules");
@@ -143,7 +138,7 @@ fn policy_rule(rule: &Value, namespaced: bool, path: &Path<'_>, out: &mut Errors
     }
     if !empty("nonResourceURLs") {
         let at = path.child("nonResourceURLs");
-        let shown = || Shown::raw(go::string_list(&rule.strings("nonResourceURLs")));
+        let shown = || Shown::strings(&rule.strings("nonResourceURLs"));
         if namespaced {
             out.push(FieldError::invalid(&at, shown(), "namespaced rules cannot apply to non-resource URLs"));
         }
@@ -218,13 +213,17 @@ fn subject(subject: &Value, namespaced: bool, path: &Path<'_>, out: &mut Errors)
 }
 
 fn validate_binding_update(new: &Value, old: &Value, namespaced: bool) -> Errors {
-    let mut out = twice(validate_binding(new, namespaced));
+    let mut out = repeats::on_update("Role", validate_binding(new, namespaced));
     let role = new.sub("roleRef");
     if role != old.sub("roleRef") {
         let part = |key: &str| go::quote(role.text(key));
         let shown =
             format!("rbac.RoleRef{{APIGroup:{}, Kind:{}, Name:{}}}", part("apiGroup"), part("kind"), part("name"));
-        out.push(FieldError::invalid(&Path::ROOT.child("roleRef"), Shown::raw(shown), "cannot change roleRef"));
+        out.push(FieldError::invalid(
+            &Path::ROOT.child("roleRef"),
+            crate::gostruct::shown("rbac.v1.RoleRef", role, || shown),
+            "cannot change roleRef",
+        ));
     }
     out
 }

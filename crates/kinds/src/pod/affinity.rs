@@ -3,6 +3,7 @@
 use crate::check::{self, Errors};
 use crate::read::Read;
 use object::field::{FieldError, Path};
+use object::internal::version::{Behavior, gate_enabled};
 use object::{Value, names};
 use std::collections::{HashMap, HashSet};
 
@@ -183,6 +184,10 @@ pub(crate) fn tolerations(list: &[Value], path: &Path<'_>, out: &mut Errors) {
                 out.push(FieldError::invalid(&at.child("operator"), value, why));
             }
             "Exists" => {}
+            // Upstream lists the operators that only its alpha gate allows.
+            other @ ("Lt" | "Gt") if Behavior::ComparisonTolerations.is_active() => {
+                out.push(FieldError::not_supported(&at.child("operator"), other, &["Equal", "Exists", "Lt", "Gt"]));
+            }
             other => out.push(FieldError::not_supported(&at.child("operator"), other, &["Equal", "Exists"])),
         }
         if !toleration.text("effect").is_empty() {
@@ -228,11 +233,20 @@ pub(super) fn spread(list: &[Value], path: &Path<'_>, out: &mut Errors) {
                 check::one_of(constraint, key, &["Honor", "Ignore"], &at, out);
             }
         }
-        spread_keys(constraint, &at.child("matchLabelKeys"), out);
+        if merges_spread_keys() {
+            match_label_keys(constraint, &at, out);
+        } else {
+            spread_keys(constraint, &at.child("matchLabelKeys"), out);
+        }
         if constraint.has("labelSelector") {
             check::label_selector(constraint.sub("labelSelector"), &at.child("labelSelector"), out);
         }
     }
+}
+
+/// Returns whether a new Pod's `matchLabelKeys` are merged into the selectors of its topology spread constraints.
+pub(crate) fn merges_spread_keys() -> bool {
+    gate_enabled("MatchLabelKeysInPodTopologySpread") && gate_enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge")
 }
 
 fn spread_keys(constraint: &Value, path: &Path<'_>, out: &mut Errors) {

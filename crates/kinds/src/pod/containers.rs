@@ -2,11 +2,13 @@
 
 use super::resources::container_resources;
 use super::security::container_security;
-use super::{downward, mounts};
+use super::{downward, mounts, restart};
 use crate::check::{self, Errors};
 use crate::read::Read;
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 use object::{Value, names};
+use std::cell::LazyCell;
 use std::collections::{HashMap, HashSet};
 
 /// What the containers of a pod share.
@@ -36,18 +38,14 @@ pub(super) fn containers(shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors)
         let at = main.index(i);
         common(container, shared, &at, &mut names, out);
         lifecycle(container, shared, &at, out);
-        if container.has("restartPolicy") {
-            out.push(FieldError::forbidden(&at.child("restartPolicy"), "may not be set for non-init containers"));
-        }
+        restart::validate_container(container, &at, out);
         unique_host_ports(container, &mut host_ports, &at, out);
     }
     let init = path.child("initContainers");
     for (i, container) in spec.list("initContainers").iter().enumerate() {
         let at = init.index(i);
         common(container, shared, &at, &mut names, out);
-        if container.has("restartPolicy") {
-            check::one_of(container, "restartPolicy", &["Always"], &at, out);
-        }
+        restart::validate_init_container(container, &at, out);
         if container.text("restartPolicy") == "Always" {
             lifecycle(container, shared, &at, out);
         } else {
@@ -62,13 +60,13 @@ pub(super) fn containers(shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors)
         unique_host_ports(container, &mut HashSet::new(), &init.index(0), out);
     }
     let ephemeral = path.child("ephemeralContainers");
+    let targets = LazyCell::new(|| ["containers", "initContainers"].map(|list| check::texts(spec.list(list), "name")));
     for (i, container) in spec.list("ephemeralContainers").iter().enumerate() {
         let at = ephemeral.index(i);
         common(container, shared, &at, &mut names, out);
         image(container, &at, out);
         let target = container.text("targetContainerName");
-        let known = |list: &str| spec.list(list).iter().any(|c| c.text("name") == target);
-        if !target.is_empty() && !known("containers") && !known("initContainers") {
+        if !target.is_empty() && !targets.iter().any(|names| names.contains(target)) {
             out.push(FieldError::not_found(&at.child("targetContainerName"), target));
         }
         only_ephemeral(container, &at, out);
@@ -83,13 +81,14 @@ fn only_ephemeral(container: &Value, path: &Path<'_>, out: &mut Errors) {
         "resources",
         "resizePolicy",
         "restartPolicy",
+        "restartPolicyRules",
         "livenessProbe",
         "readinessProbe",
         "startupProbe",
         "lifecycle",
     ] {
         let set = match key {
-            "ports" | "resizePolicy" => !container.list(key).is_empty(),
+            "ports" | "resizePolicy" | "restartPolicyRules" => !container.list(key).is_empty(),
             "resources" => container.sub(key).as_object().is_some_and(|m| !m.is_empty()),
             _ => container.has(key),
         };
@@ -165,19 +164,20 @@ fn resize_policy(container: &Value, spec: &Value, path: &Path<'_>, out: &mut Err
     for (i, entry) in container.list("resizePolicy").iter().enumerate() {
         let (resource, policy) = (entry.text("resourceName"), entry.text("restartPolicy"));
         if !seen.insert(resource) {
-            out.push(FieldError::duplicate(&path.index(i), Shown::raw(resource)));
+            out.push(FieldError::duplicate(&path.index(i), crate::gostruct::resource_name(resource)));
         }
         for (value, supported) in [(resource, ["cpu", "memory"]), (policy, ["NotRequired", "RestartContainer"])] {
             if value.is_empty() {
                 out.push(FieldError::required(path, ""));
             } else if !supported.contains(&value) {
                 // Resource names are printed without quotes.
-                let shown = if supported[0] == "cpu" { Shown::raw(value) } else { value.into() };
+                let shown = if supported[0] == "cpu" { crate::gostruct::resource_name(value) } else { value.into() };
                 out.push(FieldError::not_supported(path, shown, &supported));
             }
         }
         if spec.text("restartPolicy") == "Never" && policy != "NotRequired" {
-            let why = "must be 'NotRequired' when `restartPolicy` is 'Never'";
+            let owner = if check::is_revised() { "pod " } else { "" };
+            let why = format!("must be 'NotRequired' when {owner}`restartPolicy` is 'Never'");
             out.push(FieldError::invalid(path, policy, why));
         }
     }
@@ -295,13 +295,16 @@ fn environment(container: &Value, path: &Path<'_>, out: &mut Errors) {
 fn value_from(variable: &Value, path: &Path<'_>, out: &mut Errors) {
     let source = variable.sub("valueFrom");
     let mut found = 0;
-    for key in ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef"].into_iter().filter(|k| source.has(k))
+    for key in ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"]
+        .into_iter()
+        .filter(|k| source.has(k))
     {
         found += 1;
         let (value, at) = (source.sub(key), path.child(key));
         match key {
             "fieldRef" => downward::field(value, &downward::VARIABLES, &at, out),
             "resourceFieldRef" => downward::resource(value, false, &at, out),
+            "fileKeyRef" => file_key(value, &at, out),
             _ => {
                 check::name(names::dns1123_subdomain, value.text("name"), &at.child("name"), out);
                 if value.text("key").is_empty() {
@@ -312,7 +315,9 @@ fn value_from(variable: &Value, path: &Path<'_>, out: &mut Errors) {
             }
         }
     }
-    let why = if found == 0 {
+    let why = if found == 0 && gate_enabled("EnvFiles") {
+        "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`"
+    } else if found == 0 {
         "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`"
     } else if !variable.text("value").is_empty() {
         "may not be specified when `value` is not empty"
@@ -322,6 +327,13 @@ fn value_from(variable: &Value, path: &Path<'_>, out: &mut Errors) {
         return;
     };
     out.push(FieldError::invalid(path, "", why));
+}
+
+fn file_key(selector: &Value, path: &Path<'_>, out: &mut Errors) {
+    check::required_name(variable_name, selector, "key", path, out);
+    check::required_name(names::dns1123_label, selector, "volumeName", path, out);
+    check::required(selector, "path", path, out);
+    super::volumes::no_parent(selector.text("path"), &path.child("path"), out);
 }
 
 fn lifecycle(container: &Value, shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors) {

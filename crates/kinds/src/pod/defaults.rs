@@ -4,6 +4,7 @@ use super::annotations::drop_old;
 use super::image::pull_policy;
 use crate::gates::Gate;
 use crate::read::{Read, default_text, default_to, list_mut, object_mut};
+use object::internal::version::gate_enabled;
 use object::{Map, Value};
 
 /// Defaults of a pod: those of a template, and what only pods get.
@@ -23,6 +24,9 @@ pub(crate) fn default_pod(pod: &mut Value) {
                     }
                 }
             }
+        }
+        if spec.has("resources") && gate_enabled("PodLevelResources") && !super::level::defaults_late() {
+            super::level::default(spec);
         }
         default_to(spec, "enableServiceLinks", true);
         if spec.int("terminationGracePeriodSeconds") < 0 {
@@ -75,6 +79,9 @@ fn default_container(container: &mut Value) {
     for variable in list_mut(container, "env") {
         if let Some(field) = object_mut(variable, &["valueFrom", "fieldRef"]) {
             default_text(field, "apiVersion", "v1");
+        }
+        if let Some(file) = object_mut(variable, &["valueFrom", "fileKeyRef"]) {
+            default_to(file, "optional", false);
         }
     }
     for probe in ["livenessProbe", "readinessProbe", "startupProbe"] {

@@ -6,22 +6,25 @@ use crate::gates::Gate;
 use crate::gostruct;
 use crate::read::Read;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Value, names};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 type Restriction = fn(&Value, &Path<'_>, &mut Errors);
 
-/// The restriction that each gate lifts.
-const RESTRICTIONS: [(Gate, Restriction); 4] = [
-    (Gate::PodLifecycleSleepActionAllowZero, positive_sleep),
-    (Gate::RelaxedDNSSearchValidation, strict_searches),
-    (Gate::RelaxedEnvironmentVariableValidation, strict_variables),
-    (Gate::SELinuxMount, recursive_relabeling),
+/// Each restriction, with the condition under which it applies.
+const RESTRICTIONS: [(fn() -> bool, Restriction); 6] = [
+    (|| !Gate::PodLifecycleSleepActionAllowZero.is_enabled(), positive_sleep),
+    (|| !Gate::RelaxedDNSSearchValidation.is_enabled(), strict_searches),
+    (|| !Gate::RelaxedEnvironmentVariableValidation.is_enabled(), strict_variables),
+    (|| !Gate::SELinuxMount.is_enabled(), recursive_relabeling),
+    (|| Behavior::UserNamespacesWithoutDevices.is_active(), no_devices_in_user_namespace),
+    (|| Behavior::InitContainerResizePolicies.is_active(), no_restart_of_init_containers),
 ];
 
-/// Rejects values that need a disabled gate. A spec that already has such values stays updatable.
+/// Rejects values that need a disabled gate or an earlier version. A spec that already has them stays updatable.
 pub(crate) fn restricted_values(spec: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
-    for (_, restriction) in RESTRICTIONS.iter().filter(|(gate, _)| !gate.is_enabled()) {
+    for (_, restriction) in RESTRICTIONS.iter().filter(|(applies, _)| applies()) {
         let mut existing = Errors::new();
         restriction(old, path, &mut existing);
         if existing.is_empty() {
@@ -81,6 +84,114 @@ fn recursive_relabeling(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     if context.text("seLinuxChangePolicy") == "MountOption" {
         check::one_of(context, "seLinuxChangePolicy", &["Recursive"], &path.child("securityContext"), out);
     }
+}
+
+fn no_devices_in_user_namespace(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    if spec.sub("hostUsers").as_bool() == Some(false) {
+        for (list, i, _) in all_containers(spec).filter(|(_, _, c)| !c.list("volumeDevices").is_empty()) {
+            out.push(FieldError::forbidden(
+                &path.child(list).index(i).child("volumeDevices"),
+                "when `hostUsers` is false",
+            ));
+        }
+    }
+}
+
+fn no_restart_of_init_containers(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    for (i, container) in spec.list("initContainers").iter().enumerate() {
+        for (j, policy) in container.list("resizePolicy").iter().enumerate() {
+            if policy.text("restartPolicy") == "RestartContainer" && container.text("restartPolicy") != "Always" {
+                let at = format!("initContainers[{i}].resizePolicy[{j}].restartPolicy");
+                let why = "must not be set to 'RestartContainer' for non-sidecar initContainers";
+                out.push(FieldError::invalid(&path.child(&at), "RestartContainer", why));
+            }
+        }
+    }
+}
+
+pub(super) fn hostname_override(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let Some(name) = spec.sub("hostnameOverride").as_str() else { return };
+    let path = path.child("hostnameOverride");
+    for key in ["setHostnameAsFQDN", "hostNetwork"].into_iter().filter(|key| spec.flag(key)) {
+        out.push(FieldError::forbidden(&path, format!("may not be specified when {key} is true")));
+    }
+    check::max_bytes(name, 64, &path, out);
+    check::name(names::dns1123_subdomain, name, &path, out);
+}
+
+/// Validates that variables are read from files in `emptyDir` volumes only.
+pub(super) fn file_key_volumes(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let mut volumes: Option<HashMap<&str, &Value>> = None;
+    for (list, i, container) in all_containers(spec) {
+        for (j, variable) in container.list("env").iter().enumerate() {
+            let Some(selector) = variable.at(&["valueFrom", "fileKeyRef"]).filter(|s| !s.is_null()) else { continue };
+            let volumes =
+                volumes.get_or_insert_with(|| spec.list("volumes").iter().map(|v| (v.text("name"), v)).collect());
+            let (name, at) =
+                (selector.text("volumeName"), format!("{list}[{i}].env[{j}].valueFrom.fileKeyRef.volumeName"));
+            match volumes.get(name) {
+                None => out.push(FieldError::not_found(&path.child(&at), name)),
+                Some(volume) if !volume.has("emptyDir") => {
+                    out.push(FieldError::invalid(&path.child(&at), name, "referenced volume must be of type emptyDir"));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+}
+
+/// Validates the reference to the group that a Pod is scheduled with.
+pub(super) fn pod_group(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let (workload, at) = (spec.sub("workloadRef"), path.child("workloadRef"));
+    if !workload.is_null() {
+        check::name(names::dns1123_subdomain, workload.text("name"), &at.child("name"), out);
+        for key in ["podGroup", "podGroupReplicaKey"].into_iter().filter(|key| *key == "podGroup" || workload.has(key))
+        {
+            check::name(names::dns1123_label, workload.text(key), &at.child(key), out);
+        }
+    }
+    let (group, at) = (spec.sub("schedulingGroup"), path.child("schedulingGroup.podGroupName"));
+    if let Some(name) = group.sub("podGroupName").as_str() {
+        check::name(names::dns1123_subdomain, name, &at, out);
+    } else if !group.is_null() {
+        out.push(FieldError::invalid(&at, &Value::Null, "must specify one of: `podGroupName`"));
+    }
+}
+
+/// Validates a projected Pod certificate, and returns its files by the fields that name them.
+pub(super) fn pod_certificate<'v>(
+    source: &'v Value,
+    path: &Path<'_>,
+    out: &mut Errors,
+) -> Vec<(&'static str, &'v str)> {
+    use crate::groups::{certificates, certificates_bundles};
+    let signer = source.text("signerName");
+    certificates::signer_name(signer, &path.child("signerName"), out);
+    certificates_bundles::user_annotations(source.members("userAnnotations"), &path.child("userAnnotations"), out);
+    check::one_of(
+        source,
+        "keyType",
+        &["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"],
+        path,
+        out,
+    );
+    let allowed = certificates_bundles::lifetimes(signer);
+    if let Some(seconds) = source.opt_int("maxExpirationSeconds").filter(|seconds| !allowed.contains(seconds)) {
+        let bound = if seconds < *allowed.start() {
+            format!(">= {}", allowed.start())
+        } else {
+            format!("<= {}", allowed.end())
+        };
+        let why = format!("if provided, maxExpirationSeconds must be {bound}");
+        out.push(FieldError::invalid(&path.child("maxExpirationSeconds"), seconds, why));
+    }
+    let files = ["credentialBundlePath", "keyPath", "certificateChainPath"].map(|key| (key, source.text(key)));
+    let files: Vec<_> = files.into_iter().filter(|(_, file)| !file.is_empty()).collect();
+    if files.is_empty() {
+        let why = "specify at least one of credentialBundlePath, keyPath, and certificateChainPath";
+        out.push(FieldError::required(path, why));
+    }
+    files
 }
 
 /// Validates `resourceClaims` and the containers' references to them.
@@ -151,7 +262,12 @@ pub(crate) fn claim_statuses(pod: &Value, out: &mut Errors) {
             out.push(FieldError::duplicate(&at, name));
         }
         if status.has("resourceClaimName") {
-            check::name(names::dns1123_subdomain, status.text("resourceClaimName"), &at, out);
+            check::name(
+                names::dns1123_subdomain,
+                status.text("resourceClaimName"),
+                &if check::is_revised() { item.child("resourceClaimName") } else { at },
+                out,
+            );
         }
     }
 }

@@ -8,16 +8,20 @@ mod disabled;
 mod downward;
 mod gated;
 mod image;
+pub(crate) mod level;
 mod mounts;
 mod qos;
 pub(crate) mod resources;
+pub(crate) mod restart;
 mod security;
 mod spec;
+pub(crate) mod status;
+pub(crate) mod totals;
 mod volumes;
 mod warnings;
 mod windows;
 
-pub(crate) use affinity::{node_selector, tolerations};
+pub(crate) use affinity::{merges_spread_keys, node_selector, tolerations};
 pub(crate) use annotations::{APP_ARMOR, SECCOMP_POD, app_armor_profile, profiles, updates as annotation_updates};
 pub(crate) use containers::images_of;
 pub(crate) use defaults::{

@@ -12,6 +12,7 @@ use std::collections::HashSet;
 pub(super) fn mounts(container: &Value, shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors) {
     let list = path.child("volumeMounts");
     let devices = container.list("volumeDevices");
+    let (device_names, device_paths) = (check::texts(devices, "name"), check::texts(devices, "devicePath"));
     let mut seen = HashSet::new();
     for (i, mount) in container.list("volumeMounts").iter().enumerate() {
         let at = list.index(i);
@@ -28,10 +29,10 @@ pub(super) fn mounts(container: &Value, shared: &Shared<'_>, path: &Path<'_>, ou
         if !seen.insert(target) {
             out.push(FieldError::invalid(&at.child("mountPath"), target, "must be unique"));
         }
-        if devices.iter().any(|d| d.text("name") == name) {
+        if device_names.contains(name) {
             out.push(FieldError::invalid(&at.child("name"), name, "must not already exist in volumeDevices"));
         }
-        if devices.iter().any(|d| d.text("devicePath") == target) {
+        if device_paths.contains(target) {
             let why = "must not already exist as a path in volumeDevices";
             out.push(FieldError::invalid(&at.child("mountPath"), target, why));
         }
@@ -80,7 +81,8 @@ fn recursive_read_only(mount: &Value, path: &Path<'_>, out: &mut Errors) {
 /// Checks `volumeDevices`.
 pub(super) fn devices(container: &Value, shared: &Shared<'_>, path: &Path<'_>, out: &mut Errors) {
     let list = path.child("volumeDevices");
-    let mounts = container.list("volumeMounts");
+    let mounts = if container.has("volumeDevices") { container.list("volumeMounts") } else { &[] };
+    let (mount_names, mount_paths) = (check::texts(mounts, "name"), check::texts(mounts, "mountPath"));
     let (mut names, mut paths) = (HashSet::new(), HashSet::new());
     for (i, device) in container.list("volumeDevices").iter().enumerate() {
         let at = list.index(i);
@@ -99,10 +101,10 @@ pub(super) fn devices(container: &Value, shared: &Shared<'_>, path: &Path<'_>, o
         } else {
             paths.insert(target);
         }
-        if mounts.iter().any(|m| m.text("name") == name) {
+        if mount_names.contains(name) {
             invalid("name", name, "must not already exist in volumeMounts");
         }
-        if mounts.iter().any(|m| m.text("mountPath") == target) {
+        if mount_paths.contains(target) {
             invalid("devicePath", target, "must not already exist as a path in volumeMounts");
         }
         match shared.volumes.get(name) {

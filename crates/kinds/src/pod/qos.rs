@@ -11,7 +11,10 @@ pub(crate) fn qos_class(spec: &Value) -> &'static str {
     const NAMES: [&str; 2] = ["cpu", "memory"];
     let mut guaranteed = true;
     let mut totals: [[Option<Quantity>; 2]; 2] = [[None; 2]; 2];
-    for container in spec.list("containers").iter().chain(spec.list("initContainers")) {
+    let containers = spec.list("containers").iter().chain(spec.list("initContainers"));
+    // Pod-level resources take the place of all containers.
+    let is_pod_level = spec.has("resources");
+    for container in containers.filter(|_| !is_pod_level).chain(is_pod_level.then_some(spec)) {
         let resources = container.sub("resources");
         let positive = |part: &str, name: &str| quantity(resources.sub(part).sub(name)).filter(|q| q.sign().is_gt());
         for (i, name) in NAMES.iter().enumerate() {

@@ -3,7 +3,7 @@
 use crate::check::{Errors, quantity, quantity_not_negative};
 use crate::quantity::Quantity;
 use crate::read::Read;
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
 use object::{Value, names};
 
 const HUGE_PAGES: &str = "hugepages-";
@@ -13,7 +13,7 @@ pub(crate) fn is_native(name: &str) -> bool {
     !name.contains('/') || name.contains("kubernetes.io/")
 }
 
-fn is_huge_page(name: &str) -> bool {
+pub(super) fn is_huge_page(name: &str) -> bool {
     name.starts_with(HUGE_PAGES)
 }
 
@@ -84,10 +84,10 @@ fn is_standard_for_containers(name: &str) -> bool {
 pub(crate) fn resource_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     let complaints = names::qualified_name(name);
     let good = complaints.is_empty();
-    out.extend(complaints.into_iter().map(|why| FieldError::invalid(path, Shown::raw(name), why)));
+    out.extend(complaints.into_iter().map(|why| FieldError::invalid(path, crate::gostruct::resource_name(name), why)));
     if good && !name.contains('/') && !is_standard(name) {
         let why = "must be a standard resource type or fully qualified";
-        out.push(FieldError::invalid(path, Shown::raw(name), why));
+        out.push(FieldError::invalid(path, crate::gostruct::resource_name(name), why));
     }
 }
 
@@ -95,7 +95,11 @@ pub(crate) fn resource_name(name: &str, path: &Path<'_>, out: &mut Errors) {
 pub(crate) fn quota_resource_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     resource_name(name, path, out);
     if !name.contains('/') && !is_standard_for_quota(name) {
-        out.push(FieldError::invalid(path, Shown::raw(name), "must be a standard resource for quota"));
+        out.push(FieldError::invalid(
+            path,
+            crate::gostruct::resource_name(name),
+            "must be a standard resource for quota",
+        ));
     }
 }
 
@@ -104,10 +108,18 @@ pub(crate) fn container_resource_name(name: &str, path: &Path<'_>, out: &mut Err
     resource_name(name, path, out);
     if !name.contains('/') {
         if !is_standard_for_containers(name) {
-            out.push(FieldError::invalid(path, Shown::raw(name), "must be a standard resource for containers"));
+            out.push(FieldError::invalid(
+                path,
+                crate::gostruct::resource_name(name),
+                "must be a standard resource for containers",
+            ));
         }
     } else if !is_native(name) && !is_extended(name) {
-        out.push(FieldError::invalid(path, Shown::raw(name), "doesn't follow extended resource name standard"));
+        out.push(FieldError::invalid(
+            path,
+            crate::gostruct::resource_name(name),
+            "doesn't follow extended resource name standard",
+        ));
     }
 }
 
@@ -117,7 +129,11 @@ pub(crate) fn amount(name: &str, value: &Value, path: &Path<'_>, out: &mut Error
     if is_integer(name)
         && let Some(quantity) = quantity(value).filter(|q| q.milli_value() % 1000 != 0)
     {
-        out.push(FieldError::invalid(path, Shown::raw(quantity.go_syntax()), "must be an integer"));
+        out.push(FieldError::invalid(
+            path,
+            crate::gostruct::quantity(quantity, quantity.go_syntax()),
+            "must be an integer",
+        ));
     }
 }
 
@@ -135,13 +151,23 @@ fn huge_pages(name: &str, value: Quantity, path: &Path<'_>, out: &mut Errors) {
 
 /// The `resources` of a container.
 pub(crate) fn container_resources(resources: &Value, path: &Path<'_>, out: &mut Errors) {
+    requirements(resources, container_resource_name, path, out);
+}
+
+/// Validates requests and limits, with the given rule for the names of resources.
+pub(super) fn requirements(
+    resources: &Value,
+    check_name: fn(&str, &Path<'_>, &mut Errors),
+    path: &Path<'_>,
+    out: &mut Errors,
+) {
     let (limits, requests) = (resources.members("limits"), resources.members("requests"));
     let (limits_path, requests_path) = (path.child("limits"), path.child("requests"));
     let mut huge = false;
     let mut ordinary = false;
     for (name, value) in limits.iter() {
         let at = limits_path.key(name);
-        container_resource_name(name, &at, out);
+        check_name(name, &at, out);
         amount(name, value, &at, out);
         if let (true, Some(quantity)) = (is_huge_page(name), quantity(value)) {
             huge_pages(name, quantity, &at, out);
@@ -151,7 +177,7 @@ pub(crate) fn container_resources(resources: &Value, path: &Path<'_>, out: &mut 
     }
     for (name, value) in requests.iter() {
         let at = requests_path.key(name);
-        container_resource_name(name, &at, out);
+        check_name(name, &at, out);
         amount(name, value, &at, out);
         let overcommit = may_overcommit(name);
         match (quantity(value), limits.get(name).and_then(quantity)) {

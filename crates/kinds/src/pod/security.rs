@@ -7,6 +7,7 @@ use crate::gostruct;
 use crate::read::Read;
 use object::Value;
 use object::field::{FieldError, Path};
+use std::collections::HashSet;
 
 const ID_RANGE: &str = "must be between 0 and 2147483647, inclusive";
 
@@ -36,7 +37,7 @@ pub(super) fn pod_security(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         check::one_of(context, "supplementalGroupsPolicy", &["Merge", "Strict"], &at, out);
     }
     let sysctls = at.child("sysctls");
-    let mut seen: Vec<&str> = Vec::new();
+    let mut seen: HashSet<&str> = HashSet::new();
     for (i, sysctl) in context.list("sysctls").iter().enumerate() {
         let here = sysctls.index(i);
         let name = sysctl.text("name");
@@ -46,10 +47,10 @@ pub(super) fn pod_security(spec: &Value, path: &Path<'_>, out: &mut Errors) {
             let pattern = "^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$";
             let why = format!("must have at most 253 characters and match regex {pattern}");
             out.push(FieldError::invalid(&here.child("name"), name, why));
-        } else if seen.contains(&name) {
+        } else if seen.contains(name) {
             out.push(FieldError::duplicate(&here.child("name"), name));
         }
-        seen.push(name);
+        seen.insert(name);
         for (flag, namespace) in [("hostNetwork", Some("net")), ("hostIPC", Some("ipc"))] {
             if spec.flag(flag) && sysctl_namespace(name) == namespace {
                 let why = format!("may not be specified when '{flag}' is true");

@@ -37,6 +37,7 @@ fn validate_spec(spec: &Value, pod: Option<&str>, path: &Path<'_>, out: &mut Err
     let volumes = volumes::volumes(spec.list("volumes"), pod.unwrap_or_default(), &path.child("volumes"), out);
     containers::containers(&Shared { spec, volumes }, path, out);
     super::gated::resource_claims(spec, path, out);
+    super::level::validate(spec, path, out);
     containers::host_network_ports(spec, pod.is_some(), path, out);
     check::required_one_of(spec, "restartPolicy", &["Always", "OnFailure", "Never"], path, out);
     let policies = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
@@ -63,6 +64,9 @@ fn validate_spec(spec: &Value, pod: Option<&str>, path: &Path<'_>, out: &mut Err
     affinity::spread(spec.list("topologySpreadConstraints"), &path.child("topologySpreadConstraints"), out);
     windows::host_processes(spec, path, out);
     host_users(spec, path, out);
+    super::gated::hostname_override(spec, path, out);
+    super::gated::file_key_volumes(spec, path, out);
+    super::gated::pod_group(spec, path, out);
     for (key, rule) in [
         ("serviceAccountName", names::dns1123_subdomain as names::NameCheck),
         ("nodeName", names::dns1123_subdomain),
@@ -101,7 +105,10 @@ fn host_users(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     for (key, shown) in [("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC")] {
         if spec.flag(key) {
-            out.push(FieldError::forbidden(&path.child(shown), "when `pod.Spec.HostUsers` is false"));
+            out.push(FieldError::forbidden(
+                &path.child(shown),
+                check::detail("when `pod.Spec.HostUsers` is false", "when `hostUsers` is false"),
+            ));
         }
     }
 }
@@ -145,7 +152,7 @@ fn dns_config(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     let servers = at.child("nameservers");
     if config.list("nameservers").len() > 3 {
-        let shown = object::field::Shown::raw(object::go::string_list(&config.strings("nameservers")));
+        let shown = object::field::Shown::strings(&config.strings("nameservers"));
         out.push(FieldError::invalid(&servers, shown, "must not have more than 3 nameservers"));
     }
     for (i, server) in config.strings("nameservers").into_iter().enumerate() {
@@ -153,7 +160,7 @@ fn dns_config(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     let searches = at.child("searches");
     let list = config.strings("searches");
-    let shown = || object::field::Shown::raw(object::go::string_list(&list));
+    let shown = || object::field::Shown::strings(&list);
     if list.len() > 32 {
         out.push(FieldError::invalid(&searches, shown(), "must not have more than 32 search paths"));
     }
@@ -175,8 +182,6 @@ fn dns_config(spec: &Value, path: &Path<'_>, out: &mut Errors) {
 
 /// A DNS subdomain whose labels may hold underscores, and start with one.
 fn relaxed_subdomain(name: &str) -> Vec<String> {
-    // The message quotes the pattern without underscores.
-    const LABEL: &str = "[a-z0-9]([-a-z0-9]*[a-z0-9])?";
     let edge = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     let label = |label: &str| {
         let rest = label.strip_prefix('_').unwrap_or(label).as_bytes();
@@ -191,7 +196,9 @@ fn relaxed_subdomain(name: &str) -> Vec<String> {
     if !name.split('.').all(label) {
         let text = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' or \
                     '.', and must start and end with an alphanumeric character";
-        let pattern = format!("{LABEL}(\\.{LABEL})*");
+        // Earlier versions quote the pattern without underscores.
+        let label = check::detail("[a-z0-9]([-a-z0-9]*[a-z0-9])?", "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?");
+        let pattern = format!("{label}(\\.{label})*");
         out.push(names::pattern_text(text, &pattern, &["example.com"]));
     }
     out

@@ -4,7 +4,8 @@ use super::downward;
 use crate::check::{self, Errors};
 use crate::read::Read;
 use object::field::{FieldError, Path, Shown};
-use object::{Value, metadata, names};
+use object::internal::version::Behavior;
+use object::{Value, names};
 use std::collections::{HashMap, HashSet};
 
 /// The sources of volumes, in the order in which upstream looks for them: the first is the volume's, others are too many.
@@ -51,6 +52,7 @@ pub(super) fn volumes<'v>(
 ) -> HashMap<&'v str, &'v Value> {
     let mut good: HashMap<&str, &Value> = HashMap::new();
     let made = |volume: &Value| format!("{pod}-{}", volume.text("name"));
+    let generated: HashSet<String> = list.iter().filter(|volume| volume.has("ephemeral")).map(made).collect();
     for (i, volume) in list.iter().enumerate() {
         let at = path.index(i);
         let name = volume.text("name");
@@ -72,8 +74,7 @@ pub(super) fn volumes<'v>(
             good.insert(name, volume);
         }
         let claim = volume.sub("persistentVolumeClaim").text("claimName");
-        let own = |v: &Value| v.has("ephemeral") && made(v) == claim;
-        if !pod.is_empty() && !claim.is_empty() && list.iter().any(own) {
+        if !pod.is_empty() && !claim.is_empty() && generated.contains(claim) {
             let here = at.child("persistentVolumeClaim");
             let why = "must not reference a PVC that gets created for an ephemeral volume";
             out.push(FieldError::invalid(&here.child("claimName"), claim, why));
@@ -272,15 +273,7 @@ pub(crate) fn one_source(key: &str, source: &Value, volume: &Path<'_>, out: &mut
 
 /// The template of a claim that lives as long as the pod: labels, annotations, specification and nothing else.
 fn claim_template(template: &Value, path: &Path<'_>, out: &mut Errors) {
-    let (meta, at) = (template.sub("metadata"), path.child("metadata"));
-    out.extend(metadata::validate_annotations(meta.members("annotations"), &at.child("annotations")));
-    out.extend(metadata::validate_labels(meta.members("labels"), &at.child("labels")));
-    let members = meta.as_object().into_iter().flat_map(object::Map::iter);
-    for (key, value) in members.filter(|(k, _)| !matches!(*k, "annotations" | "labels")) {
-        if !value.is_null() && value.as_str() != Some("") {
-            out.push(FieldError::forbidden(&at.child(key), "cannot be set"));
-        }
-    }
+    check::template_metadata(template.sub("metadata"), &path.child("metadata"), out);
     crate::claim::spec(template.sub("spec"), &path.child("spec"), out);
 }
 
@@ -340,7 +333,7 @@ fn fibre_channel(source: &Value, at: &Path<'_>, out: &mut Errors) {
         }
         (false, false) => {
             let why = "targetWWNs and wwids can not be specified simultaneously";
-            out.push(FieldError::invalid(&targets, Shown::raw(object::go::string_list(&names)), why));
+            out.push(FieldError::invalid(&targets, Shown::strings(&names), why));
         }
         _ => {}
     }
@@ -406,6 +399,9 @@ fn storage_os(source: &Value, at: &Path<'_>, out: &mut Errors) {
 pub(crate) fn csi_driver_name(name: &str, path: &Path<'_>, out: &mut Errors) {
     if name.is_empty() {
         out.push(FieldError::required(path, ""));
+        if Behavior::EmptyDriverNameOnlyRequired.is_active() {
+            return;
+        }
     }
     if name.len() > 63 {
         out.push(FieldError::too_long(path, 63));
@@ -472,7 +468,8 @@ fn projected(source: &Value, path: &Path<'_>, out: &mut Errors) {
     for (i, projection) in source.list("sources").iter().enumerate() {
         let at = list.index(i);
         let mut found = 0;
-        for key in ["secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle"] {
+        for key in ["secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle", "podCertificate"]
+        {
             let (value, here) = (projection.sub(key), at.child(key));
             if value.is_null() {
                 continue;
@@ -481,6 +478,14 @@ fn projected(source: &Value, path: &Path<'_>, out: &mut Errors) {
             match key {
                 "downwardAPI" => downward_items(value, &here, out),
                 "serviceAccountToken" => projected_token(value, &here, path, out),
+                "podCertificate" => {
+                    for (key, file) in super::gated::pod_certificate(value, &here, out) {
+                        own_path(file, &here.child(key), out);
+                        if !paths.insert(file) {
+                            out.push(FieldError::invalid(path, file, "conflicting duplicate paths"));
+                        }
+                    }
+                }
                 "clusterTrustBundle" => {
                     super::gated::trust_bundle(value, &here, out);
                     check::required(value, "path", &here, out);
@@ -538,7 +543,7 @@ pub(super) fn local_path(value: &str, path: &Path<'_>, out: &mut Errors) {
     no_parent(value, path, out);
 }
 
-fn no_parent(value: &str, path: &Path<'_>, out: &mut Errors) {
+pub(super) fn no_parent(value: &str, path: &Path<'_>, out: &mut Errors) {
     if value.split('/').any(|part| part == "..") {
         out.push(FieldError::invalid(path, value, "must not contain '..'"));
     }

@@ -9,6 +9,7 @@ use crate::claim;
 use crate::net;
 use crate::read::Read;
 use object::field::Path;
+use object::internal::version::Behavior;
 use object::{Value, go, names};
 use std::collections::HashSet;
 
@@ -178,8 +179,10 @@ fn profiles(object: &Value, container: &Value, annotations: &Path<'_>, path: &Pa
     if object.annotation(&key).is_some() && !context.has("seccompProfile") {
         out.push(format!("{}: {OLD_SECCOMP}", annotations.key(&key)));
     }
-    let of_whole = object.sub("spec").sub("securityContext").has("appArmorProfile");
+    let whole = object.sub("spec").sub("securityContext").sub("appArmorProfile");
     let key = format!("{APP_ARMOR}{name}");
+    let agrees = || object.annotation(&key).and_then(app_armor_profile).as_ref() == Some(whole);
+    let of_whole = !whole.is_null() && (!Behavior::AppArmorFieldsOnly.is_active() || agrees());
     if !path.is_root() && !of_whole && !context.has("appArmorProfile") && object.annotation(&key).is_some() {
         out.push(format!("{}: {OLD_APP_ARMOR}", annotations.key(&key)));
     }

@@ -46,7 +46,7 @@ pub(super) fn operating_system(spec: &Value, path: &Path<'_>, out: &mut Errors) 
     }
     let os = path.child("os");
     match spec.sub("os").text("name") {
-        "" => out.push(FieldError::required(&os.child("name"), "cannot be empty")),
+        "" => out.push(FieldError::required(&os.child("name"), crate::check::detail("cannot be empty", ""))),
         "linux" => {
             let why = "windows options cannot be set for a linux pod";
             if spec.sub("securityContext").has("windowsOptions") {

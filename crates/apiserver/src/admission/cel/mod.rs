@@ -5,6 +5,7 @@
 //! expressions within a cost limit for each and a budget for all, and evaluates a policy's `variables` on first use.
 
 mod conditions;
+mod devices;
 mod expression;
 mod patches;
 mod run;

@@ -27,6 +27,10 @@ impl Compiler for WrittenExpressions {
             Err(Failed::Internal(why)) => Err(Fault::Internal(why)),
         }
     }
+
+    fn compile_device_selector(&mut self, text: &str, stored: bool) -> Result<u64, Fault> {
+        super::devices::compile(text, if stored { ExpressionSet::Stored } else { ExpressionSet::New })
+    }
 }
 
 impl WrittenExpressions {

@@ -6,6 +6,9 @@ use crate::auth::authorize::{Attributes, Decision};
 use crate::auth::{MASTERS, Subject};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use object::Status;
+use object::field::{FieldError, Path};
+use object::status::Qualified;
 use object::{Value, go};
 use x509_parser::prelude::{FromDer, X509CertificationRequest};
 
@@ -30,6 +33,35 @@ pub(super) async fn check(attributes: RequestAttributes<'_>, request: &Value) ->
     }
     let why = format!("user not permitted to {verb} requests with signerName {}", go::quote(signer));
     Err(attributes.forbid(request, &why))
+}
+
+/// Checks that the user may attest for the signer of a ClusterTrustBundle. The garbage collector's updates are exempt.
+pub(super) async fn check_bundle(attributes: RequestAttributes<'_>, bundle: &Value) -> Outcome<()> {
+    let signer = bundle.str_at(&["spec", "signerName"]).unwrap_or_default();
+    let parts: [&[&str]; 3] = [&["spec"], &["metadata", "labels"], &["metadata", "annotations"]];
+    let is_unchanged = attributes.old.is_some_and(|old| parts.iter().all(|part| old.at(part) == bundle.at(part)));
+    let is_exempt = signer.is_empty() || is_unchanged || !attributes.context.plugins.has_gated(super::ATTEST);
+    if is_exempt || is_allowed(attributes, "attest", signer).await {
+        return Ok(());
+    }
+    Err(attributes.forbid(bundle, &format!("user not permitted to attest for signerName {}", go::quote(signer))))
+}
+
+/// Checks that a user who changes the status of a PodCertificateRequest may sign for its signer.
+pub(super) async fn check_pod_request(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<()> {
+    let Some(old) = attributes.old.filter(|old| old.get("status") != request.get("status")) else { return Ok(()) };
+    let signer = old.str_at(&["spec", "signerName"]).unwrap_or_default();
+    if is_allowed(attributes, "sign", signer).await {
+        return Ok(());
+    }
+    let why = format!(
+        "User {} is not permitted to \"sign\" for signer {}",
+        go::quote(&attributes.user.name),
+        go::quote(signer)
+    );
+    let error = FieldError::forbidden(&Path::ROOT.child("spec.signerName"), why);
+    let kind = Qualified { group: "certificates.k8s.io", name: "PodCertificateRequest" };
+    Err(Status::invalid(kind, old.name(), &[error]).into())
 }
 
 /// Whether the user may do that for a signer, or for all of its domain.

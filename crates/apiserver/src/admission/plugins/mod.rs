@@ -164,7 +164,9 @@ impl Plugins {
             for name in names {
                 match PLUGINS.iter().find(|(_, known)| known == name) {
                     Some((plugin, _)) => plugins = plugins.switched(*plugin, on),
-                    None if let Some(bit) = gated_bit(name) => plugins.0 = if on { plugins.0 & !bit } else { plugins.0 | bit },
+                    None if let Some(bit) = gated_bit(name) => {
+                        plugins.0 = if on { plugins.0 & !bit } else { plugins.0 | bit }
+                    }
                     None if ABSENT.contains(&name.as_str()) && !on => {}
                     None => return Err(format!("admission plugin {name:?} is unknown or not supported")),
                 }

@@ -1,6 +1,8 @@
 //! The built-in part of the catalogue, from the crate `kinds`.
 
+pub(super) mod item_limit;
 mod strategy;
+mod x509;
 
 pub use strategy::Builtin;
 
@@ -10,6 +12,7 @@ use crate::registry::catalogue::{Catalogue, Group, Resource, Storage, Subresourc
 use crate::registry::strategy::Strategy;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use object::internal::version;
 use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 
@@ -108,6 +111,16 @@ fn deprecation(group: &str, kind: &str) -> &'static str {
     }
 }
 
+/// The resources that kube-apiserver stores in a beta version: group, plurals, that version, and the last minor release
+/// that does.
+const BETA_STORAGE: [(&str, &str, &str, u8); 5] = [
+    ("admissionregistration.k8s.io", "mutatingadmissionpolicies mutatingadmissionpolicybindings", "v1beta1", 36),
+    ("apiextensions.k8s.io", "customresourcedefinitions", "v1beta1", u8::MAX),
+    ("networking.k8s.io", "ipaddresses servicecidrs", "v1beta1", 33),
+    ("resource.k8s.io", "deviceclasses resourceclaims resourceclaimtemplates resourceslices", "v1beta2", 34),
+    ("storage.k8s.io", "volumeattributesclasses", "v1beta1", 35),
+];
+
 /// Returns the hash of a resource's storage group, version and kind, by which migrators detect changes. `None` if it is
 /// not stored.
 pub(crate) fn storage_version_hash(resource: &Resource) -> Option<String> {
@@ -118,11 +131,13 @@ pub(crate) fn storage_version_hash(resource: &Resource) -> Option<String> {
         let storage = built_in.storage?;
         (storage.group, storage.version)
     };
-    // kube-apiserver 1.33 stores CRDs and these networking kinds in their beta version.
-    let version = match (group, resource.plural.as_str()) {
-        ("apiextensions.k8s.io", _) | ("networking.k8s.io", "ipaddresses" | "servicecidrs") => "v1beta1",
-        _ => version,
+    let is_beta = |(beta_group, plurals, _, until): &&(&str, &str, &str, u8)| {
+        *beta_group == group
+            && version == "v1"
+            && version::selected().minor() <= *until
+            && plurals.split(' ').any(|plural| plural == resource.plural)
     };
+    let version = BETA_STORAGE.iter().find(is_beta).map_or(version, |(_, _, beta, _)| beta);
     let hash = digest(&SHA256, format!("{group}/{version}/{}", resource.kind).as_bytes());
     Some(STANDARD.encode(&hash.as_ref()[..8]))
 }
@@ -140,6 +155,12 @@ pub(crate) const RETURNS_DELETED_OBJECT: &[&str] = &[
     "csinodes",
     "storageclasses",
     "volumeattachments",
+    "volumeattributesclasses",
+    "deviceclasses",
+    "devicetaintrules",
+    "resourceclaims",
+    "resourceclaimtemplates",
+    "resourceslices",
 ];
 
 #[cfg(test)]

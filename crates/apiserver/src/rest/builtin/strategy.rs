@@ -1,5 +1,6 @@
 //! Built-in kinds, over the catalogue of the crate `kinds`.
 
+use super::item_limit;
 use crate::admission::WrittenExpressions;
 use crate::api::request::body::Text;
 use crate::api::table::Column;
@@ -18,6 +19,8 @@ use std::borrow::Cow;
 const FINGERPRINT: u64 = 1;
 /// The same for kinds with a Pod template. Objects stored under [`FINGERPRINT`] are upgraded when they are read.
 const TEMPLATE_FINGERPRINT: u64 = 2;
+/// The minor Kubernetes version whose objects have just these fingerprints.
+const FIRST_MINOR: u8 = 33;
 
 /// A built-in kind in one version.
 #[derive(Debug)]
@@ -41,6 +44,7 @@ impl Builtin {
     /// Decodes with [`kinds::decode_text`] and returns the strict decoding errors.
     pub(crate) fn decode_text(&self, object: &mut Value, text: Text<'_>) -> Result<Vec<String>, String> {
         let Some(definition) = self.version.definition() else { return Ok(Vec::new()) };
+        item_limit::check(object, Some(text.json.len()))?;
         let decoded = kinds::decode_text(definition, std::mem::take(object), text.json, text.repeats)?;
         *object = decoded.object;
         Ok(decoded.issues.iter().map(ToString::to_string).collect())
@@ -48,11 +52,14 @@ impl Builtin {
 
     /// Checks that an object can be converted to the kind's type, see [`kinds::conform`].
     pub(crate) fn conform(&self, object: &mut Value) -> Result<Vec<String>, String> {
+        item_limit::check(object, None)?;
         self.version.definition().map_or(Ok(Vec::new()), |definition| kinds::conform(definition, object))
     }
 
     fn stored_fingerprint(&self) -> u64 {
-        if self.resource.strategy.template.is_empty() { FINGERPRINT } else { TEMPLATE_FINGERPRINT }
+        let form = if self.resource.strategy.template.is_empty() { FINGERPRINT } else { TEMPLATE_FINGERPRINT };
+        // Each Kubernetes version has its own defaults, so it upgrades the objects of earlier ones when it reads them.
+        form | u64::from(object::internal::version::selected().minor() - FIRST_MINOR) << 32
     }
 
     /// Sets the defaults of a decoded object and converts it to the storage version. The error is Go's message.
@@ -68,9 +75,17 @@ impl Builtin {
     /// Adds errors in the certificate request before the others, and errors in the certificate after them. The crate
     /// `kinds` does not parse X.509.
     fn add_certificate_errors(&self, object: &Value, old: Option<&Value>, errors: &mut Vec<FieldError>) {
-        if self.resource.plural == "certificatesigningrequests" {
-            errors.splice(..0, request_error(object));
-            errors.extend(old.and_then(|old| certificate_error(object, old)));
+        match (self.resource.plural, old) {
+            ("certificatesigningrequests", _) => {
+                errors.splice(..0, request_error(object));
+                errors.extend(old.and_then(|old| certificate_error(object, old)));
+            }
+            ("clustertrustbundles", _) => errors.extend(limited(|| super::x509::trust_bundle(object, old))),
+            ("podcertificaterequests", None) => errors.extend(super::x509::pod_key(object)),
+            ("podcertificaterequests", Some(old)) if errors.is_empty() => {
+                errors.extend(super::x509::pod_certificate(object, old, jiff::Timestamp::now()));
+            }
+            _ => {}
         }
     }
 }
@@ -78,6 +93,7 @@ impl Builtin {
 impl Strategy for Builtin {
     fn receive(&self, object: &mut Value, _track: bool) -> Result<Vec<String>, String> {
         let Some(definition) = self.version.definition() else { return Ok(Vec::new()) };
+        item_limit::check(object, None)?;
         let decoded = kinds::decode(definition, std::mem::take(object))?;
         let unknown = decoded.unknown().map(str::to_owned).collect();
         *object = self.complete_decoded(decoded.object)?;

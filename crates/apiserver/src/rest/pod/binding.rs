@@ -8,6 +8,7 @@ use crate::registry::strategy::Part;
 use crate::rest::Request;
 use crate::rest::generic::subresource::{self, SubresourceKind};
 use crate::rest::generic::write;
+use object::internal::version::gate_enabled;
 use object::status::Qualified;
 use object::{Map, Status, Value, go, map};
 
@@ -102,9 +103,13 @@ fn bound(pod: &Value, binding: &Value, now: &str) -> Result<Value, String> {
     let mut pod = pod.clone();
     let target = binding.str_at(&["target", "name"]).unwrap_or_default();
     pod.set_at(&["spec", "nodeName"], target.into());
-    let annotations = binding.metadata().and_then(|m| m.get("annotations")).and_then(Value::as_object);
-    for (key, value) in annotations.into_iter().flat_map(Map::iter) {
-        pod.set_at(&["metadata", "annotations", key], value.clone());
+    if gate_enabled("ClearingNominatedNodeNameAfterBinding") {
+        pod.remove_at(&["status", "nominatedNodeName"]);
+    }
+    for part in ["annotations"].into_iter().chain(gate_enabled("PodTopologyLabelsAdmission").then_some("labels")) {
+        for (key, value) in binding.at(&["metadata", part]).and_then(Value::as_object).into_iter().flat_map(Map::iter) {
+            pod.set_at(&["metadata", part, key], value.clone());
+        }
     }
     let mut conditions = pod.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default().to_vec();
     pod_condition(&mut conditions, map! { "type" => "PodScheduled", "status" => "True" }, now);

@@ -46,12 +46,13 @@ pub(super) fn violations(pod: &Pod<'_>, restricted: bool) -> Vec<Violation> {
     out.extend(host_namespaces(pod));
     out.extend(host_paths(pod).filter(|_| !restricted));
     out.extend(host_ports(pod));
+    out.extend(probe_hosts(pod).filter(|_| pod.minor >= 34));
     let privileged = pod.named(|c| context(c).flag("privileged"));
     if !privileged.is_empty() {
         let detail = format!("{} must not set securityContext.privileged=true", containers(&privileged));
         out.push(violation("privileged", detail));
     }
-    out.extend(proc_mount(pod));
+    out.extend(proc_mount(pod).filter(|_| !(pod.is_isolated() || restricted && pod.minor >= 35)));
     out.extend(se_linux(pod));
     out.extend(seccomp(pod).filter(|_| !(restricted && pod.minor >= 19)));
     out.extend(sysctls(pod));
@@ -135,7 +136,24 @@ fn host_ports(pod: &Pod<'_>) -> Option<Violation> {
     })
 }
 
-fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
+fn probe_hosts(pod: &Pod<'_>) -> Option<Violation> {
+    fn hosts(container: &Value) -> impl Iterator<Item = &str> {
+        let probes = ["livenessProbe", "readinessProbe", "startupProbe"].map(|key| container.sub(key));
+        let handlers = probes.into_iter().chain(container.members("lifecycle").values());
+        handlers
+            .flat_map(|h| ["httpGet", "tcpSocket"].map(|key| h.sub(key).text("host")))
+            .filter(|host| !host.is_empty())
+    }
+    let bad = set(pod.named(|c| hosts(c).next().is_some()).into_iter());
+    (!bad.is_empty()).then(|| {
+        let hosts = set(pod.containers().flat_map(hosts));
+        let (verb, noun) = (plural("uses", "use", bad.len()), plural("host", "hosts", hosts.len()));
+        let detail = format!("{} {verb} probe or lifecycle {noun} {}", containers(&bad), quoted(&hosts));
+        violation("probe or lifecycle host", detail)
+    })
+}
+
+pub(super) fn proc_mount(pod: &Pod<'_>) -> Option<Violation> {
     let is_bad = |c: &Value| !matches!(context(c).text("procMount"), "" | "Default");
     let bad = pod.named(is_bad);
     (!bad.is_empty()).then(|| {

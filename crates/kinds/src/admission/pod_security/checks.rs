@@ -32,6 +32,11 @@ impl<'v> Pod<'v> {
         self.spec.sub("securityContext")
     }
 
+    /// Returns whether the Pod's user namespace exempts it from the rules about root and `/proc`.
+    pub fn is_isolated(&self) -> bool {
+        self.minor >= 35 && self.spec.sub("hostUsers").as_bool() == Some(false)
+    }
+
     /// Whether rules about Linux do not concern the pod.
     pub fn is_windows(&self) -> bool {
         self.minor >= 25 && self.spec.sub("os").text("name") == "windows"

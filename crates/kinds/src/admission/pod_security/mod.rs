@@ -141,7 +141,8 @@ pub fn violations(standard: Standard, template: &Value) -> Vec<Violation> {
     if standard.level == Level::Privileged {
         return Vec::new();
     }
-    let minor = standard.version.unwrap_or(u32::MAX);
+    // A server knows no standard that is newer than itself.
+    let minor = standard.version.unwrap_or(u32::MAX).min(object::internal::version::selected().minor().into());
     let pod = Pod::new(template, minor);
     let mut out = baseline::violations(&pod, standard.level == Level::Restricted);
     if standard.level == Level::Restricted {

@@ -30,9 +30,10 @@ pub(super) fn violations(pod: &Pod<'_>) -> Vec<Violation> {
         }
     }
     out.extend(capabilities(pod).filter(|_| linux && pod.minor >= 22));
+    out.extend(super::baseline::proc_mount(pod).filter(|_| pod.minor >= 35));
     out.extend(volumes(pod));
-    out.extend(non_root(pod));
-    out.extend(user(pod).filter(|_| pod.minor >= 23));
+    out.extend(non_root(pod).filter(|_| !pod.is_isolated()));
+    out.extend(user(pod).filter(|_| pod.minor >= 23 && !pod.is_isolated()));
     out.extend(seccomp(pod).filter(|_| linux && pod.minor >= 19));
     out
 }

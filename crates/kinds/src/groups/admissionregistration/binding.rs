@@ -20,6 +20,7 @@ pub(super) const BINDINGS: Resource = Resource {
         generation: Generation::Counts(&[&["spec"]]),
         unconditional_update: false,
         metadata: METADATA,
+        warnings: super::warnings,
         compiled: Some(|object, _, _| validate(object)),
         ..Strategy::PLAIN
     },

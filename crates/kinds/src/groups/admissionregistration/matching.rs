@@ -5,7 +5,7 @@ use crate::check::{self, Errors};
 use crate::expressions::Purpose;
 use crate::read::{Read, default_to, list_mut, object_mut};
 use object::field::{FieldError, Path, Shown};
-use object::{Map, Value, go, names};
+use object::{Map, Value, names};
 use std::collections::HashSet;
 
 /// Defaults of `rules` and `resourceRules`.
@@ -48,7 +48,7 @@ pub(super) fn rule(rule: &Value, path: &Path<'_>, out: &mut Errors) {
         }
         if list.len() > 1 && list.contains(&"*") {
             let why = format!("if '*' is present, must not specify other {what}");
-            out.push(FieldError::invalid(&at, Shown::raw(go::string_list(&list)), why));
+            out.push(FieldError::invalid(&at, Shown::strings(&list), why));
         }
         for (i, _) in list.iter().enumerate().filter(|(_, v)| v.is_empty() && key == "apiVersions") {
             out.push(FieldError::required(&at.index(i), ""));
@@ -94,7 +94,7 @@ fn resources(list: &[&str], path: &Path<'_>, out: &mut Errors) {
             of_every.insert(sub);
         }
     }
-    let mut invalid = |why: &str| out.push(FieldError::invalid(path, Shown::raw(go::string_list(list)), why));
+    let mut invalid = |why: &str| out.push(FieldError::invalid(path, Shown::strings(list), why));
     if list.len() > 1 && list.contains(&"*/*") {
         invalid("if '*/*' is present, must not specify other resources");
     }

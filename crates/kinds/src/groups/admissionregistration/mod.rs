@@ -13,6 +13,9 @@ mod tests;
 mod webhook;
 
 use crate::resource::Resource;
+use object::Value;
+use object::field::{FieldError, Path};
+use object::internal::version::{Behavior, gate_enabled};
 
 pub(crate) use mutating::{MUTATING_BINDINGS, MUTATING_POLICIES};
 
@@ -21,3 +24,20 @@ pub(crate) const RESOURCES: &[Resource] =
 
 /// The alpha resources, which are served only if they are enabled.
 pub(crate) const OPTIONAL: &[Resource] = &[mutating::POLICIES, mutating::BINDINGS];
+
+const STATIC_SUFFIX: &str = ".static.k8s.io";
+const RESERVED: &str = "names ending with \".static.k8s.io\" are reserved for static manifest-based configurations and \
+                        cannot be managed via the API";
+
+/// Rejects a new object of this group whose name is reserved for configuration files.
+pub(crate) fn reserved_name(group: &str, object: &Value) -> Option<FieldError> {
+    let is_reserved = group == "admissionregistration.k8s.io"
+        && object.name().ends_with(STATIC_SUFFIX)
+        && gate_enabled("ManifestBasedAdmissionControlConfig");
+    is_reserved.then(|| FieldError::invalid(&Path::ROOT.child("metadata.name"), object.name(), RESERVED))
+}
+
+fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
+    let is_reserved = object.name().ends_with(STATIC_SUFFIX) && Behavior::StaticAdmissionNames.is_active();
+    is_reserved.then(|| format!("metadata.name: {RESERVED}")).into_iter().collect()
+}

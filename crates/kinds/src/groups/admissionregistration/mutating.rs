@@ -61,6 +61,7 @@ const STRATEGY: Strategy = Strategy {
     generation: Generation::Counts(&[&["spec"]]),
     unconditional_update: false,
     metadata: METADATA,
+    warnings: super::warnings,
     ..Strategy::PLAIN
 };
 

@@ -9,6 +9,7 @@ use crate::read::{Read, default_to, object_mut};
 use crate::resource::{Column, Context, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
+use object::field::named_detail;
 use object::field::{FieldError, Path, Shown};
 use object::{Map, Value, go, names};
 use std::collections::HashSet;
@@ -28,6 +29,7 @@ pub(super) const POLICIES: Resource = Resource {
     strategy: Strategy {
         unconditional_update: false,
         metadata: METADATA,
+        warnings: super::warnings,
         prepare_create: |object: &mut Value, _: &Context<'_>| object.set_at(&["status"], Map::new().into()),
         compiled: Some(validate),
         validate_status: |new, _| validate_status(new),
@@ -150,7 +152,9 @@ fn shown_annotations(annotations: &[Value]) -> Shown {
             format!("admissionregistration.AuditAnnotation{{Key:{key}, ValueExpression:{expression}}}")
         })
         .collect();
-    Shown::raw(format!("[]admissionregistration.AuditAnnotation{{{}}}", shown.join(", ")))
+    crate::gostruct::shown("admissionregistration.v1.AuditAnnotation", &annotations.to_vec().into(), || {
+        format!("[]admissionregistration.AuditAnnotation{{{}}}", shown.join(", "))
+    })
 }
 
 fn audit_annotation(annotation: &Value, policy: &str, path: &Path<'_>, checker: &mut Checker<'_>, out: &mut Errors) {
@@ -262,7 +266,11 @@ fn variable(variable: &Value, path: &Path<'_>, checker: &mut Checker<'_>, out: &
     } else {
         let first = name.bytes().next().is_some_and(|b| b.is_ascii_alphabetic() || b == b'_');
         if !first || RESERVED.contains(&name) || !name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_') {
-            out.push(FieldError::invalid(&at, name, "name is not a valid CEL identifier"));
+            out.push(FieldError::invalid(
+                &at,
+                name,
+                check::detail("name is not a valid CEL identifier", "must be a valid CEL identifier"),
+            ));
         }
     }
     expression(variable, Purpose::Variable(name), path, checker, out);
@@ -290,9 +298,9 @@ fn validation(value: &Value, path: &Path<'_>, checker: &mut Checker<'_>, out: &m
     let message = value.text("message");
     let at = path.child("message");
     if !message.is_empty() && message.trim().is_empty() {
-        out.push(FieldError::invalid(&at, message, "message must be non-empty if specified"));
+        out.push(FieldError::invalid(&at, message, named_detail("message", "must be non-empty if specified")));
     } else if message.trim().contains(['\n', '\r']) {
-        out.push(FieldError::invalid(&at, message, "message must not contain line breaks"));
+        out.push(FieldError::invalid(&at, message, named_detail("message", "must not contain line breaks")));
     }
     if value.has("reason") {
         check::one_of(value, "reason", &["Forbidden", "Invalid", "RequestEntityTooLarge"], path, out);

@@ -10,13 +10,14 @@ use crate::resource::{Column, Generation, Resource, Strategy, Version};
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
-use object::{Map, Value, go, names, webhook};
+use object::{Map, Value, names, webhook};
 use std::collections::HashSet;
 
 const STRATEGY: Strategy = Strategy {
     generation: Generation::Counts(&[&["webhooks"]]),
     unconditional_update: false,
     metadata: METADATA,
+    warnings: super::warnings,
     compiled: Some(validate),
     ..Strategy::PLAIN
 };
@@ -209,7 +210,7 @@ fn review_versions(versions: &[&str], any: bool, path: &Path<'_>, out: &mut Erro
     }
     if !any && !versions.iter().any(is_known_review) {
         let why = format!("must include at least one of {known}");
-        out.push(FieldError::invalid(path, Shown::raw(go::string_list(versions)), why));
+        out.push(FieldError::invalid(path, Shown::strings(versions), why));
     }
 }
 

@@ -8,7 +8,7 @@ use crate::read::{Read, default_text, default_to, object_mut};
 use crate::resource::{Column, Context, MetadataChecks, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
 use object::{Map, Value};
 
 /// The annotation that stands for a field of older versions: how often the template changed.
@@ -163,7 +163,7 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
             check::not_more_than_all(surge, &surge_path, out);
             match (check::int_or_percent(unavailable) != 0, check::int_or_percent(surge) != 0) {
                 (true, true) => {
-                    let shown = Shown::raw(gostruct::int_or_string(surge));
+                    let shown = gostruct::shown_int_or_string(surge);
                     out.push(FieldError::invalid(&surge_path, shown, "may not be set when maxUnavailable is non-zero"));
                 }
                 (false, false) => {
@@ -180,9 +180,7 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
 }
 
 fn validate_update(new: &Value, old: &Value) -> Errors {
-    // Upstream runs the same checks twice, and reports what they find as often.
-    let mut out = validate(new);
-    out.extend(validate(new));
+    let mut out = crate::repeats::on_update("DaemonSet", validate(new));
     check::immutable_selector(new.sub("spec"), old.sub("spec"), &Path::ROOT.child("spec"), &mut out);
     out
 }

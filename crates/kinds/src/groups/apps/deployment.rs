@@ -8,7 +8,7 @@ use crate::read::{Read, default_text, default_to, object_mut};
 use crate::resource::{Column, Generation, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
 use object::{Map, Value};
 
 /// The annotation that stands for a field of older versions: to which revision to go back.
@@ -141,7 +141,7 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
             check::positive_int_or_percent(unavailable, &unavailable_path, out);
             check::positive_int_or_percent(surge, &at.child("maxSurge"), out);
             if check::int_or_percent(unavailable) == 0 && check::int_or_percent(surge) == 0 {
-                let shown = Shown::raw(gostruct::int_or_string(unavailable));
+                let shown = gostruct::shown_int_or_string(unavailable);
                 out.push(FieldError::invalid(&unavailable_path, shown, "may not be 0 when `maxSurge` is 0"));
             }
             check::not_more_than_all(unavailable, &unavailable_path, out);

@@ -77,9 +77,7 @@ fn validate(object: &Value) -> Errors {
 }
 
 fn validate_update(new: &Value, old: &Value) -> Errors {
-    // Upstream runs the same checks twice, and reports what they find as often.
-    let mut out = validate(new);
-    out.extend(validate(new));
+    let mut out = crate::repeats::on_update("ReplicaSet", validate(new));
     check::immutable_selector(new.sub("spec"), old.sub("spec"), &Path::ROOT.child("spec"), &mut out);
     out
 }

@@ -8,8 +8,10 @@ use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use crate::resource::{Column, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
-use object::field::{FieldError, Path, Shown};
-use object::{Map, Value, names};
+use object::field::{FieldError, Path};
+use object::internal::version::{Behavior, gate_enabled};
+use object::{Map, Value, map, names};
+use std::collections::BTreeSet;
 
 pub(super) const STATEFULSETS: Resource = Resource {
     short_names: &["sts"],
@@ -52,11 +54,11 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-/// Drops how many pods may be away at a time, which is off.
+/// Drops `maxUnavailable` if its gate is off.
 fn drop_disabled(object: &mut Value, old: &Value) {
     const MOST: [&str; 4] = ["spec", "updateStrategy", "rollingUpdate", "maxUnavailable"];
     let has = |set: &Value| set.at(&MOST).is_some_and(|v| !v.is_null());
-    if has(object) && !has(old) {
+    if has(object) && !has(old) && !gate_enabled("MaxUnavailableStatefulSet") {
         object.remove_at(&MOST);
     }
 }
@@ -73,6 +75,9 @@ fn default(object: &mut Value) {
             && let Some(rolling) = object_mut(strategy, &["rollingUpdate"])
         {
             default_to(rolling, "partition", 0);
+            if gate_enabled("MaxUnavailableStatefulSet") {
+                default_to(rolling, "maxUnavailable", 1);
+            }
         }
     }
     default_to(spec, "persistentVolumeClaimRetentionPolicy", Map::new());
@@ -95,7 +100,8 @@ fn default(object: &mut Value) {
     }
 }
 
-fn validate(object: &Value) -> Errors {
+/// Validates a spec. With `old_spec`, which is null for a new object, its Pod spec is validated too.
+fn validate(object: &Value, old_spec: Option<&Value>) -> Errors {
     const KIND: Workload = Workload { lower: "statefulset", upper: "StatefulSet", unreadable: "" };
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");
@@ -118,8 +124,31 @@ fn validate(object: &Value) -> Errors {
     check::not_negative(spec, "replicas", &path, &mut out);
     check::not_negative(spec, "minReadySeconds", &path, &mut out);
     check::not_negative(spec.sub("ordinals"), "start", &path.child("ordinals"), &mut out);
-    workload::selector_and_template(spec, KIND, false, &path, &mut out);
+    match old_spec.filter(|_| Behavior::StatefulSetPodValidation.is_active()) {
+        None => workload::selector_and_template(spec, KIND, false, &path, &mut out),
+        Some(old) => {
+            let spec = as_deployed(spec);
+            workload::selector_and_template(&spec, KIND, true, &path, &mut out);
+            let [now, before] = [&spec, old].map(|spec| spec.sub("template").sub("spec"));
+            pod::restricted_values(now, before, &path.child("template.spec"), &mut out);
+        }
+    }
     out
+}
+
+/// Returns a spec without the host name that the controller replaces, and with a volume for each claim template.
+fn as_deployed(spec: &Value) -> Value {
+    let mut deployed = spec.clone();
+    for key in ["hostname", "subdomain"] {
+        deployed.remove_at(&["template", "spec", key]);
+    }
+    let claims: BTreeSet<&str> = spec.list("volumeClaimTemplates").iter().map(Value::name).collect();
+    let volume =
+        |name: &&str| map! { "name" => *name, "persistentVolumeClaim" => map! { "claimName" => *name } }.into();
+    let others = spec.sub("template").sub("spec").list("volumes").iter().filter(|v| !claims.contains(v.text("name")));
+    let volumes: Vec<Value> = claims.iter().map(volume).chain(others.cloned()).collect();
+    deployed.set_at(&["template", "spec", "volumes"], volumes.into());
+    deployed
 }
 
 fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
@@ -134,10 +163,22 @@ fn update_strategy(strategy: &Value, path: &Path<'_>, out: &mut Errors) {
                     rolling.int("partition")
                 );
                 let why = "only allowed for updateStrategy 'RollingUpdate'";
-                out.push(FieldError::invalid(&at, Shown::raw(shown), why));
+                out.push(FieldError::invalid(
+                    &at,
+                    gostruct::shown("apps.v1.RollingUpdateStatefulSetStrategy", rolling, || shown),
+                    why,
+                ));
             }
         }
-        "RollingUpdate" => check::not_negative(rolling, "partition", &at, out),
+        "RollingUpdate" => {
+            check::not_negative(rolling, "partition", &at, out);
+            let (most, at) = (rolling.sub("maxUnavailable"), at.child("maxUnavailable"));
+            check::positive_int_or_percent(most, &at, out);
+            if !most.is_null() && check::int_or_percent(most) == 0 {
+                out.push(FieldError::invalid(&at, gostruct::shown_int_or_string(most), "cannot be 0"));
+            }
+            check::not_more_than_all(most, &at, out);
+        }
         _ => {
             let shown = gostruct::dump("apps.v1.StatefulSetUpdateStrategy", strategy);
             out.push(FieldError::invalid(path, shown, "must be 'RollingUpdate' or 'OnDelete'"));
@@ -155,7 +196,10 @@ fn validate_update(new: &Value, old: &Value) -> Errors {
         "persistentVolumeClaimRetentionPolicy",
         "minReadySeconds",
     ];
-    let mut out = validate(new);
+    // A StatefulSet that was stored with an invalid Pod spec stays updatable.
+    let before = Some(old.sub("spec"));
+    let was_valid = Behavior::StatefulSetPodValidation.is_active() && validate(old, before).is_empty();
+    let mut out = validate(new, before.filter(|_| was_valid));
     let fixed = |object: &Value| -> Map {
         let mut spec = object.members("spec").clone();
         spec.retain(|k, _| !MAY_CHANGE.contains(&k));
@@ -216,9 +260,15 @@ fn validate_status(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// Validates a new StatefulSet. `serviceName` is immutable, so updates tolerate an invalid one.
+/// Validates a new StatefulSet. `serviceName` and the claim templates are immutable, so updates tolerate invalid ones.
 fn validate_create(object: &Value) -> Errors {
-    let mut out = validate(object);
+    let mut out = validate(object, Some(&Value::Null));
+    if Behavior::StatefulSetPodValidation.is_active() {
+        let claims = Path::ROOT.child("spec.volumeClaimTemplates");
+        for (i, claim) in object.sub("spec").list("volumeClaimTemplates").iter().enumerate() {
+            crate::claim::spec(claim.sub("spec"), &claims.index(i).child("spec"), &mut out);
+        }
+    }
     let service = object.sub("spec").text("serviceName");
     if !service.is_empty() {
         check::name(names::dns1123_label, service, &Path::ROOT.child("spec.serviceName"), &mut out);

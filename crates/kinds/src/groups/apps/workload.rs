@@ -7,6 +7,7 @@ use crate::read::Read;
 use crate::resource::{Context, Generation, Strategy};
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 
 /// Where the template of the pods is.
 pub(crate) const TEMPLATE: &[&str] = &["spec", "template"];
@@ -27,10 +28,10 @@ pub(super) fn parse_int(text: &str) -> Result<i64, String> {
     })
 }
 
-/// Drops how many pods are on their way out, which is off.
+/// Drops `terminatingReplicas` if its gate is off.
 pub(super) fn drop_terminating(object: &mut Value, old: &Value, _: &Context<'_>) {
     const TERMINATING: [&str; 2] = ["status", "terminatingReplicas"];
-    if old.at(&TERMINATING).is_none_or(Value::is_null) {
+    if old.at(&TERMINATING).is_none_or(Value::is_null) && !gate_enabled("DeploymentReplicaSetTerminatingReplicas") {
         object.remove_at(&TERMINATING);
     }
 }

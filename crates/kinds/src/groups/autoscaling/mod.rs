@@ -7,6 +7,7 @@ use crate::read::{Read, default_to, object_mut};
 use crate::resource::{Column, Conversion, Generation, Resource, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
+use object::internal::version::gate_enabled;
 use object::{Map, Value, map};
 
 pub(crate) const RESOURCES: &[Resource] = &[Resource {
@@ -26,8 +27,13 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     strategy: Strategy {
         generation: Generation::None,
         drop_disabled,
-        validate: rules::validate,
-        validate_update: |new, _| rules::validate(new),
+        prepare_create: |object, _| {
+            if gate_enabled("HPAGeneration") {
+                object.set_at(&["metadata", "generation"], Value::Int(1));
+            }
+        },
+        validate: |object| rules::validate_write(object, &Value::Null),
+        validate_update: rules::validate_write,
         validate_status: rules::validate_status,
         ..Strategy::WITH_STATUS
     },
@@ -86,11 +92,11 @@ fn default_behavior(behavior: &mut Value) {
     }
 }
 
-/// Drops how far a metric may be off, which is off.
+/// Drops `tolerance` if its gate is off.
 fn drop_disabled(object: &mut Value, old: &Value) {
     const DIRECTIONS: [&str; 2] = ["scaleDown", "scaleUp"];
     let behavior = |scaler: &Value, direction: &str| scaler.sub("spec").sub("behavior").sub(direction).has("tolerance");
-    if DIRECTIONS.iter().any(|direction| behavior(old, direction)) {
+    if gate_enabled("HPAConfigurableTolerance") || DIRECTIONS.iter().any(|direction| behavior(old, direction)) {
         return;
     }
     for direction in DIRECTIONS {

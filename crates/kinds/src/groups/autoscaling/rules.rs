@@ -4,20 +4,62 @@ use crate::check::{self, Errors};
 use crate::pod::resources::container_resource_name;
 use crate::read::Read;
 use object::field::{FieldError, Path};
+use object::internal::version::{Behavior, gate_enabled};
 use object::{Value, names};
 
-pub(super) fn validate(object: &Value) -> Errors {
+/// Validates a create, for which `old` is null, or an update.
+pub(super) fn validate_write(object: &Value, old: &Value) -> Errors {
+    let mut out = validate(object);
+    if Behavior::AutoscalerApiVersions.is_active() {
+        api_versions(object.sub("spec"), old.sub("spec"), &mut out);
+    }
+    out
+}
+
+/// Validates the `apiVersion` of each reference, unless the stored object already had an invalid one.
+fn api_versions(spec: &Value, old: &Value, out: &mut Errors) {
+    let malformed = |version: &str| {
+        (version.matches('/').count() > 1).then(|| format!("unexpected GroupVersion string: {version}"))
+    };
+    let (target, before) = (spec.sub("scaleTargetRef"), old.sub("scaleTargetRef"));
+    if old.is_null() || ["apiVersion", "kind"].iter().any(|key| target.text(key) != before.text(key)) {
+        let version = target.text("apiVersion");
+        let lacks_group = version.split_once('/').is_none_or(|(group, _)| group.is_empty());
+        let needs_group = lacks_group && target.text("kind") != "ReplicationController";
+        let why = malformed(version).or_else(|| needs_group.then(|| "apiVersion must specify API group".to_owned()));
+        out.extend(
+            why.map(|why| FieldError::invalid(&Path::ROOT.child("spec.scaleTargetRef.apiVersion"), version, why)),
+        );
+    }
+    fn described(metric: &Value) -> &str {
+        metric.sub("object").sub("describedObject").text("apiVersion")
+    }
+    if old.list("metrics").iter().all(|metric| malformed(described(metric)).is_none()) {
+        for (i, version) in spec.list("metrics").iter().map(described).enumerate() {
+            let at = format!("spec.metrics[{i}].object.describedObject.apiVersion");
+            out.extend(malformed(version).map(|why| FieldError::invalid(&Path::ROOT.child(&at), version, why)));
+        }
+    }
+}
+
+fn validate(object: &Value) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");
     let spec = object.sub("spec");
     let min = spec.opt_int("minReplicas");
     let max = spec.int("maxReplicas");
-    if let Some(min) = min.filter(|m| *m < 1) {
-        let why = "must be greater than or equal to 1";
+    let least = i64::from(!gate_enabled("HPAScaleToZero"));
+    if let Some(min) = min.filter(|m| *m < least) {
+        let why = format!("must be greater than or equal to {least}");
         out.push(FieldError::invalid(&path.child("minReplicas"), min, why));
     }
     if max < 1 {
-        out.push(FieldError::invalid(&path.child("maxReplicas"), max, "must be greater than 0"));
+        let at = path.child("maxReplicas");
+        out.push(match max {
+            _ if !check::is_revised() => FieldError::invalid(&at, max, "must be greater than 0"),
+            0 => FieldError::required(&at, "must be set and greater than 0"),
+            _ => FieldError::invalid(&at, max, "must be greater than or equal to 1"),
+        });
     }
     if min.is_some_and(|min| max < min) {
         let why = "must be greater than or equal to `minReplicas`";
@@ -180,7 +222,7 @@ fn metric_target(target: &Value, path: &Path<'_>, out: &mut Errors) {
         if let Some(quantity) = check::quantity(target.sub(key)).filter(|q| !q.sign().is_gt()) {
             out.push(FieldError::invalid(
                 &path.child(key),
-                object::field::Shown::raw(quantity.go_syntax_with_text()),
+                crate::gostruct::quantity(quantity, quantity.go_syntax_with_text()),
                 "must be positive",
             ));
         }
@@ -201,6 +243,7 @@ fn scaling_rules(rules: &Value, path: &Path<'_>, out: &mut Errors) {
     if rules.has("selectPolicy") {
         check::one_of(rules, "selectPolicy", &["Disabled", "Max", "Min"], path, out);
     }
+    check::quantity_not_negative(rules.sub("tolerance"), &path.child("tolerance"), out);
     let policies = path.child("policies");
     if rules.list("policies").is_empty() {
         out.push(FieldError::required(&policies, "must specify at least one Policy"));

@@ -10,6 +10,7 @@ use crate::table;
 use jiff::Timestamp;
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 
 const STATUS_LEAVES: Parts = &[&["spec"]];
 
@@ -100,7 +101,9 @@ fn default(object: &mut Value) {
     default_to(spec, "suspend", false);
     default_to(spec, "successfulJobsHistoryLimit", 3);
     default_to(spec, "failedJobsHistoryLimit", 1);
-    if let Some(template) = object_mut(spec, &["jobTemplate", "spec", "template"]) {
+    if Behavior::CronJobFailurePolicyDefaults.is_active() {
+        object_mut(spec, &["jobTemplate", "spec"]).into_iter().for_each(super::job::default_spec);
+    } else if let Some(template) = object_mut(spec, &["jobTemplate", "spec", "template"]) {
         pod::default_template(template);
     }
 }

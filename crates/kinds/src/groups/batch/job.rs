@@ -135,7 +135,7 @@ fn default(object: &mut Value) {
     default_spec(spec);
 }
 
-fn default_spec(spec: &mut Value) {
+pub(super) fn default_spec(spec: &mut Value) {
     if let Some(policy) = object_mut(spec, &["podFailurePolicy"]) {
         for rule in list_mut(policy, "rules") {
             for pattern in list_mut(rule, "onPodConditions") {

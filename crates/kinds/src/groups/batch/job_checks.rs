@@ -5,6 +5,7 @@ use crate::check::{self, Errors};
 use crate::read::Read;
 use crate::{gostruct, pod};
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::gate_enabled;
 use object::{Map, Value, go, names};
 use std::collections::HashSet;
 
@@ -262,7 +263,8 @@ fn exit_codes(codes: &Value, pods: &Value, path: &Path<'_>, out: &mut Errors) {
     let values: Vec<i64> = codes.list("values").iter().filter_map(Value::as_int).collect();
     let shown = || {
         let texts: Vec<String> = values.iter().map(i64::to_string).collect();
-        Shown::raw(if codes.has("values") { format!("[]int32{{{}}}", texts.join(", ")) } else { "[]int32(nil)".into() })
+        let text = if codes.has("values") { format!("[]int32{{{}}}", texts.join(", ")) } else { "[]int32(nil)".into() };
+        Shown::go_or_json(|| text, codes.sub("values"))
     };
     if values.is_empty() {
         out.push(FieldError::invalid(&at, shown(), "at least one value is required"));
@@ -350,15 +352,7 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
         out.push(FieldError::invalid(&path.child("completions"), completions, why));
     }
     check::immutable_selector(now, was, &path, &mut out);
-    let waits = was.flag("suspend") && !old.sub("status").has("startTime");
-    let mut before = was.sub("template").clone();
-    if waits {
-        scheduling_from(now.sub("template"), &mut before);
-    }
-    if now.sub("template") != &before {
-        let shown = Shown::raw(gostruct::pod_template(now.sub("template")));
-        out.push(FieldError::invalid(&path.child("template"), shown, check::IMMUTABLE));
-    }
+    template_update(now.sub("template"), old, &path.child("template"), &mut out);
     for (key, ty) in [("podFailurePolicy", "batch.v1.PodFailurePolicy"), ("successPolicy", "batch.v1.SuccessPolicy")] {
         if now.sub(key) != was.sub(key) {
             out.push(FieldError::invalid(&path.child(key), gostruct::dump(ty, now.sub(key)), check::IMMUTABLE));
@@ -368,6 +362,32 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
         check::immutable(now, was, key, &path, &mut out);
     }
     out
+}
+
+/// Rejects changes of the Pod template, except those that a suspended Job allows.
+fn template_update(template: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
+    let (was, status) = (old.sub("spec"), old.sub("status"));
+    let is_waiting = was.flag("suspend") && !status.has("startTime");
+    let is_suspended = |condition: &Value| condition.text("type") == "Suspended" && condition.text("status") == "True";
+    let has_stopped = was.flag("suspend") && status.list("conditions").iter().any(is_suspended);
+    let is_idle = (is_waiting || has_stopped) && status.int("active") == 0;
+    let mut before = was.sub("template").clone();
+    if if gate_enabled("MutableSchedulingDirectivesForSuspendedJobs") { is_idle } else { is_waiting } {
+        scheduling_from(template, &mut before);
+    }
+    if is_idle && gate_enabled("MutablePodResourcesForSuspendedJobs") {
+        let (spec, mut before) = (template.sub("spec"), before.sub("spec").clone());
+        for list in ["containers", "initContainers"] {
+            for (old, new) in crate::read::list_mut(&mut before, list).iter_mut().zip(spec.list(list)) {
+                old.set_at(&["resources"], new.sub("resources").clone());
+            }
+        }
+        if *spec != before {
+            out.push(FieldError::invalid(&path.child("spec"), gostruct::pod_spec(spec), check::IMMUTABLE));
+        }
+    } else if *template != before {
+        out.push(FieldError::invalid(path, gostruct::pod_template(template), check::IMMUTABLE));
+    }
 }
 
 /// Where and when the pods of a job run may change until it starts.

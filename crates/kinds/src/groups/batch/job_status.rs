@@ -107,14 +107,26 @@ fn times(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     }
     // Times of one form, in UTC: they compare as texts.
     if (start_changed || end_changed) && !start.is_empty() && !end.is_empty() && end < start {
-        out.push(FieldError::invalid(&at, gostruct::time(end), "completionTime cannot be set before startTime"));
+        out.push(FieldError::invalid(
+            &at,
+            gostruct::time(end),
+            check::detail("completionTime cannot be set before startTime", "must be equal to or after `startTime`"),
+        ));
     }
     if !end.is_empty() && before.has("completionTime") && end_changed {
-        out.push(FieldError::invalid(&at, gostruct::time(end), "completionTime cannot be mutated"));
+        out.push(FieldError::invalid(
+            &at,
+            gostruct::time(end),
+            check::detail("completionTime cannot be mutated", check::IMMUTABLE),
+        ));
     }
     if start_changed && before.has("startTime") && !new.sub("spec").flag("suspend") {
-        let why = "startTime cannot be removed for unsuspended job";
-        out.push(FieldError::required(&path.child("startTime"), why));
+        let at = path.child("startTime");
+        out.push(if check::is_revised() {
+            FieldError::invalid(&at, gostruct::time(start), "field is immutable for unsuspended job once set")
+        } else {
+            FieldError::required(&at, "startTime cannot be removed for unsuspended job")
+        });
     }
 }
 
@@ -139,7 +151,10 @@ fn finished(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     let key = "uncountedTerminatedPods";
     let pods = status.sub(key);
     if concerns(key) && !(pods.list("failed").is_empty() && pods.list("succeeded").is_empty()) {
-        let why = "uncountedTerminatedPods needs to be empty for finished job";
+        let why = check::detail(
+            "uncountedTerminatedPods needs to be empty for finished job",
+            "must be empty for finished job",
+        );
         out.push(FieldError::invalid(&path.child(key), pods, why));
     }
 }

@@ -10,7 +10,9 @@ use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableFi
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::Behavior;
 use object::{Value, names};
+use std::collections::HashSet;
 
 pub(super) const NODES: Resource = Resource {
     short_names: &["no"],
@@ -115,7 +117,12 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
         address("InternalIP"),
         address("ExternalIP"),
         known("osImage"),
-        known("kernelVersion"),
+        match (known("kernelVersion"), info.text("architecture")) {
+            (Value::String(kernel), arch) if !arch.is_empty() && Behavior::DetailedNodeAndClassTables.is_active() => {
+                format!("{kernel} ({arch})").into()
+            }
+            (kernel, _) => kernel,
+        },
         known("containerRuntimeVersion"),
     ]
 }
@@ -167,6 +174,7 @@ fn validate(object: &Value) -> Errors {
     let mut out = Errors::new();
     let spec = object.sub("spec");
     amounts(object, &mut out);
+    declared_features(object, &mut out);
     let meta = Path::ROOT.child("metadata");
     taints(spec.list("taints"), &meta.child("taints"), &mut out);
     annotated_taints(object, &mut out);
@@ -183,7 +191,7 @@ fn validate(object: &Value) -> Errors {
         let v4 = list.iter().filter_map(|c| net::parse_cidr(c)).filter(|(a, _)| a.is_ipv4()).count();
         if list.len() > 2 || v4 != 1 {
             let why = "may specify no more than one CIDR for each IP family";
-            let shown = Shown::raw(object::go::string_list(&list));
+            let shown = Shown::strings(&list);
             out.push(FieldError::invalid(&cidrs, shown, why));
         }
     }
@@ -191,7 +199,7 @@ fn validate(object: &Value) -> Errors {
 }
 
 fn taints(list: &[Value], path: &Path<'_>, out: &mut Errors) {
-    let mut seen: Vec<(&str, &str)> = Vec::new();
+    let mut seen = HashSet::new();
     for (i, taint) in list.iter().enumerate() {
         let at = path.index(i);
         check::label_name(taint.text("key"), &at.child("key"), out);
@@ -201,13 +209,12 @@ fn taints(list: &[Value], path: &Path<'_>, out: &mut Errors) {
         }
         check::required_one_of(taint, "effect", &["NoSchedule", "PreferNoSchedule", "NoExecute"], &at, out);
         let pair = (taint.text("key"), taint.text("effect"));
-        if seen.contains(&pair) {
+        if !seen.insert(pair) {
             let why = "taints must be unique by key and effect pair".to_owned();
             let mut error = FieldError::duplicate(&at, gostruct::dump("core.v1.Taint", taint));
             error.detail = why;
             out.push(error);
         }
-        seen.push(pair);
     }
 }
 
@@ -219,12 +226,16 @@ fn validate_update(new: &Value, old: &Value) -> Errors {
 fn validate_changes(new: &Value, old: &Value) -> Errors {
     let mut out = Errors::new();
     amounts(new, &mut out);
+    declared_features(new, &mut out);
     let (meta, status) = (Path::ROOT.child("metadata"), Path::ROOT.child("status"));
     let addresses = status.child("addresses");
     let list = new.sub("status").list("addresses");
-    for (i, address) in list.iter().enumerate().filter(|(i, address)| list[..*i].contains(address)) {
+    let mut seen = HashSet::new();
+    for (i, address) in list.iter().enumerate().filter(|(_, a)| !seen.insert((a.text("type"), a.text("address")))) {
         let (kind, text) = (object::go::quote(address.text("type")), object::go::quote(address.text("address")));
-        let shown = Shown::raw(format!("core.NodeAddress{{Type:{kind}, Address:{text}}}"));
+        let shown = crate::gostruct::shown("core.v1.NodeAddress", address, || {
+            format!("core.NodeAddress{{Type:{kind}, Address:{text}}}")
+        });
         out.push(FieldError::duplicate(&addresses.index(i), shown));
     }
     taints(new.sub("spec").list("taints"), &meta.child("taints"), &mut out);
@@ -251,6 +262,33 @@ fn annotated_taints(object: &Value, out: &mut Errors) {
     let path = Path::ROOT.child("metadata.annotations");
     let list = check::annotation_list(object, KEY, "Taint", &path, out);
     taints(&list, &path.child(KEY), out);
+}
+
+/// Validates that `status.declaredFeatures` is a sorted set of names such as `Feature/subFeature`.
+fn declared_features(node: &Value, out: &mut Errors) {
+    let is_segment = |part: &str| {
+        part.starts_with(|c: char| c.is_ascii_alphabetic()) && part.bytes().all(|b| b.is_ascii_alphanumeric())
+    };
+    let (list, mut previous) = (Path::ROOT.child("status.declaredFeatures"), None);
+    for (i, name) in node.sub("status").strings("declaredFeatures").into_iter().enumerate() {
+        let at = list.index(i);
+        match previous.replace(name) {
+            Some(previous) if previous == name => out.push(FieldError::duplicate(&at, name)),
+            Some(previous) if previous > name => {
+                out.push(FieldError::invalid(&at, name, "list must be sorted alphabetically"))
+            }
+            _ => {}
+        }
+        let why = if name.len() > 253 {
+            "must be no more than 253 characters"
+        } else if !name.starts_with(|c: char| c.is_ascii_uppercase()) || !name.split('/').all(is_segment) {
+            "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or \
+             MyFeature/mySubFeature), and contain only alphanumeric characters and slashes"
+        } else {
+            continue;
+        };
+        out.push(FieldError::invalid(&at, name, format!("invalid feature name {}: {why}", object::go::quote(name))));
+    }
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use crate::resource::{
 use crate::table;
 use jiff::Timestamp;
 use object::field::Path;
+use object::internal::version::Behavior;
 use object::{Value, map};
 
 pub(super) const PODS: Resource = Resource {
@@ -69,7 +70,7 @@ pub(super) const PODS: Resource = Resource {
         metadata: MetadataChecks::REPEATED,
         returns_deleted: true,
         prepare_create,
-        prepare_update: |object, old, _| pod::drop_disabled(object, old),
+        prepare_update,
         prepare_status,
         validate,
         validate_update,
@@ -144,6 +145,11 @@ fn addresses(object: &mut Value) {
 
 fn prepare_create(object: &mut Value, context: &Context<'_>) {
     pod::drop_disabled(object, &Value::Null);
+    if let Some(spec) =
+        object_mut(object, &["spec"]).filter(|spec| spec.has("resources") && pod::level::defaults_late())
+    {
+        pod::level::default(spec);
+    }
     apply_match_label_keys(object);
     sync_app_armor(object);
 
@@ -161,10 +167,17 @@ fn prepare_create(object: &mut Value, context: &Context<'_>) {
     object.set_at(&["status"], status.into());
 }
 
+fn prepare_update(object: &mut Value, old: &Value, _: &Context<'_>) {
+    // A client that does not know Pod-level resources omits them.
+    if old.sub("spec").has("resources") && !object.sub("spec").has("resources") && pod::level::defaults_late() {
+        object.set_at(&["spec", "resources"], old.sub("spec").sub("resources").clone());
+    }
+    pod::drop_disabled(object, old);
+}
+
 /// Turns the keys of labels in which other pods are to be like this one, or unlike, into requirements on their labels.
 fn apply_match_label_keys(object: &mut Value) {
     let labels = object.sub("metadata").members("labels").clone();
-    let Some(affinity) = object_mut(object, &["spec", "affinity"]) else { return };
     let complete = |term: &mut Value| {
         if !term.has("labelSelector") {
             return;
@@ -183,6 +196,10 @@ fn apply_match_label_keys(object: &mut Value) {
             term.set_at(&["labelSelector", "matchExpressions"], all.into());
         }
     };
+    if let Some(spec) = object_mut(object, &["spec"]).filter(|_| pod::merges_spread_keys()) {
+        list_mut(spec, "topologySpreadConstraints").iter_mut().for_each(complete);
+    }
+    let Some(affinity) = object_mut(object, &["spec", "affinity"]) else { return };
     for kind in ["podAffinity", "podAntiAffinity"] {
         let Some(kind) = object_mut(affinity, &[kind]) else { continue };
         list_mut(kind, "requiredDuringSchedulingIgnoredDuringExecution").iter_mut().for_each(complete);
@@ -210,7 +227,7 @@ fn sync_app_armor(object: &mut Value) {
                 if profile != whole {
                     container.set_at(&["securityContext", "appArmorProfile"], profile);
                 }
-            } else if given.is_none() {
+            } else if given.is_none() && !Behavior::AppArmorFieldsOnly.is_active() {
                 let profile = if own.is_null() { &whole } else { own };
                 let text = match (profile.text("type"), profile.text("localhostProfile")) {
                     ("Unconfined", _) => "unconfined".to_owned(),
@@ -228,6 +245,7 @@ fn sync_app_armor(object: &mut Value) {
 }
 
 fn prepare_status(object: &mut Value, old: &Value, _: &Context<'_>) {
+    pod::status::keep_observed_generations(object, old);
     if object.sub("status").text("qosClass").is_empty() {
         object.set_at(&["status", "qosClass"], old.sub("status").text("qosClass").into());
     }
@@ -302,7 +320,7 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
     };
     if !initialising || holds("Initialized") {
         (restarts, last_restart) = (sidecar_restarts, last_sidecar_restart);
-        let mut running = false;
+        let (mut running, mut failure) = (false, None);
         for container in status.list("containerStatuses").iter().rev() {
             restarts += container.int("restartCount");
             last_restart = last_restart.max(ended(container));
@@ -321,10 +339,24 @@ fn cells(object: &Value, now: Timestamp) -> Vec<Value> {
                 running = true;
                 ready += 1;
             }
+            if terminated.int("exitCode") != 0 && Behavior::FailedContainerInTables.is_active() {
+                failure = Some(reason.clone());
+            }
         }
-        if reason == "Completed" && running {
-            let is_ready = |c: &Value| c.text("type") == "Ready" && c.text("status") == "True";
-            reason = if status.list("conditions").iter().any(is_ready) { "Running" } else { "NotReady" }.to_owned();
+        if reason == "Completed" {
+            reason = match (running, failure) {
+                (true, _)
+                    if status
+                        .list("conditions")
+                        .iter()
+                        .any(|c| c.text("type") == "Ready" && c.text("status") == "True") =>
+                {
+                    "Running".to_owned()
+                }
+                (_, Some(failure)) => failure,
+                (true, None) => "NotReady".to_owned(),
+                (false, None) => reason,
+            };
         }
     }
     if object.sub("metadata").has("deletionTimestamp") {

@@ -3,8 +3,9 @@
 use crate::check::{self, Errors};
 use crate::read::{Read, list_mut};
 use crate::{gostruct, net, pod};
-use object::field::{FieldError, Path, Shown};
+use object::field::{FieldError, Path};
 use object::{Value, go, names};
+use std::collections::HashSet;
 
 /// Checks a pod to be created.
 pub(super) fn validate(object: &Value) -> Errors {
@@ -49,7 +50,7 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
     match (spec.opt_int("activeDeadlineSeconds"), before.opt_int("activeDeadlineSeconds")) {
         (None, Some(_)) => {
             let why = "must not update from a positive integer to nil value";
-            out.push(FieldError::invalid(&deadline, "null", why));
+            out.push(FieldError::invalid(&deadline, &Value::Null, why));
         }
         (Some(new), _) if !(0..=i64::from(i32::MAX)).contains(&new) => {
             let why = "must be between 0 and 2147483647, inclusive";
@@ -63,19 +64,21 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
         _ => {}
     }
     let at = path.child("tolerations");
-    let same =
-        |new: &Value, old: &Value| ["key", "operator", "value", "effect"].iter().all(|k| new.text(k) == old.text(k));
     let tolerations = spec.list("tolerations");
-    if before.list("tolerations").iter().all(|old| tolerations.iter().any(|new| same(new, old))) {
+    let [kept, existing] = [tolerations, before.list("tolerations")].map(|list| {
+        list.iter().map(|t| ["key", "operator", "value", "effect"].map(|key| t.text(key))).collect::<HashSet<_>>()
+    });
+    if existing.is_subset(&kept) {
         pod::tolerations(tolerations, &at, &mut out);
     } else {
         let why = "existing toleration can not be modified except its tolerationSeconds";
         out.push(FieldError::forbidden(&at, why));
     }
     let gates = path.child("schedulingGates");
+    let existing_gates = check::texts(before.list("schedulingGates"), "name");
     for (i, gate) in spec.list("schedulingGates").iter().enumerate() {
         let name = gate.text("name");
-        if !before.list("schedulingGates").iter().any(|g| g.text("name") == name) {
+        if !existing_gates.contains(name) {
             let why = format!("only deletion is allowed, but found new scheduling gate '{name}'");
             out.push(FieldError::forbidden(&gates.index(i).child("name"), why));
         }
@@ -188,32 +191,25 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
         out.push(FieldError::invalid(&status.child("qosClass"), class, check::IMMUTABLE));
     }
     for list in ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"] {
-        let policy = if list.starts_with("eph") { "Never" } else { old.sub("spec").text("restartPolicy") };
-        restarts(list, policy, new, old, &status.child(list), &mut out);
+        restarts(list, new, old, &status.child(list), &mut out);
         for (i, container) in value.list(list).iter().enumerate() {
             pod::container_user(container, new.sub("spec"), &status.child(list).index(i), &mut out);
         }
     }
     pod::claim_statuses(new, &mut out);
+    pod::status::validate(new, old, &mut out);
     pod_ips(value, &status, &mut out);
     host_ips(value, &status, &mut out);
     out
 }
 
 /// A container that ended and is not to be started again stays ended.
-fn restarts(list: &str, policy: &str, new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
-    if policy == "Always" {
-        return;
-    }
-    let sidecar = |name: &str| {
-        let containers = old.sub("spec").list("initContainers");
-        list.starts_with("init")
-            && containers.iter().any(|c| c.text("name") == name && c.text("restartPolicy") == "Always")
-    };
+fn restarts(list: &str, new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     for (i, before) in old.sub("status").list(list).iter().enumerate() {
         let ended = before.sub("state").sub("terminated");
-        let may_restart = ended.int("exitCode") != 0 && policy == "OnFailure";
-        if ended.is_null() || may_restart || sidecar(before.text("name")) {
+        if ended.is_null()
+            || pod::restart::may_restart(old.sub("spec"), list, before.text("name"), ended.int("exitCode"))
+        {
             continue;
         }
         let runs = |c: &&Value| c.text("name") == before.text("name") && !c.sub("state").has("terminated");
@@ -261,7 +257,7 @@ fn families(status: &Value, key: &str, ty: &str, path: &Path<'_>, out: &mut Erro
     let v4 = list.iter().filter_map(|ip| net::parse_ip(ip.text("ip"))).filter(std::net::IpAddr::is_ipv4).count();
     if list.len() > 2 || v4 != 1 {
         let all: Vec<String> = list.iter().map(shown).collect();
-        let all = Shown::raw(format!("[]{ty}{{{}}}", all.join(", ")));
+        let all = gostruct::shown("core.v1.PodIP", status.sub(key), || format!("[]{ty}{{{}}}", all.join(", ")));
         out.push(FieldError::invalid(path, all, "may specify no more than one IP for each IP family"));
     }
 }

@@ -8,7 +8,9 @@ use crate::resource::{Column, Context, Generation, MetadataChecks, Resource, Str
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::Behavior;
 use object::{Value, go};
+use std::collections::BTreeSet;
 
 pub(super) const RESOURCE_QUOTAS: Resource = Resource {
     short_names: &["quota"],
@@ -19,6 +21,7 @@ pub(super) const RESOURCE_QUOTAS: Resource = Resource {
         generation: Generation::None,
         returns_deleted: true,
         validate: validate_quota,
+        warnings: quota_warnings,
         validate_update: |new, old| {
             let mut out = validate_quota(new);
             let (now, was) = (new.sub("spec"), old.sub("spec"));
@@ -173,7 +176,7 @@ fn scope_selector(spec: &Value, path: &Path<'_>, out: &mut Errors) {
             "Exists" | "DoesNotExist" => {
                 if !values.is_empty() {
                     let why = "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector";
-                    let shown = Shown::raw(go::string_list(&values));
+                    let shown = Shown::strings(&values);
                     out.push(FieldError::invalid(&at.child("values"), shown, why));
                 }
             }
@@ -202,7 +205,10 @@ fn shown_selector(list: &[Value]) -> Shown {
         format!("{TYPE}{{ScopeName:{scope}, Operator:{operator}, Values:{values}}}")
     };
     let all: Vec<String> = list.iter().map(one).collect();
-    Shown::raw(format!("core.ScopeSelector{{MatchExpressions:[]{TYPE}{{{}}}}}", all.join(", ")))
+    let selector = object::map! { "matchExpressions" => list.to_vec() };
+    crate::gostruct::shown("core.v1.ScopeSelector", &selector.into(), || {
+        format!("core.ScopeSelector{{MatchExpressions:[]{TYPE}{{{}}}}}", all.join(", "))
+    })
 }
 
 pub(super) const LIMIT_RANGES: Resource = Resource {
@@ -254,7 +260,7 @@ fn validate_limits(object: &Value) -> Errors {
     let mut out = Errors::new();
     let spec = Path::ROOT.child("spec");
     let path = spec.child("limits");
-    let mut types: Vec<&str> = Vec::new();
+    let mut types = BTreeSet::new();
     for (i, limit) in object.sub("spec").list("limits").iter().enumerate() {
         let at = path.index(i);
         let kind = limit.text("type");
@@ -264,11 +270,10 @@ fn validate_limits(object: &Value) -> Errors {
             let why = "must be a standard limit type or fully qualified";
             out.push(FieldError::invalid(&at.child("type"), kind, why));
         }
-        if types.contains(&kind) {
+        if !types.insert(kind) {
             out.push(FieldError::duplicate(&at.child("type"), kind));
         }
-        types.push(kind);
-        let mut names: Vec<&str> = Vec::new();
+        let mut names = BTreeSet::new();
         for part in ["max", "min", "default", "defaultRequest", "maxLimitRequestRatio"] {
             let here = at.child(part);
             if kind == "Pod" && part.starts_with("default") {
@@ -283,9 +288,7 @@ fn validate_limits(object: &Value) -> Errors {
                 } else {
                     resources::resource_name(name, &here.key(name), &mut out);
                 }
-                if !names.contains(&name) {
-                    names.push(name);
-                }
+                names.insert(name);
             }
         }
         if kind == "PersistentVolumeClaim"
@@ -295,7 +298,6 @@ fn validate_limits(object: &Value) -> Errors {
             let why = "either minimum or maximum storage value is required, but neither was provided";
             out.push(FieldError::required(&at.child("limits"), why));
         }
-        names.sort_unstable();
         for name in names {
             one_limit(limit, name, &at, &mut out);
         }
@@ -315,7 +317,11 @@ fn one_limit(limit: &Value, name: &str, path: &Path<'_>, out: &mut Errors) {
                 let parent = path.child(part);
                 let why = format!("{} value {smaller} is greater than {} value {larger}", texts.0, texts.1);
                 let shown = if own { smaller } else { larger };
-                out.push(FieldError::invalid(&parent.key(name), Shown::raw(shown.go_syntax_with_text()), why));
+                out.push(FieldError::invalid(
+                    &parent.key(name),
+                    crate::gostruct::quantity(shown, shown.go_syntax_with_text()),
+                    why,
+                ));
             }
         };
     let (request, default) = (value("defaultRequest"), value("default"));
@@ -329,13 +335,13 @@ fn one_limit(limit: &Value, name: &str, path: &Path<'_>, out: &mut Errors) {
     let (at, ratio) = (ratios.key(name), value("maxLimitRequestRatio"));
     if let Some(ratio) = ratio.filter(|r| r.milli_value() < 1000) {
         let why = format!("ratio {ratio} is less than 1");
-        out.push(FieldError::invalid(&at, Shown::raw(ratio.go_syntax_with_text()), why));
+        out.push(FieldError::invalid(&at, crate::gostruct::quantity(ratio, ratio.go_syntax_with_text()), why));
     }
     if let (Some(ratio), Some(min), Some(max)) = (ratio, min, max) {
         let most = max.milli_value() as f64 / min.milli_value() as f64;
         if ratio.milli_value() as f64 / 1000.0 > most {
             let why = format!("ratio {ratio} is greater than max/min = {most:.6}");
-            out.push(FieldError::invalid(&at, Shown::raw(ratio.go_syntax_with_text()), why));
+            out.push(FieldError::invalid(&at, crate::gostruct::quantity(ratio, ratio.go_syntax_with_text()), why));
         }
     }
     if let (Some(request), Some(default)) = (request, default)
@@ -344,8 +350,27 @@ fn one_limit(limit: &Value, name: &str, path: &Path<'_>, out: &mut Errors) {
     {
         let parent = path.child("defaultRequest");
         let why = format!("default value {default} must equal to defaultRequest value {request} in {name}");
-        out.push(FieldError::invalid(&parent.key(name), Shown::raw(request.go_syntax_with_text()), why));
+        out.push(FieldError::invalid(
+            &parent.key(name),
+            crate::gostruct::quantity(request, request.go_syntax_with_text()),
+            why,
+        ));
     }
+}
+
+/// Warns about a new ResourceQuota that allows more requests than limits.
+fn quota_warnings(quota: &Value, old: Option<&Value>) -> Vec<String> {
+    let amount = |name: &str| check::quantity(quota.sub("spec").sub("hard").sub(name));
+    let warning = |resource: &str| {
+        let (requests, limits) = (format!("requests.{resource}"), format!("limits.{resource}"));
+        let is_bare = amount(&requests).is_none() && matches!(resource, "cpu" | "memory");
+        let requests = if is_bare { resource } else { &requests };
+        let (request, limit) = (amount(requests)?, amount(&limits)?);
+        (request > limit)
+            .then(|| format!("ResourceQuota {requests} ({request}) should be less than {limits} ({limit})"))
+    };
+    let applies = old.is_none() && Behavior::QuotaRequestWarnings.is_active();
+    ["cpu", "memory", "storage", "ephemeral-storage"].into_iter().filter(|_| applies).filter_map(warning).collect()
 }
 
 #[cfg(test)]

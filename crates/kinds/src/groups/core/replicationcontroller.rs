@@ -34,8 +34,7 @@ pub(super) const REPLICATION_CONTROLLERS: Resource = Resource {
         metadata: MetadataChecks::REPEATED,
         template: &["spec", "template"],
         validate,
-        // Upstream runs the same checks twice, and reports what they find as often.
-        validate_update: |new, _| [validate(new), validate(new)].concat(),
+        validate_update: |new, _| crate::repeats::on_update("ReplicationController", validate(new)),
         validate_status,
         warnings: pod::workload_warnings,
         ..Strategy::WITH_STATUS

@@ -6,7 +6,7 @@ use crate::read::{Read, default_text, default_to, list_mut, object_mut};
 use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableField, Strategy, Subresource, Version};
 use crate::table;
 use jiff::Timestamp;
-use object::{Value, names};
+use object::Value;
 
 pub(super) const SERVICES: Resource = Resource {
     short_names: &["svc"],
@@ -30,7 +30,7 @@ pub(super) const SERVICES: Resource = Resource {
         SelectableField { name: "spec.type", value: |object| object.sub("spec").text("type").to_owned() },
     ],
     strategy: Strategy {
-        name: names::dns1035_label,
+        name: crate::check::service_name,
         create_on_update: true,
         metadata: MetadataChecks::REPEATED,
         generation: Generation::None,

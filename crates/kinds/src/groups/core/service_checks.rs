@@ -8,6 +8,7 @@ use crate::check::{self, Errors};
 use crate::net;
 use crate::read::Read;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::{Behavior, gate_enabled};
 use object::{Value, metadata, names};
 use std::collections::HashSet;
 
@@ -100,9 +101,10 @@ fn whole(object: &Value) -> Errors {
     affinity(spec, &path, &mut out);
     let external = path.child("externalIPs");
     for (i, ip) in spec.strings("externalIPs").into_iter().enumerate() {
-        match net::parse_ip(ip) {
-            Some(_) => special(ip, &external.index(i), &mut out),
-            None => net::ip(ip, &external.index(i), &mut out),
+        if net::is_valid_ip(ip) {
+            special(ip, &external.index(i), &mut out);
+        } else {
+            net::ip(ip, &external.index(i), &mut out);
         }
     }
     check::required_one_of(spec, "type", &["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"], &path, &mut out);
@@ -196,11 +198,15 @@ fn unique_ports(list: &[Value], path: &Path<'_>, out: &mut Errors) {
             out.push(FieldError::duplicate(&path.index(i).child("nodePort"), node));
         }
         if !seen.insert((protocol, number)) {
+            let key = object::map! { "protocol" => protocol, "port" => number, "targetPort" => 0 };
             let shown = format!(
                 "core.ServicePort{{Name:\"\", Protocol:\"{protocol}\", AppProtocol:(*string)(nil), Port:{number}, \
                  TargetPort:intstr.IntOrString{{Type:0, IntVal:0, StrVal:\"\"}}, NodePort:0}}"
             );
-            out.push(FieldError::duplicate(&path.index(i), Shown::raw(shown)));
+            out.push(FieldError::duplicate(
+                &path.index(i),
+                crate::gostruct::shown("core.v1.ServicePort", &key.into(), || shown),
+            ));
         }
     }
 }
@@ -226,7 +232,7 @@ fn affinity(spec: &Value, path: &Path<'_>, out: &mut Errors) {
 }
 
 fn shown_list(list: &[&str]) -> Shown {
-    Shown::raw(object::go::string_list(list))
+    Shown::strings(list)
 }
 
 /// Checks addresses, families and policy by themselves.
@@ -267,7 +273,7 @@ fn addresses(spec: &Value, path: &Path<'_>, out: &mut Errors) {
                 bad = true;
                 out.push(FieldError::invalid(&at, shown_list(&list), "'None' must be the first and only value"));
             }
-        } else if net::parse_ip(address).is_none() {
+        } else if !net::is_valid_ip(address) {
             bad = true;
             net::ip(address, &at.index(i), out);
         }
@@ -343,7 +349,9 @@ fn traffic(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         check::one_of(spec, "internalTrafficPolicy", &["Cluster", "Local"], path, out);
     }
     if spec.has("trafficDistribution") {
-        check::one_of(spec, "trafficDistribution", &["PreferClose"], path, out);
+        let all = ["PreferClose", "PreferSameZone", "PreferSameNode"];
+        let supported = if gate_enabled("PreferSameTrafficDistribution") { &all[..] } else { &all[..1] };
+        check::one_of(spec, "trafficDistribution", supported, path, out);
     }
 }
 
@@ -442,7 +450,25 @@ pub(super) fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
         }
     };
     lists("clusterIPs", net::ip_warning, &mut out);
+    let is_headless = spec.text("type") == "ClusterIP" && spec.text("clusterIP") == "None";
+    let has_external = !spec.list("externalIPs").is_empty();
+    if is_headless && Behavior::HeadlessServiceWarnings.is_active() {
+        let fields = [
+            ("loadBalancerIP", !spec.text("loadBalancerIP").is_empty()),
+            ("externalIPs", has_external),
+            ("SessionAffinity", spec.text("sessionAffinity") != "None"),
+        ];
+        let ignored = fields.into_iter().filter(|(_, is_set)| *is_set);
+        out.extend(ignored.map(|(field, _)| format!("spec.{field} is ignored for headless services")));
+    }
     lists("externalIPs", net::ip_warning, &mut out);
+    if has_external
+        && !is_headless
+        && spec.text("type") != "ExternalName"
+        && Behavior::ExternalIpsDeprecated.is_active()
+    {
+        out.push("spec.externalIPs is deprecated and may no longer be implemented in some clusters".to_owned());
+    }
     net::ip_warning(spec.text("loadBalancerIP"), &path.child("loadBalancerIP"), &mut out);
     lists("loadBalancerSourceRanges", net::cidr_warning, &mut out);
     if spec.text("type") == "ExternalName" && !spec.list("externalIPs").is_empty() {
@@ -451,19 +477,15 @@ pub(super) fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     if spec.text("type") != "ExternalName" && !spec.text("externalName").is_empty() {
         out.push("spec.externalName is ignored when spec.type is not \"ExternalName\"".to_owned());
     }
+    if spec.text("trafficDistribution") == "PreferClose" && Behavior::PreferCloseDeprecated.is_active() {
+        out.push(r#"spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone""#.to_owned());
+    }
     out
 }
 
 /// Warnings about addresses that a load balancer reports. (Upstream names the entry, not its member.)
 pub(super) fn status_warnings(object: &Value) -> Vec<String> {
-    let mut out = Vec::new();
-    let status = Path::ROOT.child("status");
-    let balancer = status.child("loadBalancer");
-    let at = balancer.child("ingress");
-    for (i, ingress) in object.sub("status").sub("loadBalancer").list("ingress").iter().enumerate() {
-        net::ip_warning(ingress.text("ip"), &at.index(i), &mut out);
-    }
-    out
+    net::load_balancer_warnings(object)
 }
 
 /// Checks what a load balancer reports.

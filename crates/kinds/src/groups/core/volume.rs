@@ -392,7 +392,7 @@ fn source(key: &str, spec: &Value, name: &str, path: &Path<'_>, out: &mut Errors
 /// A list of resources as Go prints it.
 fn resource_list(spec: &Value) -> Shown {
     if !spec.has("capacity") {
-        return Shown::raw("core.ResourceList(nil)");
+        return Shown::go_or_json(|| "core.ResourceList(nil)".to_owned(), &Value::Null);
     }
     let pairs: Vec<String> = spec
         .members("capacity")
@@ -402,7 +402,7 @@ fn resource_list(spec: &Value) -> Shown {
             Some(format!("{}:{}", object::go::quote(name), quantity.go_syntax_with_text()))
         })
         .collect();
-    Shown::raw(format!("core.ResourceList{{{}}}", pairs.join(", ")))
+    Shown::go_or_json(|| format!("core.ResourceList{{{}}}", pairs.join(", ")), spec.sub("capacity"))
 }
 
 fn validate_volume_update(new: &Value, old: &Value) -> Errors {

@@ -14,6 +14,7 @@ use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Su
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Value, map, names};
 
 pub(super) const PERSISTENT_VOLUME_CLAIMS: Resource = Resource {
@@ -154,8 +155,7 @@ fn copy(from: &Value, to: &mut Value, path: &[&str]) {
 
 /// After the creation only the request may grow, and a class may be filled in.
 fn validate_claim_update(new: &Value, old: &Value) -> Errors {
-    let mut out = validate_claim(new);
-    out.extend_from_within(..);
+    let mut out = crate::repeats::on_update("PersistentVolumeClaim", validate_claim(new));
     let path = Path::ROOT.child("spec");
     let (spec, before) = (new.sub("spec"), old.sub("spec"));
     let bound = new.sub("status").text("phase") == "Bound";
@@ -185,7 +185,8 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
     if bound && spec.sub("resources").has("requests") {
         copy(before, &mut now, &["resources", "requests", "storage"]);
     }
-    if bound && spec.has("volumeAttributesClassName") {
+    let can_roll_back = Behavior::AttributesClassRollback.is_active();
+    if bound && (can_roll_back || spec.has("volumeAttributesClassName")) {
         copy(before, &mut now, &["volumeAttributesClassName"]);
     }
     if now != was {
@@ -210,8 +211,23 @@ fn validate_claim_update(new: &Value, old: &Value) -> Errors {
         out.push(FieldError::forbidden(&requests.child("storage"), why));
     }
     check::immutable(spec, before, "volumeMode", &Path::ROOT, &mut out);
-    attributes_class_update(spec, before, &mut out);
+    if can_roll_back && Gate::VolumeAttributesClass.is_enabled() {
+        class_removal(spec, old, &mut out);
+    } else {
+        attributes_class_update(spec, before, &mut out);
+    }
     out
+}
+
+/// Rejects the removal of a VolumeAttributesClass once one has been applied to the volume.
+fn class_removal(spec: &Value, old: &Value, out: &mut Errors) {
+    const KEY: &str = "volumeAttributesClassName";
+    const CURRENT: &str = "currentVolumeAttributesClassName";
+    if spec.text(KEY).is_empty() && spec.sub(KEY) != old.sub("spec").sub(KEY) && old.sub("status").has(CURRENT) {
+        let value = if spec.has(KEY) { "empty string" } else { "nil" };
+        let why = format!("update to {value} is forbidden when status.{CURRENT} is not nil");
+        out.push(FieldError::forbidden(&Path::ROOT.child("spec").child(KEY), why));
+    }
 }
 
 /// What may be going on with the size of a claim.
@@ -231,7 +247,7 @@ fn validate_claim_status(new: &Value, _: &Value) -> Errors {
     for (name, value) in status.members("capacity").iter() {
         basic_resource(value, &capacity.key(name), &mut out);
     }
-    let at = path.child("allocatedResourceStatus");
+    let at = path.child(check::detail("allocatedResourceStatus", "allocatedResourceStatuses"));
     for (name, value) in status.members("allocatedResourceStatuses").iter() {
         allocated_name(name, &at, &mut out);
         if !value.as_str().is_some_and(|v| RESIZES.contains(&v)) {

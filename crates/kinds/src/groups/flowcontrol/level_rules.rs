@@ -16,7 +16,10 @@ pub(super) fn validate(object: &Value) -> Errors {
     let spec = object.sub("spec");
     let kind = spec.text("type");
     if (object.name() == "exempt") != (kind == "Exempt") {
-        let why = "type must be 'Exempt' if and only if name is 'exempt'";
+        let why = check::detail(
+            "type must be 'Exempt' if and only if name is 'exempt'",
+            "must be 'Exempt' if and only if `name` is 'exempt'",
+        );
         out.push(FieldError::invalid(&path.child("type"), kind, why));
     }
     match kind {
@@ -40,6 +43,7 @@ pub(super) fn validate(object: &Value) -> Errors {
                 out.push(FieldError::required(&path.child("limited"), why));
             }
         }
+        "" if check::is_revised() => out.push(FieldError::required(&path.child("type"), "")),
         _ => out.push(FieldError::not_supported(&path.child("type"), kind, &["Exempt", "Limited"])),
     }
     mandatory::level(object, &path, &mut out);
@@ -76,6 +80,7 @@ fn limited(limited: &Value, path: &Path<'_>, out: &mut Errors) {
             out.push(FieldError::required(&here, why));
         }
         ("Queue", true) => queuing(response.sub("queuing"), &here, out),
+        ("", _) if check::is_revised() => check::required(response, "type", &at, out),
         _ => check::one_of(response, "type", &["Queue", "Reject"], &at, out),
     }
     percent(limited, path, out);

@@ -27,7 +27,10 @@ pub(super) fn validate(object: &Value) -> Errors {
     if spec.has("distinguisherMethod") && !matches!(method, "ByNamespace" | "ByUser") {
         let at = path.child("distinguisherMethod");
         // Upstream shows all of it.
-        let shown = Shown::raw(format!("flowcontrol.FlowDistinguisherMethod{{Type:{}}}", go::quote(method)));
+        let shown =
+            crate::gostruct::shown("flowcontrol.v1.FlowDistinguisherMethod", spec.sub("distinguisherMethod"), || {
+                format!("flowcontrol.FlowDistinguisherMethod{{Type:{}}}", go::quote(method))
+            });
         out.push(FieldError::not_supported(&at.child("type"), shown, &["ByNamespace", "ByUser"]));
     }
     let level = spec.sub("priorityLevelConfiguration").text("name");
@@ -109,7 +112,7 @@ fn listed(rule: &Value, key: &str, required: &str, others: &str, path: &Path<'_>
         out.push(FieldError::required(&at, required));
     } else if list.contains(&"*") && list.len() > 1 {
         let why = format!("if '*' is present, must not specify other {others}");
-        out.push(FieldError::invalid(&at, Shown::raw(go::string_list(&list)), why));
+        out.push(FieldError::invalid(&at, Shown::strings(&list), why));
     }
     !list.is_empty() && !list.contains(&"*")
 }
@@ -119,7 +122,7 @@ fn verbs(rule: &Value, path: &Path<'_>, out: &mut Errors) {
     if listed(rule, "verbs", "verbs must contain at least one value", "verbs", path, out)
         && list.iter().any(|verb| !VERBS.contains(verb))
     {
-        out.push(FieldError::not_supported(&path.child("verbs"), Shown::raw(go::string_list(&list)), &VERBS));
+        out.push(FieldError::not_supported(&path.child("verbs"), Shown::strings(&list), &VERBS));
     }
 }
 
@@ -181,7 +184,7 @@ pub(super) fn validate_status(new: &Value, _: &Value) -> Errors {
             out.push(FieldError::duplicate(&at, kind));
         }
         if kind.is_empty() {
-            out.push(FieldError::required(&at, "must not be empty"));
+            out.push(FieldError::required(&at, check::detail("must not be empty", "")));
         }
     }
     out

@@ -35,6 +35,7 @@ pub(super) const INGRESSES: Resource = Resource {
         validate_update: |new, old| validate(new, old),
         validate_status,
         warnings,
+        status_warnings: net::load_balancer_warnings,
         ..Strategy::WITH_STATUS
     },
     ..Resource::new(
@@ -109,7 +110,10 @@ fn validate(object: &Value, old: &Value) -> Errors {
     let path = Path::ROOT.child("spec");
     let spec = object.sub("spec");
     if spec.list("rules").is_empty() && !spec.has("defaultBackend") {
-        let shown = Shown::raw(format!("[]networking.IngressRule{}", if spec.has("rules") { "{}" } else { "(nil)" }));
+        let shown = Shown::go_or_json(
+            || format!("[]networking.IngressRule{}", if spec.has("rules") { "{}" } else { "(nil)" }),
+            spec.sub("rules"),
+        );
         out.push(FieldError::invalid(&path, shown, "either `defaultBackend` or `rules` must be specified"));
     }
     if spec.has("defaultBackend") {
@@ -223,7 +227,7 @@ fn backend(value: &Value, path: &Path<'_>, out: &mut Errors) {
             if service.text("name").is_empty() {
                 out.push(FieldError::required(&at.child("name"), ""));
             } else {
-                check::name(names::dns1035_label, service.text("name"), &at.child("name"), out);
+                check::name(check::service_name, service.text("name"), &at.child("name"), out);
             }
             let port = service.sub("port");
             let at = at.child("port");
@@ -263,4 +267,16 @@ fn validate_status(new: &Value, _: &Value) -> Errors {
         }
     }
     out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_status_address_in_a_non_standard_form_gets_a_warning() {
+        let ingress = object::json::parse(br#"{"status":{"loadBalancer":{"ingress":[{"ip":"1.2.3.04"}]}}}"#).unwrap();
+        let warnings = (INGRESSES.strategy.status_warnings)(&ingress);
+        assert!(warnings[0].starts_with("status.loadBalancer.ingress[0]: non-standard IP address"), "{warnings:?}");
+    }
 }

@@ -5,6 +5,7 @@ use crate::read::{Read, default_to, object_mut};
 use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Version};
 use crate::table;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Value, names};
 
 pub(super) const INGRESS_CLASSES: Resource = Resource {
@@ -18,7 +19,14 @@ pub(super) const INGRESS_CLASSES: Resource = Resource {
             (true, "") => format!("{}/{}", parameters.text("kind"), parameters.text("name")),
             (true, group) => format!("{}.{group}/{}", parameters.text("kind"), parameters.text("name")),
         };
-        vec![object.name().into(), spec.text("controller").into(), shown.into(), table::age(object, now)]
+        let is_default = object.annotation("ingressclass.kubernetes.io/is-default-class") == Some("true");
+        let mark = if is_default && Behavior::DetailedNodeAndClassTables.is_active() { " (default)" } else { "" };
+        vec![
+            format!("{}{mark}", object.name()).into(),
+            spec.text("controller").into(),
+            shown.into(),
+            table::age(object, now),
+        ]
     },
     strategy: Strategy {
         metadata: MetadataChecks::REPEATED,
@@ -49,7 +57,8 @@ pub(super) fn reference(value: &Value, path: &Path<'_>, out: &mut Errors) {
     if value.has("apiGroup") {
         check::name(names::dns1123_subdomain, value.text("apiGroup"), &path.child("apiGroup"), out);
     }
-    for (key, why) in [("kind", "kind is required"), ("name", "name is required")] {
+    for (key, why) in [("kind", check::detail("kind is required", "")), ("name", check::detail("name is required", ""))]
+    {
         if value.text(key).is_empty() {
             out.push(FieldError::required(&path.child(key), why));
         } else {

@@ -8,6 +8,7 @@ use crate::resource::{
 };
 use crate::table;
 use object::field::{FieldError, Path, Shown};
+use object::internal::version::gate_enabled;
 use object::{Value, go, names};
 
 pub(super) const IP_ADDRESSES: Resource = Resource {
@@ -51,9 +52,9 @@ fn shown_parent(parent: &Value) -> Shown {
     }
     let part = |key: &str| go::quote(parent.text(key));
     let (group, resource, namespace, name) = (part("group"), part("resource"), part("namespace"), part("name"));
-    Shown::raw(format!(
-        "networking.ParentReference{{Group:{group}, Resource:{resource}, Namespace:{namespace}, Name:{name}}}"
-    ))
+    crate::gostruct::shown("networking.v1.ParentReference", parent, || {
+        format!("networking.ParentReference{{Group:{group}, Resource:{resource}, Namespace:{namespace}, Name:{name}}}")
+    })
 }
 
 fn address_name(name: &str) -> Vec<String> {
@@ -88,11 +89,21 @@ pub(super) const SERVICE_CIDRS: Resource = Resource {
     cells: |object, now| {
         vec![object.name().into(), object.sub("spec").strings("cidrs").join(",").into(), table::age(object, now)]
     },
-    // Upstream leaves the status to whoever writes.
+    // Without its gate, the status can be written through the resource itself.
     strategy: Strategy {
         generation: Generation::None,
         reset: &[],
         drops_on_create: false,
+        prepare_create: |object, _| {
+            if gate_enabled("ServiceCIDRStatusFieldWiping") {
+                object.set_at(&["status"], object::Map::new().into());
+            }
+        },
+        prepare_update: |object, old, _| {
+            if gate_enabled("ServiceCIDRStatusFieldWiping") {
+                restore(object, old, &[&["status"]]);
+            }
+        },
         // What a write of the status leaves as it was has an owner nevertheless: upstream names a group that is none.
         reset_status: &[],
         prepare_status: |object, old, _| {
@@ -116,7 +127,11 @@ fn validate_cidrs(object: &Value) -> Errors {
     let spec = Path::ROOT.child("spec");
     let path = spec.child("cidrs");
     let list = object.sub("spec").strings("cidrs");
-    let shown = || Shown::raw(format!("networking.ServiceCIDRSpec{{CIDRs:{}}}", go::string_list(&list)));
+    let shown = || {
+        crate::gostruct::shown("networking.v1.ServiceCIDRSpec", object.sub("spec"), || {
+            format!("networking.ServiceCIDRSpec{{CIDRs:{}}}", go::string_list(&list))
+        })
+    };
     let families: Vec<bool> = list.iter().filter_map(|c| net::parse_cidr(c)).map(|(a, _)| a.is_ipv4()).collect();
     if list.is_empty() {
         out.push(FieldError::required(&path, "at least one CIDR required"));
@@ -125,7 +140,7 @@ fn validate_cidrs(object: &Value) -> Errors {
     } else {
         if matches!(families[..], [a, b] if a == b) {
             let why = "may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/64";
-            out.push(FieldError::invalid(&path, Shown::raw(go::string_list(&list)), why));
+            out.push(FieldError::invalid(&path, Shown::strings(&list), why));
         }
         for (i, cidr) in list.iter().enumerate() {
             let complaints = net::canonical_cidr(cidr);
@@ -141,7 +156,7 @@ fn validate_cidrs_update(new: &Value, old: &Value) -> Errors {
     let [now, was] = [new, old].map(|object| object.sub("spec").strings("cidrs"));
     let extended = (was.len(), now.len()) == (1, 2);
     if now.len() != was.len() && !extended {
-        return vec![FieldError::invalid(&path, Shown::raw(go::string_list(&now)), check::IMMUTABLE)];
+        return vec![FieldError::invalid(&path, Shown::strings(&now), check::IMMUTABLE)];
     }
     let changed = now.iter().zip(&was).enumerate().filter(|(_, (now, was))| now != was);
     let mut out: Errors =

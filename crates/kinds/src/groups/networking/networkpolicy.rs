@@ -18,7 +18,7 @@ pub(super) const NETWORK_POLICIES: Resource = Resource {
     strategy: Strategy {
         generation: Generation::Counts(&[&["spec"]]),
         validate,
-        validate_update: |new, _| [validate(new), validate(new)].concat(),
+        validate_update: |new, _| crate::repeats::on_update("NetworkPolicy", validate(new)),
         metadata: MetadataChecks::REPEATED,
         warnings,
         ..Strategy::PLAIN

@@ -7,13 +7,14 @@ use crate::pod;
 use crate::read::Read;
 use crate::resource::Context;
 use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 use object::{Value, names};
 
-/// Drops the codes of errors, which are off.
+/// Drops `errorCode` if its gate is off.
 pub(super) fn prepare_status(object: &mut Value, old: &Value, _: &Context<'_>) {
     for part in ["attachError", "detachError"] {
         let has = |attachment: &Value| attachment.sub("status").sub(part).has("errorCode");
-        if has(object) && !has(old) {
+        if has(object) && !has(old) && !gate_enabled("MutableCSINodeAllocatableCount") {
             object.remove_at(&["status", part, "errorCode"]);
         }
     }
@@ -47,7 +48,9 @@ fn both(object: &Value) -> Errors {
     let mut out = Errors::new();
     let path = Path::ROOT.child("spec");
     let spec = object.sub("spec");
-    check::required(spec, "attacher", &path, &mut out);
+    if !check::is_revised() {
+        check::required(spec, "attacher", &path, &mut out);
+    }
     let source = spec.sub("source");
     let at = path.child("source");
     match (source.has("persistentVolumeName"), source.has("inlineVolumeSpec")) {
@@ -76,8 +79,7 @@ fn both(object: &Value) -> Errors {
 pub(super) fn validate_status(new: &Value, _: &Value) -> Errors {
     let mut once = both(new);
     attachment_status(new.sub("status"), &mut once);
-    // Upstream runs the same checks twice, and reports what they find as often.
-    [once.clone(), once].concat()
+    crate::repeats::on_update("VolumeAttachment", once)
 }
 
 fn attachment_status(status: &Value, out: &mut Errors) {

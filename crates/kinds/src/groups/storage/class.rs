@@ -7,10 +7,11 @@ use object::Value;
 use object::field::{FieldError, Path};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-pub(super) fn validate(object: &Value) -> Errors {
+/// Validates the driver that the field `key` of a class names, and its `parameters`.
+pub(super) fn driver_and_parameters(object: &Value, key: &str) -> Errors {
     let mut out = Errors::new();
-    let provisioner = object.text("provisioner");
-    let at = Path::ROOT.child("provisioner");
+    let provisioner = object.text(key);
+    let at = Path::ROOT.child(key);
     if provisioner.is_empty() {
         out.push(FieldError::required(&at, provisioner));
     } else {
@@ -29,6 +30,11 @@ pub(super) fn validate(object: &Value) -> Errors {
     if size > 256 << 10 && parameters.len() <= 512 {
         out.push(FieldError::too_long(&at, 256 << 10));
     }
+    out
+}
+
+pub(super) fn validate(object: &Value) -> Errors {
+    let mut out = driver_and_parameters(object, "provisioner");
     if !object.text("reclaimPolicy").is_empty() {
         check::one_of(object, "reclaimPolicy", &["Delete", "Retain"], &Path::ROOT, &mut out);
     }
@@ -86,7 +92,9 @@ pub(super) fn validate_update(new: &Value, old: &Value) -> Errors {
     for (key, part) in
         [("parameters", "parameters"), ("provisioner", "provisioner"), ("reclaimPolicy", "reclaimPolicy")]
     {
-        if new.sub(key) != old.sub(key) {
+        if check::is_revised() {
+            check::immutable(new, old, key, &Path::ROOT, &mut out);
+        } else if new.sub(key) != old.sub(key) {
             out.push(FieldError::forbidden(&Path::ROOT.child(key), format!("updates to {part} are forbidden.")));
         }
     }

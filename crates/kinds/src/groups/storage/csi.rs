@@ -6,8 +6,22 @@ use crate::gostruct;
 use crate::pod;
 use crate::read::Read;
 use object::field::{FieldError, Path};
+use object::internal::version::gate_enabled;
 use object::{Value, names};
 use std::collections::{HashMap, HashSet};
+
+const IN_SECRETS: &str = "serviceAccountTokenInSecrets";
+
+pub(super) fn driver_warnings(object: &Value, old: Option<&Value>) -> Vec<String> {
+    let (spec, requests) = (object.sub("spec"), object.sub("spec").list("tokenRequests"));
+    let is_unchanged = old.is_some_and(|old| old.sub("spec").list("tokenRequests") == requests);
+    if requests.is_empty() || is_unchanged || spec.has(IN_SECRETS) || !gate_enabled("CSIServiceAccountTokenSecrets") {
+        return Vec::new();
+    }
+    let advice =
+        "if supported by this CSI driver, set to true to prevent possible logging of tokens in volume attributes";
+    vec![format!("spec.{IN_SECRETS} is unset; {advice}")]
+}
 
 pub(super) fn validate_driver(object: &Value) -> Errors {
     let mut out = Errors::new();
@@ -46,6 +60,14 @@ pub(super) fn validate_driver(object: &Value) -> Errors {
         if !matches!(mode, "Persistent" | "Ephemeral") {
             out.push(FieldError::not_supported(&modes, mode, &["Persistent", "Ephemeral"]));
         }
+    }
+    if let Some(period) = spec.opt_int("nodeAllocatableUpdatePeriodSeconds").filter(|period| *period < 10) {
+        let why = "must be greater than or equal to 10 seconds";
+        out.push(FieldError::invalid(&path.child("nodeAllocatableUpdatePeriodSeconds"), period, why));
+    }
+    if spec.has(IN_SECRETS) && spec.list("tokenRequests").is_empty() {
+        let why = format!("{IN_SECRETS} is set but no tokenRequests are specified");
+        out.push(FieldError::invalid(&path.child(IN_SECRETS), spec.flag(IN_SECRETS), why));
     }
     if Gate::SELinuxMountReadWriteOncePod.is_enabled() {
         required("seLinuxMount", "seLinuxMount", &mut out);
@@ -103,8 +125,15 @@ pub(super) fn validate_node(object: &Value) -> Errors {
 }
 
 pub(super) fn validate_node_update(new: &Value, old: &Value) -> Errors {
-    // Upstream runs the same checks twice, and reports what they find as often.
-    let mut out = [validate_node(new), validate_node(new)].concat();
+    let mut out = crate::repeats::on_update("CSINode", validate_node(new));
+    let is_count_mutable = gate_enabled("MutableCSINodeAllocatableCount");
+    let fixed = |driver: &Value| {
+        let mut driver = driver.clone();
+        if is_count_mutable {
+            driver.remove_at(&["allocatable"]);
+        }
+        driver
+    };
     let mut drivers: HashMap<&str, Vec<&Value>> = HashMap::new();
     for driver in new.sub("spec").list("drivers") {
         drivers.entry(driver.text("name")).or_default().push(driver);
@@ -112,8 +141,8 @@ pub(super) fn validate_node_update(new: &Value, old: &Value) -> Errors {
     let path = Path::ROOT.child("spec");
     for before in old.sub("spec").list("drivers") {
         let same = drivers.get(before.text("name")).into_iter().flatten();
-        for driver in same.filter(|driver| **driver != before) {
-            out.push(FieldError::invalid(&path.child("drivers"), gostruct::csi_node_driver(driver), check::IMMUTABLE));
+        for driver in same.map(|driver| fixed(driver)).filter(|driver| *driver != fixed(before)) {
+            out.push(FieldError::invalid(&path.child("drivers"), gostruct::csi_node_driver(&driver), check::IMMUTABLE));
         }
     }
     out

@@ -1,6 +1,7 @@
 //! The resources of the group `storage.k8s.io`.
 
 mod attachment;
+pub(crate) mod attributes;
 mod class;
 mod csi;
 #[cfg(test)]
@@ -12,6 +13,7 @@ use crate::resource::{Column, Generation, MetadataChecks, Resource, Strategy, Su
 use crate::table;
 use jiff::Timestamp;
 use object::Value;
+use object::internal::version::{Behavior, gate_enabled};
 
 const GROUP: &str = "storage.k8s.io";
 
@@ -37,12 +39,16 @@ pub(crate) const RESOURCES: &[Resource] = &[
             drop_disabled: |object, old| {
                 const PERIOD: &str = "nodeAllocatableUpdatePeriodSeconds";
                 Gate::SELinuxMountReadWriteOncePod.drop_field(object, old, &["spec", "seLinuxMount"]);
-                if object.sub("spec").has(PERIOD) && !old.sub("spec").has(PERIOD) {
+                if object.sub("spec").has(PERIOD)
+                    && !old.sub("spec").has(PERIOD)
+                    && !gate_enabled("MutableCSINodeAllocatableCount")
+                {
                     object.remove_at(&["spec", PERIOD]);
                 }
             },
             validate: csi::validate_driver,
             validate_update: csi::validate_driver_update,
+            warnings: csi::driver_warnings,
             ..STRATEGY
         },
         ..Resource::new(
@@ -161,6 +167,9 @@ pub(crate) const RESOURCES: &[Resource] = &[
 fn default_driver(object: &mut Value) {
     let Some(spec) = object_mut(object, &["spec"]) else { return };
     default_to(spec, "attachRequired", true);
+    if Behavior::CsiDriverSchedulingField.is_active() && gate_enabled("VolumeLimitScaling") {
+        default_to(spec, "preventPodSchedulingIfMissing", false);
+    }
     if Gate::SELinuxMountReadWriteOncePod.is_enabled() {
         default_to(spec, "seLinuxMount", false);
     }
