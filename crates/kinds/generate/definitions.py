@@ -89,8 +89,8 @@ def type_of(schema: Schema, name: str = "") -> str:
     if kind == "object" and "additionalProperties" in schema:
         return f"{{{type_of(schema['additionalProperties'])}}}"
     names = {"byte": "bytes", "number": "double", "boolean": "bool"}
-    kind = schema.get("format", kind)
-    return str(names.get(kind, kind))
+    kind = str(schema.get("format", kind))
+    return names.get(kind, kind)
 
 
 def extensions(schema: Schema) -> list[str]:
