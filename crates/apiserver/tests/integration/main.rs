@@ -18,4 +18,5 @@ mod scales;
 mod selectors;
 mod services;
 mod support;
+mod unreadable;
 mod writes;
