@@ -20,7 +20,7 @@ pub struct ExportArgs {
     #[command(flatten)]
     location: Location,
 
-    /// Export from the running server in this kubeconfig instead of --data-dir or --storage; requires cluster-admin
+    /// Export from the running server in this kubeconfig instead of --data-dir or --storage; requires cluster-admin. $KUBECONFIG is not used
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
 
@@ -42,6 +42,9 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
         }
         let (source, revision, entries) = match args.location.backend()? {
             Backend::Directory(dir, transformer) => {
+                if args.location.data_dir.is_none() {
+                    warn_of_other_server(&dir);
+                }
                 let found = match store::inspect(&dir, &*transformer, &|_, _| false) {
                     Err(locked @ OpenError::Locked { .. }) => {
                         // The context is named, because users may have added other clusters to the file.
@@ -59,7 +62,7 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
                 (dir.display().to_string(), found.revision, found.entries)
             }
             Backend::Etcd(options, hooks) => {
-                let source = format!("--etcd-prefix {}", options.prefix);
+                let source = format!("--etcd-prefix {} at {}", options.prefix, options.endpoints.join(","));
                 let page = storage::open_etcd(*options, hooks)
                     .await?
                     .list(&Range::prefix(ROOT), ListOptions::default())
@@ -70,12 +73,31 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
         if entries.is_empty() {
             return Err(format!("found no objects in {source}").into());
         }
+        note!("exporting from {source}");
         output::write(file, revision, entries)
     })
 }
 
+/// Warns if `$KUBECONFIG` selects a server other than the one that owns `store`. The CA identifies a server, whatever
+/// its address.
+fn warn_of_other_server(store: &Path) {
+    if std::env::var_os("KUBECONFIG").is_none_or(|files| files.is_empty()) {
+        return;
+    }
+    let own_authority = std::fs::read(store.with_file_name("pki").join("ca.crt")).ok();
+    let selected = Kubeconfig::discover(None).ok();
+    if selected.is_none_or(|selected| Some(selected.authority) != own_authority) {
+        note!(
+            "warning: exporting the default data directory {}, not the server in $KUBECONFIG; pass --kubeconfig or \
+             --data-dir to choose the source",
+            store.parent().unwrap_or(store).display()
+        );
+    }
+}
+
 async fn download(kubeconfig: &Path, context: Option<&str>, file: Option<&Path>) -> Result<(), Error> {
-    let connection = Connection::new(&Kubeconfig::read(kubeconfig, context)?)?;
+    let config = Kubeconfig::read(kubeconfig, context)?;
+    let connection = Connection::new(&config)?;
     let (head, mut body) = connection.send(http::Request::get(PATH).body(Bytes::new())?).await?.into_parts();
     if head.status == http::StatusCode::NOT_FOUND {
         return Err("the server does not support online exports".into());
@@ -86,6 +108,7 @@ async fn download(kubeconfig: &Path, context: Option<&str>, file: Option<&Path>)
             format!("{}: {}", head.status, status.str_at(&["message"]).unwrap_or("the export was rejected")).into()
         );
     }
+    note!("exporting from the server {} in {}", config.server, kubeconfig.display());
     let total = head.headers.get(OBJECTS_HEADER).and_then(|total| total.to_str().ok()?.parse().ok());
     let mut output = Output::create(file, total.unwrap_or(0))?;
     while let Some(chunk) = body.try_next().await? {

@@ -146,3 +146,18 @@ async fn all_data_moves_there_and_back() {
     shows_all(&server).await;
     assert_eq!(ask(&server, "POST", COLLECTION, r#"{"metadata":{"name":"new"}}"#).await.0, 201);
 }
+
+#[test]
+fn an_export_names_its_source_and_warns_if_kubeconfig_selects_another_server() {
+    let [own, other] = [(); 2].map(|()| Server::start_durable(Path::new(PROGRAM), &[]).unwrap());
+    let home = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(own.folder(), home.path().join("stanchion")).unwrap();
+    for (selected, warns) in [(&own, false), (&other, true)] {
+        let mut export = Command::new(PROGRAM);
+        export.arg("export").env("XDG_DATA_HOME", home.path()).env("KUBECONFIG", path_in(selected, "admin.kubeconfig"));
+        let output = export.output().unwrap();
+        let messages = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && messages.contains("exporting from the server https://"), "{messages}");
+        assert_eq!(messages.contains("not the server in $KUBECONFIG"), warns, "{messages}");
+    }
+}
