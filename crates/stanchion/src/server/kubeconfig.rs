@@ -2,13 +2,15 @@
 
 use super::pki::{Pki, PkiError, read, write};
 use base64::{Engine, engine::general_purpose::STANDARD};
+use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use std::path::Path;
 
 /// Writes a kubeconfig that reaches the server at `url` as its administrator; the credentials are inside it, so the
 /// file can be copied anywhere.
 pub fn write_admin(path: &Path, url: &str, pki: &Pki) -> Result<(), PkiError> {
     let data = |name: &str| read(&pki.file(name)).map(|text| STANDARD.encode(text));
-    let (authority, certificate, key) = (data("ca.crt")?, data("admin.crt")?, data("admin.key")?);
+    let (authority, certificate, key) = (data("ca.crt")?, data("admin.crt")?, read(&pki.file("admin.key"))?);
+    let key = STANDARD.encode(to_sec1(&key).unwrap_or(key));
     let text = format!(
         "apiVersion: v1
 kind: Config
@@ -39,6 +41,20 @@ current-context: stanchion
     }
 }
 
+/// Converts a P-256 key from PKCS #8 to SEC 1 (RFC 5915), or returns `None` for any other key. Java's fabric8 client
+/// takes the algorithm from the PEM label, and assumes RSA for PKCS #8.
+fn to_sec1(pem: &str) -> Option<String> {
+    // The DER of version 1, then the header of a 32-byte private key.
+    const PRIVATE: &[u8] = b"\x02\x01\x01\x04\x20";
+    // The DER of the curve's name, then the header of a 65-byte public key.
+    const CURVE_AND_PUBLIC: &[u8] = b"\xa0\x0a\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\xa1\x44\x03\x42\x00";
+    let key = KeyPair::from_pem(pem).ok().filter(|key| key.is_compatible(&PKCS_ECDSA_P256_SHA256))?;
+    let private = key.serialized_der().windows(PRIVATE.len() + 32).find(|bytes| bytes.starts_with(PRIVATE))?;
+    let text = STANDARD.encode([b"\x30\x77", private, CURVE_AND_PUBLIC, key.public_key_raw()].concat());
+    let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+    Some(format!("-----BEGIN EC PRIVATE KEY-----\n{}\n-----END EC PRIVATE KEY-----\n", lines.join("\n")))
+}
+
 /// Writes the file unless it is up to date. If the user has edited it, a copy is kept.
 fn replace(path: &Path, text: &str) -> Result<(), PkiError> {
     if path.exists() {
@@ -59,6 +75,18 @@ fn replace(path: &Path, text: &str) -> Result<(), PkiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_key_is_in_sec1_form_and_matches_its_certificate() {
+        let dir = tempfile::tempdir().unwrap();
+        let (pki, path) = (Pki { folder: dir.path().join("pki") }, dir.path().join("admin.kubeconfig"));
+        pki.ensure(&["localhost".to_owned()]).unwrap();
+        write_admin(&path, "https://localhost", &pki).unwrap();
+        let config = crate::cluster::Kubeconfig::read(&path, None).unwrap();
+        assert!(config.key.starts_with(b"-----BEGIN EC PRIVATE KEY-----\n"));
+        config.tls().unwrap();
+        assert_eq!(to_sec1(&KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap().serialize_pem()), None);
+    }
 
     #[test]
     fn only_an_edited_file_is_copied() {
