@@ -61,6 +61,12 @@ pub(super) async fn install(server: &Arc<Server>) {
 
 /// Revokes the namespace permissions that an earlier run with `--manager` granted. Only its admission makes them safe.
 pub(super) async fn revoke(server: &Arc<Server>) {
+    // `--runtime-config` can disable the RBAC API. That matters only if a manager has ever run here.
+    let catalogue = server.catalogue();
+    let serves_bindings = catalogue.resource("rbac.authorization.k8s.io", "v1", "clusterrolebindings").is_some();
+    if !serves_bindings && catalogue.group(::manager::kinds::GROUP).is_none() {
+        return;
+    }
     let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
     if let Err(error) = manager::roles::revoke(&client).await {
         tracing::error!(%error, "failed to revoke the namespace permissions of tenant owners");
