@@ -70,6 +70,8 @@ enum Command {
     Store(Box<transfer::StoreArgs>),
     /// Stand in for kube-apiserver and etcd in test environments such as controller-runtime's envtest
     Envtest(envtest::Args),
+    /// Print the version
+    Version,
     /// Print a shell completion script
     Completion {
         /// The shell
@@ -120,6 +122,10 @@ fn main() -> ExitCode {
             .and_then(|()| clap_mangen::generate_to(Cli::command(), &directory))
             .map(|()| ExitCode::SUCCESS)
             .map_err(|error| format!("failed to write to {}: {error}", directory.display()).into()),
+        Command::Version => {
+            terminal::print(&Cli::command().render_version());
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "stanchion", &mut script);

@@ -34,6 +34,27 @@ fn flags_and_variables_that_are_named_exist() {
 }
 
 #[test]
+fn the_unit_reads_its_configuration_file_if_there_is_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, unit) = packaged("stanchion.service");
+    let script = unit.split("ExecStart=/bin/sh -c '").nth(1).unwrap().split('\'').next().unwrap().replace("$$", "$");
+    let script = script.replace("/etc/stanchion", dir.path().to_str().unwrap());
+    let script = script.replace("/usr/local/bin/stanchion", env!("CARGO_BIN_EXE_stanchion"));
+    // Either error ends the server before it starts.
+    let script = script.replace("/var/lib/stanchion", "/dev/null/data --listen 127.0.0.1:0");
+    let errors = || String::from_utf8(Command::new("sh").args(["-c", &script]).output().unwrap().stderr).unwrap();
+    assert!(errors().contains("/dev/null/data"), "{}", errors());
+    std::fs::write(dir.path().join("server.yaml"), "misspelt: true\n").unwrap();
+    assert!(errors().contains("server.yaml:1: stanchion server has no flag --misspelt"), "{}", errors());
+}
+
+#[test]
+fn the_version_command_prints_the_version() {
+    let output = Command::new(env!("CARGO_BIN_EXE_stanchion")).arg("version").output().unwrap();
+    assert_eq!(String::from_utf8(output.stdout).unwrap(), concat!("stanchion ", env!("CARGO_PKG_VERSION"), "\n"));
+}
+
+#[test]
 #[ignore = "needs systemd-analyze"]
 fn the_unit_is_one_that_systemd_takes() {
     let (unit, text) = packaged("stanchion.service");
