@@ -5,6 +5,7 @@ use crate::pod;
 use crate::read::Read;
 use object::field::{FieldError, Path};
 use object::{Value, go};
+use std::collections::HashMap;
 
 /// Takes from a sent pod nothing but its ephemeral containers: the rest stays as in `old`. The metadata that says who
 /// writes which version is kept.
@@ -49,10 +50,12 @@ pub fn validate(new: &Value, old: &Value) -> Vec<FieldError> {
     pod::validate_pod(new, &mut out);
     let spec = Path::ROOT.child("spec");
     let path = spec.child("ephemeralContainers");
-    let now = new.sub("spec").list("ephemeralContainers");
+    // The first container of a name takes precedence.
+    let now: HashMap<_, _> =
+        new.sub("spec").list("ephemeralContainers").iter().rev().map(|c| (c.text("name"), c)).collect();
     for before in old.sub("spec").list("ephemeralContainers") {
         let name = go::quote(before.text("name"));
-        match now.iter().find(|c| c.text("name") == before.text("name")) {
+        match now.get(before.text("name")).copied() {
             None => out.push(FieldError::forbidden(
                 &path,
                 format!("existing ephemeral containers {name} may not be removed\n"),
