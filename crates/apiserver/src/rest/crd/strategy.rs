@@ -6,6 +6,7 @@ use crate::api::table::Column;
 use crate::registry::ownership::Kind;
 use crate::registry::strategy::{Checked, Part, ScalePaths, Strategy, Writer, storage_version};
 use crate::rest::builtin::Builtin;
+use crate::rest::builtin::item_limit;
 use jiff::Timestamp;
 use object::Value;
 use object::internal::error_limit::limited;
@@ -29,12 +30,14 @@ impl Definitions {
 
 impl Strategy for Definitions {
     fn receive(&self, object: &mut Value, _track: bool) -> Result<Vec<String>, String> {
+        item_limit::check(object, None)?;
         let decoded = crd::decode(object)?;
         *object = completed(decoded.definition);
         Ok(decoded.unknown)
     }
 
     fn receive_text(&self, object: &mut Value, text: Text<'_>, track: bool) -> Result<Vec<String>, String> {
+        item_limit::check(object, Some(text.json.len()))?;
         if !text.repeats
             && let Ok(decoded) = crd::decode(object)
             && decoded.unknown.is_empty()
