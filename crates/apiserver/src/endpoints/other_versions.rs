@@ -12,10 +12,12 @@ use std::collections::BTreeSet;
 /// The most hints about fields in one response.
 const LIMIT: usize = 10;
 
-/// Returns the warning for a request to a resource that is not served.
+/// Returns the warning for a write to a resource that is not served. Reads get none, because clients probe with them.
 pub(super) fn for_resource(info: &RequestInfo) -> Warnings {
     let mut warnings = Warnings::default();
-    if let Some(span) = other_versions::of_resource(&info.group, &info.version, &info.resource) {
+    if info.method != http::Method::GET
+        && let Some(span) = other_versions::of_resource(&info.group, &info.version, &info.resource)
+    {
         warnings.add(hint(&format!("{}/{} {}", info.group, info.version, info.resource), span));
     }
     warnings
