@@ -72,6 +72,12 @@ impl<'a> Context<'a> {
         self.0.charge(0).map_err(|fault| self.0.report(fault))
     }
 
+    /// Returns the steps of the budget that have been used.
+    #[doc(hidden)]
+    pub fn steps(self) -> u64 {
+        self.0.steps()
+    }
+
     pub(crate) fn value(self, node: &'a Node<'a>) -> Value<'a> {
         Value { evaluator: self.0, node }
     }

@@ -1,6 +1,7 @@
 //! What the keeper knows of all objects under management: who claims them, how they were last seen, how often they had
 //! to be repaired. Memory grows with the inventories, not with the cluster.
 
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
@@ -52,12 +53,22 @@ struct Entry {
     /// Whether the list that is under way has it.
     is_listed: bool,
     /// That a watch told during a write that the object is gone: its last state, if that was told.
-    gone_during_write: Option<Option<Seen>>,
+    gone_during_write: Option<Option<Box<Seen>>>,
     /// Writes under way.
     writing: u32,
     fight: Option<Box<Fight>>,
     /// Who created the object and left it to the others.
     handed_over: bool,
+    /// The highest resourceVersion that a watch or list has reported for the object, or for its absence.
+    newest: u64,
+    /// Whether the object should exist although it has not been verified since the start.
+    is_expected: bool,
+}
+
+impl Entry {
+    fn report(&mut self, seen: Option<&Seen>) {
+        self.newest = self.newest.max(seen.and_then(Seen::number).unwrap_or(u64::MAX));
+    }
 }
 
 #[derive(Debug, Default)]
@@ -114,6 +125,7 @@ impl Index {
             claims.extend(others);
             claims.shrink_to_fit();
             entry.claims = claims;
+            entry.is_expected = false;
             if is_new {
                 let watched = self.kinds.entry(kind.clone()).or_default();
                 watched.objects += 1;
@@ -176,6 +188,43 @@ impl Index {
     /// How many kinds have an open watch.
     pub fn live_kinds(&self) -> usize {
         self.kinds.values().filter(|watched| watched.is_live).count()
+    }
+
+    /// Returns whether every managed kind has an open watch.
+    pub fn is_all_live(&self) -> bool {
+        self.kinds.values().all(|watched| watched.is_live)
+    }
+
+    /// Marks the objects of a parent as expected: one that a list does not have counts as drift.
+    pub fn expect(&mut self, parent: &str) {
+        for key in self.parents.get(parent).into_iter().flatten() {
+            if let Some(entry) = self.objects.get_mut(key) {
+                entry.is_expected = true;
+            }
+        }
+    }
+
+    /// Returns whether an object is expected and not verified yet.
+    pub fn is_expected(&self, key: &ObjectKey) -> bool {
+        self.objects.get(key).is_some_and(|entry| entry.is_expected)
+    }
+
+    /// Returns whether an object is claimed, and neither a watch nor a write has shown a state after `version`.
+    pub fn is_current(&self, key: &ObjectKey, version: u64) -> bool {
+        self.objects.get(key).is_some_and(|entry| {
+            entry.newest <= version && entry.clean.as_ref().is_none_or(|clean| clean.number() <= Some(version))
+        })
+    }
+
+    /// Returns the resourceVersion of an object that has not drifted.
+    pub fn clean_version(&self, key: &ObjectKey) -> Option<u64> {
+        self.objects.get(key)?.clean.as_ref()?.number()
+    }
+
+    /// Returns whether an object has not drifted, and a watch would report it if it did.
+    pub fn is_intact(&self, key: &ObjectKey) -> bool {
+        self.kinds.get(&(key.group.clone(), key.kind.clone())).is_some_and(|watched| watched.is_live)
+            && self.objects.get(key).is_some_and(|entry| entry.clean.is_some())
     }
 
     /// How many objects are under management.
@@ -305,7 +354,11 @@ impl Index {
             (Some(told), Some(written)) => is_gone || is_newer(told, written),
             _ => is_gone,
         };
-        entry.clean = written;
+        entry.clean = match (told, written) {
+            // The status has changed since the response.
+            (Some(told), Some(written)) if told.is_known_after(&written) == Some(true) => Some(*told),
+            (_, written) => written,
+        };
         if changed {
             self.drift(key, now);
         }
@@ -394,14 +447,18 @@ impl Index {
     /// A watch tells of an object.
     pub fn saw(&mut self, key: &ObjectKey, seen: Seen, now: Timestamp) {
         let Some(entry) = self.objects.get_mut(key) else { return };
+        entry.report(Some(&seen));
         if entry.writing > 0 {
             entry.during_write = Some(Box::new(seen));
             return;
         }
         let Some(clean) = &mut entry.clean else { return };
+        if !seen.is_after(clean) {
+            return;
+        }
         if seen.differs_in_status_only(clean) {
             *clean = seen;
-        } else if seen.is_after(clean) {
+        } else {
             self.drift(key, now);
         }
     }
@@ -410,6 +467,7 @@ impl Index {
     /// `last` is how it was then, if that is known.
     pub fn lost(&mut self, key: &ObjectKey, last: Option<Seen>, now: Timestamp) {
         let Some(entry) = self.objects.get_mut(key) else { return };
+        entry.report(last.as_ref());
         // What was written since is there again.
         if let (Some(clean), Some(last)) = (&entry.clean, &last)
             && clean.is_known_after(last) == Some(true)
@@ -417,9 +475,9 @@ impl Index {
             return;
         }
         if entry.writing > 0 {
-            entry.gone_during_write = Some(last);
+            entry.gone_during_write = Some(last.map(Box::new));
         }
-        if entry.claims.iter().any(|claim| claim.content != 0) {
+        if entry.is_expected || entry.claims.iter().any(|claim| claim.content != 0) {
             self.drift(key, now);
         }
     }

@@ -28,6 +28,7 @@
 mod apply;
 mod cluster;
 mod fight;
+mod freshness;
 pub mod guard;
 mod hold;
 mod identity;

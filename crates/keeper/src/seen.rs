@@ -37,6 +37,11 @@ impl Seen {
         Seen { version: version.into(), ..Seen::default() }
     }
 
+    /// Returns the resourceVersion if it is a number.
+    pub fn number(&self) -> Option<u64> {
+        self.version.parse().ok()
+    }
+
     /// A digest of the version of an object.
     pub fn digest(&self, key: &ObjectKey) -> u64 {
         let mut hasher = DefaultHasher::new();

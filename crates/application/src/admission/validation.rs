@@ -8,6 +8,7 @@ use runtime::status::is_deleted;
 use super::{Checks, is_application};
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::cue_template::meter;
 use crate::definition::catalog::{Catalogue, Known};
 use crate::version::{self, Version};
 
@@ -61,7 +62,7 @@ async fn check(
     version.load_definitions(&catalogue, true).await?;
     let validated = tokio::task::spawn_blocking(move || {
         if checks.required_parameters {
-            version.check_required_parameters()?;
+            meter::scope(|| version.check_required_parameters())?;
         }
         version.validate()
     });

@@ -68,7 +68,7 @@ impl Controller {
         let mut status = Status::of(application, self.now());
         status.phase(AppPhase::Deleting);
         let actor = self.fleet.actor_of(application);
-        let loaded = self.trackers(application, "", "").await?.and_then(|trackers| {
+        let loaded = self.trackers(application, "", "", Vec::new()).await?.and_then(|trackers| {
             let deletes_nothing = orphans || trackers.iter().all(|tracker| tracker.entries.is_empty());
             match Policies::for_deletion(application) {
                 Ok(policies) => Ok((trackers, policies)),

@@ -10,13 +10,15 @@ mod health;
 mod metadata;
 mod pipeline;
 mod post_dispatch;
+mod recent;
 mod reconcile;
 mod resolve;
 mod restart;
 mod storage;
+mod verify;
 mod workflow;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,6 +29,7 @@ use client::{Cache, Change, Client, Clock, Error, Queue};
 use jiff::Timestamp;
 use object::{Value, json, map};
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 use crate::api::kinds::{APPLICATIONS, REVISIONS, TRACKERS};
@@ -38,14 +41,17 @@ use crate::definition::catalog::Catalogue;
 use crate::definition::kind::DefinitionKind;
 use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
 use crate::policy::placement;
-use crate::tracker::Trackers;
 use crate::tracker::compression::Compression;
+use crate::tracker::{Trackers, parts};
 use crate::workflow::{backoff, duration};
 use definition_history::Revisions;
+use recent::RecentTrackers;
 use restart::Restart;
+use runtime::internal::resync_after;
 use runtime::metrics::Metrics;
 use runtime::runner::{self, Reconciler};
-use runtime::status::is_deleted;
+use runtime::status::{is_deleted, is_observed};
+use verify::Listed;
 
 /// The version that `app.oam.dev/controller-version-require` is compared with.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -105,6 +111,8 @@ pub struct Controller {
     trackers: Arc<Cache>,
     revisions: Arc<Cache>,
     memory: Mutex<Memory>,
+    /// Fires when an Application leaves `Memory::unverified`.
+    verified: Notify,
     prune_rules: Mutex<keeper::internal::prune::Rules>,
 }
 
@@ -127,6 +135,11 @@ struct Memory {
     replaced: HashMap<String, Vec<Arc<Value>>>,
     /// The number of held objects of each Application that has any.
     held: HashMap<String, usize>,
+    /// The Applications that existed at the start and have not been reconciled yet.
+    unverified: BTreeMap<String, Option<Box<Listed>>>,
+    /// Whether the existing Applications have been sorted into `unverified` and the queue.
+    has_started: bool,
+    recent: RecentTrackers,
     rounds: u64,
 }
 
@@ -142,18 +155,17 @@ impl Controller {
     /// A controller of the applications of a cluster, as a client sees it that may do everything. Its caches are opened.
     pub fn new(client: &Client, options: Options) -> Arc<Self> {
         let client = client.with_user_agent(MANAGER);
-        let open = |resource: &client::Resource, metadata_only| {
-            Cache::open(client.api(resource), Selection { metadata_only, ..Selection::default() })
-        };
+        let metadata = Selection { metadata_only: true, ..Selection::default() };
         let keeping = keeper::Options {
             selector: names::SELECTOR.to_owned(),
             clock: options.clock.clone(),
             ..keeper::Options::default()
         };
         let fleet = Fleet::new(&client, keeping, options.connector.clone(), &options.cluster_namespace);
-        let trackers = open(&TRACKERS, true);
+        let trackers = Cache::open_reduced(client.api(&TRACKERS), metadata.clone(), reduce_tracker);
+        trackers.index("parts", |part| parts::application_of(part).map(str::to_owned).into_iter().collect());
         trackers.index("application", |tracker| tracker_owner(tracker).into_iter().collect());
-        let revisions = open(&REVISIONS, true);
+        let revisions = Cache::open_reduced(client.api(&REVISIONS), metadata, reduce_revision);
         revisions.index("application", |revision| {
             let name = revision.label(names::APP_NAME).map(|name| format!("{}/{name}", revision.namespace()));
             name.into_iter().collect()
@@ -162,10 +174,11 @@ impl Controller {
             fleet,
             catalogue: Catalogue::open(&client),
             recorder: Recorder::new(&client, "Application", options.clock.clone()),
-            applications: open(&APPLICATIONS, false),
+            applications: Cache::open(client.api(&APPLICATIONS), Selection::default()),
             trackers,
             revisions,
             memory: Mutex::default(),
+            verified: Notify::new(),
             prune_rules: Mutex::default(),
             options,
             client,
@@ -197,7 +210,11 @@ impl Controller {
         self.applications.subscribe(move |change| {
             let [old, new] =
                 [&change.old, &change.new].map(|it| it.as_deref().and_then(|it| it.at(&["status", "status"])));
-            if let Some(controller) = controller.upgrade().filter(|_| old != new) {
+            let Some(controller) = controller.upgrade() else { return };
+            if change.old.is_none() && controller.postpone(change.object()) {
+                return;
+            }
+            if old != new {
                 let dependents = controller.memory.lock().dependents.clone();
                 dependents.into_iter().for_each(|key| own.after(key, HEALTH_DELAY));
             }
@@ -205,16 +222,24 @@ impl Controller {
                 own.add(change.key());
             }
         });
+        self.memory.lock().has_started = true;
         let (of_trackers, own) = (queue.clone(), Arc::downgrade(&self));
         self.trackers.subscribe(move |change| {
             let was = change.old.as_deref().is_some_and(is_deleted);
             let goes = change.new.as_deref().is_none_or(is_deleted);
             let tracker = change.new.as_deref().or(change.old.as_deref());
+            // The parts of an Application that is gone have no other occasion to be collected.
+            if let Some(owner) = change.new.as_deref().and_then(parts::application_of)
+                && own.upgrade().is_some_and(|own| own.applications.get_key(owner).is_none())
+            {
+                of_trackers.add(owner.to_owned());
+            }
             let Some((tracker, owner)) = tracker.and_then(|tracker| Some((tracker, tracker_owner(tracker)?))) else {
                 return;
             };
             // One that came from elsewhere has something to do as well; of those made here there is nothing to tell.
-            let is_made = || own.upgrade().is_some_and(|own| own.has_made(&owner, tracker.name()));
+            let is_made =
+                || own.upgrade().is_some_and(|own| own.has_made(&owner, tracker.name()) || own.is_unverified(&owner));
             // Detaching a cluster rewrites the trackers that wait for it.
             let is_waiting = || {
                 let application = own.upgrade().and_then(|own| own.applications.get_key(&owner));
@@ -224,9 +249,6 @@ impl Controller {
                 of_trackers.add(owner);
             }
         });
-        for application in self.applications.list() {
-            queue.add(client::cache::key(&application));
-        }
         let mut tasks = JoinSet::new();
         let definitions = self.follow_definitions(&queue);
         runner::run(&mut tasks, Arc::new(Revisions(self.clone())), &definitions, 1, &self.options.metrics);
@@ -242,9 +264,24 @@ impl Controller {
                     .for_each(|app| told.add(client::cache::key(app)));
             }
         };
-        tasks.spawn(self.fleet.clone().run(Arc::new(tell)));
         runner::run(&mut tasks, self.clone(), &queue, self.options.workers.max(1), &self.options.metrics);
+        tasks.spawn(self.fleet.clone().run(Arc::new(tell)));
+        tasks.spawn(self.verify_existing(queue));
         while tasks.join_next().await.is_some() {}
+    }
+
+    /// Leaves an Application to the verification if it exists at the start and is not known to have changed.
+    fn postpone(&self, application: &Value) -> bool {
+        let key = client::cache::key(application);
+        {
+            let mut memory = self.memory.lock();
+            if memory.has_started || !self.can_wait(application) || is_ignored(application) {
+                return false;
+            }
+            memory.unverified.insert(key.clone(), None);
+        }
+        self.expect_objects(&key, application);
+        true
     }
 
     /// The definitions that changed, for those who make their revisions. Applications that follow definitions, or wait
@@ -252,36 +289,40 @@ impl Controller {
     fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
         // Installing a chart's definitions must not delay those of other namespaces.
         let queue = Queue::fair(|key: &String| runner::namespace_lane(key.split_once('/').unwrap_or_default().1));
-        let (told, cache) = (applications.clone(), Arc::downgrade(&self.applications));
+        let (told, controller) = (applications.clone(), Arc::downgrade(self));
         let tell: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
-            let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
-            all.iter().filter(|app| refers(app)).for_each(|app| told.add(client::cache::key(app)));
+            if let Some(controller) = controller.upgrade() {
+                controller.requeue(&told, refers);
+            }
         });
         self.catalogue.follow_outside(&tell);
         for of in DefinitionKind::ALL {
-            let (own, told, cache) = (queue.clone(), applications.clone(), Arc::downgrade(&self.applications));
+            let (own, told) = (queue.clone(), applications.clone());
             let controller = Arc::downgrade(self);
             self.catalogue.cache(of).subscribe(move |change| {
                 let key = format!("{}/{}", of.name(), change.key());
-                if let Some(controller) = controller.upgrade() {
-                    Revisions(controller).note_replaced(&key, change);
-                }
+                let Some(controller) = controller.upgrade() else { return };
+                Revisions(controller.clone()).note_replaced(&key, change);
                 own.add(key);
                 let generation = |object: &Value| object.at(&["metadata", "generation"]).cloned();
                 let of_old = change.old.as_deref().map(generation);
                 let edited =
                     change.new.as_deref().filter(|new| of_old.as_ref().is_some_and(|old| *old != generation(new)));
-                let all = cache.upgrade().map(|cache| cache.list()).unwrap_or_default();
-                all.iter()
-                    .filter(|app| {
-                        follows(app)
-                            || of == DefinitionKind::Policy && definition_history::concerns(app, change)
-                            || edited.is_some_and(|definition| uses(app, of, definition.name()))
-                    })
-                    .for_each(|app| told.add(client::cache::key(app)));
+                controller.requeue(&told, |app| {
+                    follows(app)
+                        || of == DefinitionKind::Policy && definition_history::concerns(app, change)
+                        || edited.is_some_and(|definition| uses(app, of, definition.name()))
+                });
             });
         }
         queue
+    }
+
+    /// Queues the selected Applications, except for those whose verification is still to come.
+    fn requeue(&self, queue: &Queue, is_selected: impl Fn(&Value) -> bool) {
+        let all = self.applications.list();
+        let keys = all.iter().filter(|application| is_selected(application)).map(|it| client::cache::key(it));
+        keys.filter(|key| !self.is_unverified(key)).for_each(|key| queue.add(key));
     }
 
     /// All applications, as far as they are known.
@@ -394,7 +435,7 @@ impl Controller {
     fn next_look(&self, application: &Value) -> Duration {
         let look = match application.str_at(&["status", "status"]) {
             // No watch says when it becomes healthy without a change of its objects.
-            Some("unhealthy") => self.backoff(application, 60),
+            Some("unhealthy") => resync_after(self.backoff(application, 60)),
             _ => self.interval(application),
         };
         let now = self.now();
@@ -406,7 +447,7 @@ impl Controller {
         let period = Self::period(application.annotation(names::RECONCILE_INTERVAL), self.options.resync);
         let mut memory = self.memory.lock();
         memory.rounds += 1;
-        keeper::jittered(period, application.meta_str("uid"), memory.rounds)
+        resync_after(keeper::jittered(period, application.meta_str("uid"), memory.rounds))
     }
 
     /// The interval that an application asks for, or `resync` if that is no duration of ten seconds or more.
@@ -438,8 +479,29 @@ impl Reconciler for Controller {
         vec![&self.applications]
     }
 
+    fn can_wait(&self, application: &Value) -> bool {
+        let now = self.now();
+        is_observed(application)
+            && !is_deleted(application)
+            && application.meta_list("finalizers").contains(&names::FINALIZER)
+            && !Restart::of(application, now).is_open(now)
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
-        let Some(application) = self.application(key).await? else {
+        let Listed { trackers, copies, .. } = self.take_listed(key);
+        self.fleet.journal.open(key, copies);
+        let outcome = self.sync_application(key, trackers).await;
+        self.fleet.journal.close(key);
+        let again = outcome?;
+        self.collect_parts(key).await?;
+        Ok(again)
+    }
+}
+
+impl Controller {
+    /// Reconciles, finalizes or forgets an Application. `listed` are its trackers, if they have just been listed.
+    async fn sync_application(&self, key: &str, listed: Vec<Value>) -> Result<Option<Duration>, Error> {
+        let Some(mut application) = self.application(key).await? else {
             self.fleet.forget(key);
             self.release_ownerless(key).await?;
             let mut memory = self.memory.lock();
@@ -450,33 +512,54 @@ impl Reconciler for Controller {
             memory.waits.remove(key);
             memory.steady.remove(key);
             memory.held.remove(key);
+            memory.recent.take(key);
             return Ok(None);
         };
-        let application = application.as_ref();
-        if application.label(names::PAUSE) == Some("true")
-            || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
-        {
+        if is_ignored(&application) {
             return Ok(None);
         }
-        if is_deleted(application) {
-            return self.finalize(application).await;
+        if is_deleted(&application) {
+            return self.finalize(&application).await;
         }
-        let finalizers = application.meta_list("finalizers");
-        if !finalizers.contains(&names::FINALIZER) {
-            let all: Vec<&str> = finalizers.into_iter().chain([names::FINALIZER]).collect();
-            let patch = map! { "metadata" => map! {
-                "finalizers" => all,
-                "resourceVersion" => application.meta_str("resourceVersion"),
-            } };
-            self.patch(application, patch.into()).await?;
-            return Ok(Some(Duration::ZERO));
+        if !application.meta_list("finalizers").contains(&names::FINALIZER) {
+            let Some(changed) = self.add_finalizer(&application).await? else { return Ok(None) };
+            application = Arc::new(changed);
         }
-        if self.is_steady(key, application) {
-            return Ok(Some(self.next_look(application)));
+        if self.is_steady(key, &application) {
+            return Ok(Some(self.next_look(&application)));
         }
-        self.grant(application).await?;
-        self.reconcile(application).await
+        self.grant(&application).await?;
+        self.reconcile(&application, listed).await
     }
+}
+
+/// Returns whether an Application is paused, or meant for another version of the controller.
+fn is_ignored(application: &Value) -> bool {
+    application.label(names::PAUSE) == Some("true")
+        || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
+}
+
+/// Reduces a cached tracker to its name, version, owner and parts.
+fn reduce_tracker(tracker: &mut Value) {
+    parts::reduce_annotations(tracker);
+    reduce(tracker, &[names::APP_NAME, names::APP_NAMESPACE]);
+}
+
+/// Reduces a cached revision to what identifies it.
+fn reduce_revision(revision: &mut Value) {
+    reduce(revision, &[names::APP_NAME, names::APP_NAMESPACE, names::REVISION_HASH]);
+}
+
+fn reduce(object: &mut Value, labels: &[&str]) {
+    const FIELDS: [&str; 7] =
+        ["name", "namespace", "uid", "resourceVersion", "deletionTimestamp", "labels", "annotations"];
+    let mut metadata = object.metadata().cloned().unwrap_or_default();
+    metadata.retain(|key, value| FIELDS.contains(&key) && !value.as_object().is_some_and(object::Map::is_empty));
+    if let Some(all) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
+        all.retain(|key, _| labels.contains(&key));
+    }
+    // A clone has no spare capacity.
+    *object = Value::from(map! { "metadata" => metadata }).clone();
 }
 
 /// Whether an application is to be looked at when definitions change.
@@ -527,7 +610,7 @@ fn is_to_be_seen(change: &Change) -> bool {
         |object: &Value, key: &str| object.at(&["status", "workflow", key]).and_then(Value::as_bool) == Some(true);
     let steps = |object: &Value| object.at(&["status", "workflow", "steps"]).cloned();
     ["generation", "deletionTimestamp", "labels", "annotations"].iter().any(|key| metadata(old, key) != metadata(new, key))
-        // The controller requeues the Application itself after it adds the finalizer.
+        // The controller continues by itself after it adds the finalizer.
         || !new.meta_list("finalizers").contains(&names::FINALIZER)
         || flag(old, "suspend") && !flag(new, "suspend")
         // A step that suspends the run changes the steps as well.

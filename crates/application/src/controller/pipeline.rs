@@ -5,6 +5,7 @@ use std::time::Duration;
 use client::events::EventType;
 use client::{Error, Patch, PatchParams};
 use object::{Value, map};
+use runtime::internal::resync_after;
 
 use super::Controller;
 use super::clusters::{last_selection, record_selection};
@@ -125,7 +126,7 @@ impl Controller {
             self.workflow_wait(application, &declared.version.plan, &run),
             restart.wait(now).filter(|wait| !wait.is_zero()),
             // Read-only objects are not watched.
-            (dispatcher.is_complete && !is_healthy).then(|| self.backoff(application, 60)),
+            (dispatcher.is_complete && !is_healthy).then(|| resync_after(self.backoff(application, 60))),
             (has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()))
                 .then_some(Duration::ZERO),
         ];

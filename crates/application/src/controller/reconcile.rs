@@ -21,7 +21,7 @@ use crate::version::{Stopped, Version, publish_version};
 
 impl Controller {
     /// Reconciles an Application. Returns the time until the next reconciliation.
-    pub(super) async fn reconcile(&self, application: &Value) -> Result<Option<Duration>, Error> {
+    pub(super) async fn reconcile(&self, application: &Value, listed: Vec<Value>) -> Result<Option<Duration>, Error> {
         let key = client::cache::key(application);
         let (clusters, definitions) = (self.fleet.generation(), self.catalogue.changes());
         let mut status = Status::of(application, self.now());
@@ -32,7 +32,7 @@ impl Controller {
             ))
         });
         let revision = declared.as_ref().map_or("", |(_, declared)| &declared.revision.name);
-        let mut trackers = match self.trackers(application, revision, publish_version(application)).await? {
+        let mut trackers = match self.trackers(application, revision, publish_version(application), listed).await? {
             Ok(trackers) => trackers,
             Err(why) => {
                 status.phase(AppPhase::Starting);
@@ -41,6 +41,8 @@ impl Controller {
                 return Ok(Some(self.interval(application)));
             }
         };
+        let is_first = trackers.iter().next().is_none() && application.at(&["status", "workflow"]).is_none();
+        self.fleet.journal.set_first_deployment(&key, is_first);
         let (policies, declared) = match declared {
             Ok((policies, declared)) => (Ok(policies), Ok(declared)),
             Err(stopped) => {
@@ -72,6 +74,7 @@ impl Controller {
         self.remember(&key, &dispatcher.trackers);
         self.report_drift(application, &mut status);
         self.report_held(application, &dispatcher.trackers, &mut status);
+        let is_done = outcome.is_ok();
         let mut again = match outcome {
             Ok(again) => again,
             Err(Interrupted::Request(error)) => return Err(error),
@@ -83,6 +86,10 @@ impl Controller {
         self.place(&key, &dispatcher.trackers, &mut status);
         if status.has_condition("StateKeep") && !status.has_condition("ClustersReachable") {
             again = again.min(self.backoff(application, 60));
+        }
+        // After a failure, a tracker in memory may have a change that was not stored.
+        if is_done && !status.has_condition("StateKeep") && dispatcher.trackers.component_revisions.is_none() {
+            self.memory.lock().recent.put(&key, dispatcher.trackers);
         }
         let is_steady = is_steady(&status);
         self.write_status(application, status).await?;

@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use client::Error;
 use object::Value;
+use runtime::internal::resync_after;
 
 use super::Controller;
 use super::health::merge_services;
 use super::resolve::Declared;
 use crate::api::spec::{Component, bare};
 use crate::api::status::Status;
+use crate::cue_template::meter;
 use crate::dispatch::Dispatcher;
 use crate::health::observe::Service;
 use crate::workflow::execute::Executor;
@@ -50,7 +52,7 @@ impl Controller {
         if depends {
             self.memory.lock().dependents.insert(key.clone());
         }
-        self.execute(&version.plan, run, &mut executor, dispatcher).await;
+        meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut executor, dispatcher))).await;
         if run.is_over() {
             self.memory.lock().dependents.remove(&key);
         } else {
@@ -112,7 +114,7 @@ impl Controller {
         };
         let is_watched = || self.fleet.versions(&client::cache::key(application)).is_some();
         let poll = match run.phase {
-            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => WATCHED,
+            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => resync_after(WATCHED),
             RunPhase::Executing => self.backoff(application, 60),
             RunPhase::Suspending => return deadline,
             _ => return None,

@@ -4,6 +4,7 @@
 //! evaluates the template again with the result. Admission and dry runs therefore cannot cause side effects.
 
 pub mod calls;
+pub(crate) mod meter;
 pub mod patch;
 pub mod registry;
 pub mod schema;
@@ -117,7 +118,14 @@ pub fn evaluate<T, E: From<String>>(run: impl for<'a> FnOnce(cue::Context<'a>) -
 pub(crate) fn evaluate_inline<T, E: From<String>>(
     run: impl for<'a> FnOnce(cue::Context<'a>) -> Result<T, E>,
 ) -> Result<T, E> {
-    budget::scope(|| cue::evaluate(Budget::default(), run)).map_err(|error| error.to_string())?
+    let evaluated = budget::scope(|| {
+        cue::evaluate(Budget::default(), |cue| {
+            let result = run(cue);
+            meter::charge(cue.steps());
+            result
+        })
+    });
+    evaluated.map_err(|error| error.to_string())?
 }
 
 /// Evaluates a CUE expression over the fields of `scope`.

@@ -53,7 +53,7 @@ impl Writer<'_> {
                 || keys.any(|key| key == PROTECTED_BY || key.starts_with(PROTECTION_PREFIX)))
     }
 
-    fn is_confined(&self) -> bool {
+    pub(super) fn is_confined(&self) -> bool {
         self.actor.is_some_and(Actor::is_confined)
     }
 }

@@ -2,8 +2,10 @@
 
 pub(crate) mod autoscaling;
 mod confinement;
+mod copies;
 mod drift;
 mod error;
+mod first;
 pub(crate) mod record;
 pub(crate) mod run_once;
 pub mod write;
@@ -32,6 +34,9 @@ pub(crate) use error::{Error, described};
 
 /// How many objects of one application are worked on at a time (upstream's `max-dispatch-concurrent`).
 const WIDTH: usize = 10;
+
+/// The maximum number of entries in `status.appliedResources`. More would not fit into the Application.
+const MAX_APPLIED: usize = 10_000;
 
 /// What an application has, and how it is written.
 pub struct Dispatcher<'a> {
@@ -71,7 +76,8 @@ pub(crate) async fn try_dispatch(
         batches[usize::from(!is_needed)].push(manifest);
     }
     for batch in batches.into_iter().filter(|batch| !batch.is_empty()) {
-        dispatch_batch(writer, dispatcher, batch).await?;
+        let dispatched = dispatch_batch(writer, dispatcher, batch).await;
+        dispatched.inspect_err(|_| writer.fleet.journal.set_first_deployment(writer.owner, false))?;
     }
     Ok(())
 }
@@ -111,18 +117,19 @@ async fn dispatch_batch(
         let is_new = |entry: &&Entry| recorded.get(&entry.key()) != Some(&entry.raw.as_ref());
         entries.iter().filter(is_new).collect()
     };
+    // The dispatcher is locked while these are created, so no other cluster may be involved.
+    let may_skip = entries.len() > first::SMALL_BATCH && entries.iter().all(|entry| entry.cluster.is_empty());
+    let (untried, new): (Vec<&Entry>, Vec<&Entry>) =
+        new.into_iter().partition(|entry| may_skip && writer.skips_dry_run(entry));
+    let untried: HashSet<ResourceKey> = untried.into_iter().map(Entry::key).collect();
     let tried = apply_all(writer, new, &|_| Attempt::Trial).await?;
     confinement::prove(writer, dispatcher, &mut entries, &tried).await?;
     let missing: HashSet<ResourceKey> =
         tried.into_iter().filter(|(_, applied)| *applied == Applied::Made).map(|(key, _)| key).collect();
-    {
-        let mut dispatcher = dispatcher.lock().await;
-        dispatcher.record(&entries).await?;
-        dispatcher.claim();
-    }
+    dispatcher.lock().await.record_and_create(&entries, &untried).await?;
     // What the trial has just missed is not looked for again.
     let attempt = |entry: &Entry| Attempt::Real { is_new: missing.contains(&entry.key()) };
-    apply_all(writer, entries.iter().collect(), &attempt).await?;
+    apply_all(writer, entries.iter().filter(|entry| !untried.contains(&entry.key())).collect(), &attempt).await?;
     Ok(())
 }
 
@@ -281,6 +288,7 @@ impl Dispatcher<'_> {
         let current = [&self.trackers.current, &self.trackers.root].into_iter().flatten();
         let entries = current.flat_map(|tracker| &tracker.entries).filter(|entry| kept.contains_key(&entry.key()));
         let list: Vec<object::Map> = entries
+            .take(MAX_APPLIED)
             .map(|entry| {
                 let id = &entry.identity;
                 let mut out = map! { "apiVersion" => id.kind.api_version(), "kind" => id.kind.kind.clone(), "name" => id.name.clone() };

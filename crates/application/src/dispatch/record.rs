@@ -8,6 +8,7 @@ use super::{Dispatcher, Error};
 use crate::api::{digest, names};
 use crate::merge::three_way::owner_of;
 use crate::policy::Collect;
+use crate::tracker::parts::Split;
 use crate::tracker::{Entry, ResourceKey, Tracker};
 
 /// A tracker that receives new entries.
@@ -138,11 +139,19 @@ impl Dispatcher<'_> {
 
 /// Creates or updates a tracker, and replaces its metadata with the stored one.
 pub(crate) async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), Error> {
-    let object = tracker.to_value();
-    let stored = if tracker.is_stored() { api.update(&object).await } else { create(api, object).await };
+    let stored = write(api, tracker).await;
     let stored = stored.map_err(|error| Error::Tracker { name: tracker.name().to_owned(), source: error })?;
     tracker.metadata = stored.get("metadata").cloned().unwrap_or_default();
     Ok(())
+}
+
+async fn write(api: &Api, tracker: &Tracker) -> client::Result<object::Value> {
+    let mut split = Split::of(tracker)?;
+    split.store_parts(api).await?;
+    let object = std::mem::take(&mut split.tracker);
+    let stored = if tracker.is_stored() { api.update(&object).await? } else { create(api, object).await? };
+    split.delete_replaced(api).await;
+    Ok(stored)
 }
 
 /// KubeVela's names are ambiguous: `a` in namespace `b-c` and `a-b` in `c` both give `a-b-c`. The second one gets a

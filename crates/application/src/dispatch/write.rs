@@ -136,7 +136,13 @@ impl Writer<'_> {
             return Err(Error::Contested(Box::new(id.clone())));
         }
         let mut applied = Applied::Done { written: false };
+        let mut is_copy = false;
         let work = async {
+            if let Some(copy) = self.verified_copy(entry, desired, stage) {
+                is_copy = true;
+                return Ok(Some(copy));
+            }
+            self.fleet.journal.note_copy(self.owner, entry, None);
             let (now, live) = self.write(cluster.as_ref(), entry, desired, stage, attempt).await?;
             applied = now;
             Ok::<_, Error>(live)
@@ -150,6 +156,9 @@ impl Writer<'_> {
             let is_written = matches!(applied, Applied::Made | Applied::Done { written: true });
             let repaired = stage == Stage::Keep && is_written;
             keeper.settle(self.owner, id, content, repaired);
+        }
+        if !is_copy {
+            self.fleet.journal.note_copy(self.owner, entry, live);
         }
         Ok(applied)
     }
@@ -165,13 +174,19 @@ impl Writer<'_> {
     ) -> Result<(Applied, Option<Value>), Error> {
         let dry_run = attempt == Attempt::Trial;
         let id = &entry.identity;
+        let is_assumed = self.assumes_absent(desired) && attempt != (Attempt::Real { is_new: false });
         retry_on_conflict(|earlier| async move {
-            let live = if earlier == 0 && attempt == (Attempt::Real { is_new: true }) {
-                None
-            } else {
-                cluster.get(id).await.map_err(|error| Error::request(id, error))?
-            };
-            self.write_over(cluster, entry, live, desired, stage, dry_run).await
+            if earlier > 0 || !is_assumed && attempt != (Attempt::Real { is_new: true }) {
+                let live = cluster.get(id).await.map_err(|error| Error::request(id, error))?;
+                return self.write_over(cluster, entry, live, desired, stage, dry_run).await;
+            }
+            match self.write_over(cluster, entry, None, desired, stage, dry_run).await {
+                // A quota or an allocated address rejects a create before the server finds that the object exists.
+                Err(WriteError::Other(error)) if is_assumed && !error.is_transient() => {
+                    Err(WriteError::Conflict(error))
+                }
+                outcome => outcome,
+            }
         })
         .await
     }
@@ -355,6 +370,7 @@ impl Writer<'_> {
         let kind = Identity::of(live).map_or_else(|| entry.identity.kind.clone(), |found| found.kind);
         let id = &Identity { kind, ..entry.identity.clone() };
         let cluster = self.cleanup_cluster(&entry.cluster)?;
+        self.fleet.journal.note_copy(self.owner, entry, None);
         let released = self.release(entry, live).await?;
         let live = released.as_ref().unwrap_or(live);
         let propagation = self.policies.propagation(live);

@@ -6,8 +6,8 @@ use super::Health;
 use crate::api::names;
 use crate::api::spec::{Component, bare};
 use crate::definition::library;
-use crate::dispatch::named;
 use crate::dispatch::write::Writer;
+use crate::dispatch::{named, run_once};
 use crate::health;
 use crate::policy::placement::Placement;
 use crate::render::schematic::Schematic;
@@ -188,6 +188,12 @@ impl Look<'_> {
     /// If it cannot be known.
     pub(crate) async fn at_known(&self, objects: &[Value], are_live: &[bool], writer: Writer<'_>) -> Brought {
         let judge = judging(self.definition);
+        let is_read = |field| {
+            let traits = self.component.traits.iter().filter_map(|it| judging(self.definitions.of_trait(&it.kind)));
+            let is_inspected = self.wants_output || self.is_plain();
+            is_inspected || judging(self.definition).into_iter().chain(traits).any(|it| it.health_reads(field))
+        };
+        let (is_output_read, are_outputs_read) = (is_read("output"), is_read("outputs"));
         let mut seen = Vec::with_capacity(objects.len());
         for (index, object) in objects.iter().enumerate() {
             let part = Part::of(object);
@@ -204,8 +210,12 @@ impl Look<'_> {
                 Some(Ok(object.clone()))
             } else if has_status(object) || is_judged || self.wants_output {
                 let entry = writer.entry(object.clone()).await?;
-                let cluster = writer.site(&entry.cluster)?.cluster;
-                let live = cluster.get(&entry.identity).await.map_err(|error| error.to_string())?;
+                let is_read = if part == Part::Workload { is_output_read } else { are_outputs_read };
+                // If only its existence matters, the manifest stands in for an object that the watches have seen.
+                let live = match is_judged && !is_read && !run_once::applies_to(object) && writer.is_intact(&entry) {
+                    true => Some(object.clone()),
+                    false => writer.read(&entry).await?,
+                };
                 live.iter().for_each(|live| writer.observe(&entry, live));
                 let live = match live {
                     Some(live) if !is_deleted(&live) => Some(live),

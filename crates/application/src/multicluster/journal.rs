@@ -1,11 +1,14 @@
 //! Observations that the concurrent reads and writes of one reconciliation pass to each other.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
+use compact_str::CompactString;
+use keeper::Identity;
 use object::Value;
 use parking_lot::Mutex;
 
-use crate::tracker::ResourceKey;
+use crate::tracker::{Entry, ResourceKey};
 
 /// Observations by Application (`NAMESPACE/NAME`). They last for one reconciliation.
 #[derive(Default)]
@@ -16,9 +19,62 @@ struct Observations {
     /// The outcomes of finished workloads, by object and ApplicationRevision.
     outcomes: HashMap<(ResourceKey, String), Value>,
     drift: Vec<String>,
+    copies: Copies,
+    is_first_deployment: bool,
+}
+
+/// Live objects by cluster and identity.
+pub(crate) type Copies = HashMap<(CompactString, Identity), LiveCopy>;
+
+/// A live object as a response or a list had it.
+#[derive(Clone)]
+pub(crate) struct LiveCopy {
+    pub object: Arc<Value>,
+    /// Whether it was listed with the manager's permissions instead of the Application's.
+    pub is_listed: bool,
 }
 
 impl Journal {
+    /// Begins a reconciliation with the objects that were listed for it.
+    pub fn open(&self, owner: &str, copies: Copies) {
+        self.0.lock().insert(owner.to_owned(), Observations { copies, ..Observations::default() });
+    }
+
+    /// Retains a response, or discards the copy of an object whose state is unknown.
+    pub fn note_copy(&self, owner: &str, entry: &Entry, object: Option<Value>) {
+        let mut all = self.0.lock();
+        let Some(Observations { copies, .. }) = all.get_mut(owner) else { return };
+        let key = (entry.cluster.clone(), entry.identity.clone());
+        match object {
+            Some(object) => copies.insert(key, LiveCopy { object: Arc::new(object), is_listed: false }),
+            None => copies.remove(&key),
+        };
+    }
+
+    /// Returns the retained copy of an object. It may be outdated.
+    pub fn copy(&self, owner: &str, entry: &Entry) -> Option<LiveCopy> {
+        self.0.lock().get(owner)?.copies.get(&(entry.cluster.clone(), entry.identity.clone())).cloned()
+    }
+
+    /// Discards all copies of an Application's objects.
+    pub fn forget_copies(&self, owner: &str) {
+        if let Some(observations) = self.0.lock().get_mut(owner) {
+            observations.copies.clear();
+        }
+    }
+
+    /// Notes whether this is the first attempt to deploy an Application, so that its objects are unlikely to exist.
+    pub fn set_first_deployment(&self, owner: &str, is_first: bool) {
+        if let Some(observations) = self.0.lock().get_mut(owner) {
+            observations.is_first_deployment = is_first;
+        }
+    }
+
+    /// Returns what [`Journal::set_first_deployment`] noted.
+    pub fn is_first_deployment(&self, owner: &str) -> bool {
+        self.0.lock().get(owner).is_some_and(|observations| observations.is_first_deployment)
+    }
+
     /// Notes that a run-to-completion workload has finished for a revision.
     pub fn note_outcome(&self, owner: &str, key: ResourceKey, revision: &str, outcome: Value) {
         self.0.lock().entry(owner.to_owned()).or_default().outcomes.insert((key, revision.to_owned()), outcome);

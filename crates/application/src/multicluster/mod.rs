@@ -17,6 +17,7 @@ pub mod records;
 mod remote;
 pub(crate) mod restrictions;
 mod server_version;
+mod stall;
 
 pub use access::{Access, Credential, Route, former_names, names};
 pub use circuit::Circuit;

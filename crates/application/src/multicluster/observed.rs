@@ -23,20 +23,28 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    fn notify(&self, kind: &Kind, object: &Value) {
-        let id = Identity { kind: kind.clone(), namespace: object.namespace().into(), name: object.name().into() };
+    fn notify(&self, id: &Identity) {
         for application in self.site.keeper.claimants(&id.object()) {
             (self.listener)(&application);
         }
     }
 }
 
+fn identity(kind: &Kind, object: &Value) -> Identity {
+    Identity { kind: kind.clone(), namespace: object.namespace().into(), name: object.name().into() }
+}
+
 impl Cluster for Observed {
     fn list_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, token: &'a str) -> Answer<'a, List> {
         Box::pin(async move {
             let list = self.site.cluster.list_metadata(kind, selector, token).await?;
-            // Any of them may have changed while no watch was open.
-            list.items.iter().for_each(|object| self.notify(kind, object));
+            // Any of them may have changed while no watch was open. The verification at the start covers expected ones.
+            for object in &list.items {
+                let (id, keeper) = (identity(kind, object), &self.site.keeper);
+                if !keeper.is_expected(&id) && !keeper.is_verified_at(&id, object.meta_str("resourceVersion")) {
+                    self.notify(&id);
+                }
+            }
             Ok(list)
         })
     }
@@ -47,7 +55,7 @@ impl Cluster for Observed {
             let (observed, kind) = (self.clone(), kind.clone());
             let events = events.inspect(move |event| {
                 if let Ok(WatchEvent::Modified(object) | WatchEvent::Deleted(object)) = event {
-                    observed.notify(&kind, object);
+                    observed.notify(&identity(&kind, object));
                 }
             });
             Ok(events.boxed())

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use client::{Client, Error, ListParams};
+use client::{Api, Client, Error, ListParams};
 use object::Value;
 
 use crate::api::kinds::TRACKERS;
 use crate::merge::three_way;
+use crate::tracker::parts::{self, Split};
 use crate::tracker::{Entry, Tracker};
 
 /// How often a tracker is read anew because somebody else wrote it meanwhile.
@@ -36,8 +37,9 @@ pub async fn counts(client: &Client) -> Result<BTreeMap<String, usize>, Error> {
 async fn all_held(client: &Client) -> Result<BTreeMap<String, BTreeMap<String, Vec<Entry>>>, Error> {
     let mut all: BTreeMap<String, BTreeMap<String, Vec<Entry>>> = BTreeMap::new();
     let mut seen = HashSet::new();
-    for object in client.api(&TRACKERS).list("", &ListParams::default()).await?.items {
-        let tracker = read(&object)?;
+    let api = client.api(&TRACKERS);
+    for object in list(&api).await? {
+        let tracker = parts::read(&api, &object).await?;
         // The objects of an archived one were collected.
         let Some(owner) = three_way::owner_of(&object).filter(|_| !tracker.is_archived()) else { continue };
         for entry in tracker.entries.into_iter().filter(|entry| !entry.deleted) {
@@ -59,14 +61,17 @@ async fn all_held(client: &Client) -> Result<BTreeMap<String, BTreeMap<String, V
 pub async fn rewrite(client: &Client, cluster: &str, to: Option<&str>) -> Result<usize, Error> {
     let api = client.api(&TRACKERS);
     let mut changed = 0;
-    for mut object in api.list("", &ListParams::default()).await?.items {
+    for mut object in list(&api).await? {
         for attempt in 1.. {
-            let mut tracker = read(&object)?;
+            let mut tracker = parts::read(&api, &object).await?;
             if !moved(&mut tracker, cluster, to) {
                 break;
             }
-            match api.update(&tracker.to_value()).await {
+            let split = Split::of(&tracker)?;
+            split.store_parts(&api).await?;
+            match api.update(&split.tracker).await {
                 Ok(_) => {
+                    split.delete_replaced(&api).await;
                     changed += 1;
                     break;
                 }
@@ -82,8 +87,11 @@ pub async fn rewrite(client: &Client, cluster: &str, to: Option<&str>) -> Result
     Ok(changed)
 }
 
-fn read(object: &Value) -> Result<Tracker, Error> {
-    Tracker::read(object).map_err(|why| Error::Content(format!("resourcetracker {}: {why}", object.name())))
+/// Lists all trackers, without their parts.
+async fn list(api: &Api) -> Result<Vec<Value>, Error> {
+    let mut all = api.list("", &ListParams::default()).await?.items;
+    all.retain(|object| parts::application_of(object).is_none());
+    Ok(all)
 }
 
 /// Moves the entries of a cluster, or takes them out; whether there were any.

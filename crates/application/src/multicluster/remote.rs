@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::circuit::Circuit;
+use super::stall::StallGuard;
 
 /// How long requests may take, by what they do; upstream's.
 const READ: Duration = Duration::from_secs(10);
@@ -42,6 +43,7 @@ impl Remote {
     /// The cluster of a client, not asked yet. `name` is for texts.
     pub fn new(name: &str, client: Client) -> Self {
         let open = Arc::new(watch::Sender::new(false));
+        let client = client.wrap_transport(|inner| Arc::new(StallGuard::new(inner, name)));
         Remote { name: name.to_owned(), client, circuit: Arc::default(), open }
     }
 
@@ -93,6 +95,10 @@ impl Remote {
         if let Err(Error::Transport(why)) = outcome {
             self.failed(why);
             return false;
+        }
+        // The stall guard returns this code without a response from the cluster.
+        if outcome.as_ref().is_err_and(|error| error.code() == 429) {
+            return self.trouble().is_none();
         }
         if self.circuit.lock().answered() {
             tracing::info!(cluster = self.name, "a cluster is reachable again");

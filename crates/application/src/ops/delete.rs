@@ -15,6 +15,7 @@ use crate::dispatch::{Dispatcher, named};
 use crate::gc::{Occasion, leaves_objects};
 use crate::multicluster::Fleet;
 use crate::policy::Policies;
+use crate::tracker::parts;
 
 /// Requests the deletion of an Application. With `orphan`, the manager leaves its objects in place.
 ///
@@ -78,6 +79,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
     for tracker in dispatcher.trackers.iter() {
         ignore_not_found(api.delete("", tracker.name(), &DeleteParams::default()).await)?;
         ignore_not_found(api.patch("", tracker.name(), &release, &PatchParams::default()).await)?;
+        parts::delete(&api, parts::listed(&tracker.metadata).collect()).await?;
     }
     let released = update(client, namespace, name, async |current| {
         if current.meta_str("uid") != application.meta_str("uid") {

@@ -157,6 +157,7 @@ pub(crate) fn render_in(
         }
         Ok(assembly.finish(context, Precedence::Application { namespace: environment.namespace })?)
     };
+    cue_template::meter::check().map_err(Interruption::Failed)?;
     let has_template = !matches!(bare(kind), "k8s-objects" | "ref-objects")
         || !component.traits.is_empty()
         || environment.patch.is_some();
@@ -207,6 +208,7 @@ fn artifacts(application: &Value, definitions: &dyn Definitions, context: &Conte
         // A component that needs inputs or provider calls has no artifacts yet. An exhausted budget is an error.
         let objects = render_in(&component, definitions, context, None, &Environment::offline(application));
         budget::charge_bytes(0)?;
+        cue_template::meter::check()?;
         for object in objects.unwrap_or_default().iter().rev() {
             match object.label(names::TRAIT_TYPE).zip(object.label(names::TRAIT_RESOURCE)) {
                 Some((kind, name)) => artifacts.set_at(&[&component.name, "traits", kind, name], object.clone()),

@@ -3,7 +3,7 @@
 use client::{Client, Error, ListParams};
 use object::Value;
 
-use super::{Tracker, TrackerKind};
+use super::{Tracker, TrackerKind, parts};
 use crate::api::kinds::TRACKERS;
 use crate::api::names;
 use crate::api::revision::Revision;
@@ -24,8 +24,7 @@ pub(crate) async fn list(client: &Client, application: &Value) -> Result<Vec<Val
 pub(crate) async fn decode(client: &Client, namespace: &str, objects: &[Value]) -> Result<Vec<Tracker>, Error> {
     let mut trackers = Vec::with_capacity(objects.len());
     for object in objects {
-        let damaged = |why| Error::Content(format!("resourcetracker {}: {why}", object.name()));
-        let mut tracker = Tracker::read(object).map_err(damaged)?;
+        let mut tracker = parts::read(&client.api(&TRACKERS), object).await?;
         if tracker.kind == TrackerKind::Versioned
             && !tracker.has_policies()
             && let Some(revision) = Revision::fetch(client, namespace, tracker.label(names::APP_REVISION)).await?

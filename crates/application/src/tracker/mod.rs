@@ -3,6 +3,7 @@
 mod annotations;
 pub(crate) mod held;
 pub(crate) mod load;
+pub(crate) mod parts;
 
 pub use crate::api::compression;
 

@@ -4,6 +4,7 @@ use object::Value;
 
 use super::Version;
 use crate::api::spec::{Component, bare, text};
+use crate::cue_template::meter;
 use crate::policy::placement::{self, Directory, Placement};
 use crate::render::{Context, Definitions, Environment, is_deferred, needs_live, object_of_step, render_in};
 use crate::workflow::Step;
@@ -57,7 +58,7 @@ impl Preview {
 impl Version {
     /// Renders every step, regardless of its `if`.
     pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
-        budget::scope(|| self.preview_steps(context, directory))
+        meter::scope(|| self.preview_steps(context, directory))
     }
 
     fn preview_steps(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::Version;
 use super::preview::AnyCluster;
 use crate::api::spec::bare;
+use crate::cue_template::meter;
 use crate::definition::validation::missing_parameters;
 use crate::policy::{Policies, placement, schema};
 use crate::render::Definitions;
@@ -34,6 +35,7 @@ impl Version {
     pub fn check_required_parameters(&self) -> Result<(), String> {
         let overrides = placement::overriding(&self.application);
         for component in &self.components {
+            meter::check()?;
             let Some(definition) = self.definitions.component(&component.kind) else { continue };
             let mut missing =
                 missing_parameters(definition, &component.properties, &self.context("").to_value(component))?;

@@ -136,7 +136,7 @@ impl Attempt<'_> {
                 Err(message) => return Err(message.into()),
             };
             let called = self.call(executor, &session, &call).await;
-            if let Err(Error::Dispatch(error)) = &called
+            if let Err(error) = &called
                 && error.is_transient()
             {
                 self.message = format!("{}: {error}", call.field());
@@ -205,13 +205,13 @@ impl Attempt<'_> {
                 return Ok(self.end(End::Suspend, arguments));
             }
             Flow::Email => {
-                session.writer.check_egress()?;
+                session.begin_egress()?;
                 email::send(arguments, self.now).await?;
                 self.state.insert(call.field(), true);
                 Value::Null
             }
             Flow::PromCheck => {
-                session.writer.check_egress()?;
+                session.begin_egress()?;
                 metrics::check(arguments, self.state.get_or_insert(&call.field(), Value::default), self.now).await?
             }
             Flow::Variable => self.variable(arguments)?,

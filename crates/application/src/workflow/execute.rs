@@ -556,7 +556,7 @@ async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Valu
     for entry in entries {
         let live = match entry.raw {
             Some(_) => None,
-            None => writer.site(&entry.cluster)?.cluster.get(&entry.identity).await.map_err(|e| e.to_string())?,
+            None => writer.read(entry).await?,
         };
         are_live.push(live.is_some());
         objects.push(live.unwrap_or_else(|| entry.to_object()));

@@ -43,6 +43,11 @@ impl<'a> Evaluator<'a> {
         self.meter.steps.set(self.meter.steps.get().saturating_add(steps as u64));
     }
 
+    /// Returns the work that has been recorded.
+    pub fn steps(&self) -> u64 {
+        self.meter.steps.get()
+    }
+
     /// Records work, and fails if any limit has been exceeded.
     #[inline]
     pub fn charge(&self, steps: usize) -> Outcome<'a, ()> {

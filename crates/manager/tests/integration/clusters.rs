@@ -550,6 +550,21 @@ async fn a_cluster_that_is_silent_holds_up_no_other() {
 }
 
 #[tokio::test]
+async fn a_silent_cluster_occupies_no_worker() {
+    let f = Fixture::new().await;
+    f.line("us").set(State::Silent);
+    let only_us = spec("b", "1", "{name: t, type: topology, properties: {clusters: [us]}}");
+    let waiting = 2 * f.options.workers;
+    for index in 0..waiting {
+        let head = format!("apiVersion: core.oam.dev/v1beta1\nkind: Application\nmetadata: {{name: w{index}}}");
+        f.hub.api(&kinds::APPLICATIONS).create("default", &parse(&format!("{head}\nspec: {only_us}"))).await.unwrap();
+    }
+    // After the first timeout, no further request would be sent.
+    let are_waiting = async |f: &Fixture| (f.line("us").pending.load(Ordering::SeqCst) >= waiting).then_some(());
+    f.until("more Applications wait than there are workers", are_waiting).await;
+}
+
+#[tokio::test]
 async fn a_deletion_waits_for_a_cluster_that_is_away() {
     let mut f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;

@@ -161,6 +161,15 @@ impl<'a> Schematic<'a> {
         self.cue().is_some() || self.setting("health").is_some()
     }
 
+    /// Returns whether the definition's health may depend on a field of the context, such as `outputs`.
+    pub(crate) fn health_reads(&self, field: &str) -> bool {
+        let reads = |name| {
+            let template = cue_template::status::template(self.definition, name);
+            template.map_or(true, |template| template.is_some_and(|template| template.reads(field)))
+        };
+        self.cue().is_none() || cue_template::status::FIELDS.into_iter().any(reads)
+    }
+
     /// Returns the compiled template, if it is written in CUE.
     pub(crate) fn cue(&self) -> Option<&Arc<Template>> {
         if let Language::Cue(template) = &self.language { Some(template) } else { None }

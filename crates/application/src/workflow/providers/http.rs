@@ -24,7 +24,7 @@ static PERIODS: LazyLock<Mutex<HashMap<String, (Instant, i64)>>> = LazyLock::new
 
 impl Session<'_, '_, '_> {
     pub(super) async fn request(&self, arguments: &Value) -> Result {
-        self.writer.check_egress()?;
+        self.begin_egress()?;
         let options = field(arguments, "request");
         let (method, url) = (arguments.str_at(&["method"]).unwrap_or("GET"), string(arguments, &["url"]));
         if let Some(limiter) = options.get("ratelimiter").or(options.get("rateLimiter")) {

@@ -25,7 +25,7 @@ use crate::egress;
 use crate::health::observe::Live;
 use crate::render::{Context, Definitions, Environment, Interruption, render_in};
 
-/// After this time a session starts no further call, so that one Application cannot occupy a worker indefinitely.
+/// After this time a session starts no further call, so that one reconciliation cannot last indefinitely.
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Why a provider call failed.
@@ -37,8 +37,17 @@ pub enum Error {
     Egress(#[from] egress::Error),
     #[error(transparent)]
     Dispatch(#[from] crate::dispatch::Error),
+    #[error("too many calls to external endpoints are in progress")]
+    Busy,
     #[error("{0}")]
     Other(String),
+}
+
+impl Error {
+    /// Returns whether the step should wait and repeat the call, rather than count a failure.
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self, Error::Busy) || matches!(self, Error::Dispatch(error) if error.is_transient())
+    }
 }
 
 impl From<String> for Error {
@@ -101,12 +110,22 @@ impl Session<'_, '_, '_> {
         }
     }
 
+    /// Prepares a call to an external endpoint, which may be slow. The controller's worker serves others meanwhile.
+    pub(super) fn begin_egress(&self) -> Result<()> {
+        self.writer.check_egress()?;
+        self.writer.fleet.journal.forget_copies(self.writer.owner);
+        let group = format!("namespace/{}", self.context.app_namespace);
+        if runtime::internal::release_worker(&group) { Ok(()) } else { Err(Error::Busy) }
+    }
+
     /// Executes a call and returns its result; null if it has none.
     pub async fn call(&self, call: &Call) -> Result {
         let Function::Io(function) = call.function else {
             return Err("only workflow steps can call this function".into());
         };
         self.check_time()?;
+        // The call may change managed objects without the dispatcher.
+        self.writer.fleet.journal.forget_copies(self.writer.owner);
         let arguments = &call.arguments;
         let cluster = string(arguments, &["cluster"]);
         let (value, resource) = (field(arguments, "value"), field(arguments, "resource"));

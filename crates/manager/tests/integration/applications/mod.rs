@@ -5,6 +5,7 @@ mod definitions;
 mod deletion;
 mod election;
 mod fixture;
+mod fleet;
 mod keeping;
 mod library;
 mod life;
