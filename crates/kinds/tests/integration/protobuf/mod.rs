@@ -1,6 +1,7 @@
 //! What a real server answered goes to protobuf and back, and is the same.
 
 mod filled;
+mod upstream;
 
 use kinds::definitions::definitions;
 use kinds::protobuf;
