@@ -58,12 +58,10 @@ impl Work<'_> {
         }
         let shared = &self.keeper.shared;
         if !self.dry_run {
-            let index = shared.index.lock();
-            let inherits = !item.state.created && index.rivals(&key, &manager).handed_over;
-            let is_known = item.state.ready == Some(true) && desired.condition.is_none() && !self.verify && !inherits;
-            if is_known && item.state.policy == Some(desired.policy) && index.is_settled(&key, &manager, content) {
+            if self.is_settled(&item, &desired, &manager, content) {
                 return Done::kept(item, 0);
             }
+            let index = shared.index.lock();
             let now = shared.now();
             if let Some(until) = index.is_fought_over(&key, now) {
                 item.state.ready = Some(false);
@@ -87,6 +85,33 @@ impl Work<'_> {
             Ok(done) => Done { writes: done.writes + total.into_inner(), ..done },
             Err(error) => self.failed(item, &format!("applying object failed: {error}")),
         }
+    }
+
+    /// Returns whether the object is known to be as the target wants it, from an earlier apply or from a list.
+    fn is_settled(&self, item: &Item, desired: &Desired, manager: &str, content: u64) -> bool {
+        let key = item.identity.object();
+        let mut index = self.keeper.shared.index.lock();
+        let inherits = !item.state.created && index.rivals(&key, manager).handed_over;
+        let is_known = item.state.ready == Some(true) && desired.condition.is_none() && !self.verify && !inherits;
+        let settled = index.content(&key, manager);
+        if !is_known || item.state.policy != Some(desired.policy) || !index.is_settled(&key, manager, settled) {
+            return false;
+        }
+        if settled != content && settled == self.listed_digest(item, desired) {
+            index.applied(&key, manager, content, item.state.created);
+            return true;
+        }
+        settled == content
+    }
+
+    /// Returns the object of a target with its tracking.
+    pub(crate) fn marked(&self, desired: &Desired, live: Option<&Value>, created: bool, others: Others) -> Value {
+        // With an owner reference, a foreground deletion of the parent would delete an orphan too.
+        let unreferenced = (desired.policy.deletion == Deletion::Orphan)
+            .then(|| Parent { owner_reference: None, ..self.parent.clone() });
+        let (mut object, parent) = (desired.object.clone(), unreferenced.as_ref().unwrap_or(self.parent));
+        tracking::mark(&mut object, live, parent, created, desired.policy.protect, others);
+        object
     }
 
     async fn attempt(
@@ -196,22 +221,17 @@ impl Work<'_> {
         plan: &Plan<'_>,
         rivals: Rivals,
     ) -> Result<Value, Error> {
-        let Target { item, manager, parent } = target;
+        let Target { item, manager, .. } = target;
         let key = item.identity.object();
-        let mut object = desired.object.clone();
-        if !item.identity.namespace.is_empty() {
-            object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
-        }
         // After a crash, the creator's inventory may not record the creation. Sharing the provenance label anyway
         // keeps it on the object until the last parent leaves, which then deletes the object.
         let is_shared =
             plan.live.is_some_and(|live| self.keeper.shared.index.lock().is_created_by_other(&key, live, manager));
         let others = Others { created: rivals.created || rivals.handed_over || is_shared };
-        // With an owner reference, a foreground deletion of the parent would delete an orphan too.
-        let unreferenced =
-            (desired.policy.deletion == Deletion::Orphan).then(|| Parent { owner_reference: None, ..parent.clone() });
-        let parent = unreferenced.as_ref().unwrap_or(parent);
-        tracking::mark(&mut object, plan.live, parent, plan.created, desired.policy.protect, others);
+        let mut object = self.marked(desired, plan.live, plan.created, others);
+        if !item.identity.namespace.is_empty() {
+            object.set_at(&["metadata", "namespace"], item.identity.namespace.clone().into());
+        }
         if let Some(live) = plan.live.filter(|_| plan.exact) {
             object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
             if desired.condition.is_some() {
@@ -357,11 +377,12 @@ impl Work<'_> {
 
     /// Applies nothing but the identity: all fields of the parent that nobody else owns go. Never makes an object.
     pub(crate) async fn take_fields(&self, target: Target<'_>, live: &Value) -> Result<Value, Error> {
-        let mut object = target.item.identity.to_object();
+        // The recorded version may no longer be served.
+        let id = &Identity::of(live).unwrap_or_else(|| target.item.identity.clone());
+        let mut object = id.to_object();
         object.set_at(&["metadata", "uid"], live.meta_str("uid").into());
         let params = PatchParams { dry_run: self.dry_run, ..PatchParams::default() };
         let apply = Patch::Apply { object, manager: target.manager.to_owned(), force: false };
-        let id = &target.item.identity;
         self.noting(id, self.cluster.patch(id, &apply, &params)).await
     }
 

@@ -1,6 +1,7 @@
 //! What the keeper knows of all objects under management: who claims them, how they were last seen, how often they had
 //! to be repaired. Memory grows with the inventories, not with the cluster.
 
+mod claims;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;

@@ -23,6 +23,7 @@ use crate::parent::Parent;
 use crate::plan;
 use crate::policy::{Deletion, Policy};
 use crate::prune::{Guard, Rules};
+use crate::slice::{Remainder, Slice, reject_new};
 use crate::tracking;
 use crate::turns::in_turns;
 
@@ -165,7 +166,8 @@ impl Keeper {
     /// Makes known what a parent manages. At the start of a program this is done for all parents before the first run,
     /// so that no run takes an object away from a parent that is yet unknown.
     pub fn load(&self, parent: &Parent, inventory: &[Item]) {
-        self.claim(parent, inventory.iter().map(|item| (item, false, item.state.policy.unwrap_or_default().protect)));
+        let items = inventory.iter().map(|item| (item, false, item.state.policy.unwrap_or_default().protect));
+        self.claim(parent, items, true);
     }
 
     /// Sets whether a parent is restricted. It then fails to apply objects that an unrestricted parent protects.
@@ -251,42 +253,48 @@ impl Keeper {
         run: Run<'_>,
         journal: &dyn Journal,
     ) -> Result<Outcome, Error> {
-        self.reconcile_except(cluster, run, journal, &|_| false, None).await
+        Ok(self.execute(cluster, run, journal, None).await?.0)
     }
 
-    /// Runs [`Keeper::reconcile`], but does not release the items that `is_retained` selects or that `guard`
-    /// holds. They stay in the inventory.
-    #[doc(hidden)]
-    pub async fn reconcile_except(
+    /// Reconciles a parent's whole inventory, or a slice of it.
+    pub(crate) async fn execute(
         &self,
         cluster: &dyn Cluster,
         run: Run<'_>,
         journal: &dyn Journal,
-        is_retained: &(dyn Fn(&Item) -> bool + Sync),
-        guard: Option<&Guard>,
-    ) -> Result<Outcome, Error> {
+        slice: Option<&Slice<'_>>,
+    ) -> Result<(Outcome, Remainder), Error> {
         let before = run.inventory.clone();
-        let Prepared { mut matched, desired } = prepare(cluster, run.inventory, run.desired).await;
+        let Prepared { mut matched, mut desired } = prepare(cluster, run.inventory, run.desired).await;
+        let rejected = reject_new(&mut matched, &mut desired, &before, slice.map_or(usize::MAX, |slice| slice.room));
+        let mut remainder = Remainder { unwanted: Vec::new(), rejected: rejected.len() };
         let dry_run = run.extent == Extent::DryRun;
-        let kept = match run.extent {
-            Extent::Whole => matched.unwanted.extract_if(.., |item| is_retained(item)).collect(),
-            Extent::Part | Extent::DryRun => std::mem::take(&mut matched.unwanted),
+        let kept = match (slice, run.extent) {
+            (Some(slice), Extent::Whole | Extent::Part) => {
+                // The object is still wanted if its new item was rejected.
+                let rejected: HashSet<ObjectKey> = rejected.into_iter().collect();
+                let stays = |item: &mut Item| (slice.is_retained)(item) || rejected.contains(&item.identity.object());
+                matched.unwanted.extract_if(.., stays).collect()
+            }
+            (None, Extent::Whole) => Vec::new(),
+            _ => std::mem::take(&mut matched.unwanted),
         };
+        let mut recorded = Vec::new();
         if !dry_run {
             if matched.is_new {
-                let all: Vec<Item> = [&matched.wanted[..], &matched.unwanted, &kept].concat();
-                journal.record(&sorted(all)).await?;
+                recorded = sorted([&matched.wanted[..], &matched.unwanted, &kept].concat());
+                journal.record(&recorded).await?;
             }
             let wanted =
                 matched.wanted.iter().zip(&desired).map(|(item, desired)| (item, false, desired.policy.protect));
             let stored = |item: &Item| item.state.policy.unwrap_or_default().protect;
             let leaving = matched.unwanted.iter().map(|item| (item, true, stored(item)));
             let staying = kept.iter().map(|item| (item, false, stored(item)));
-            self.claim(run.parent, wanted.chain(leaving).chain(staying));
+            self.claim(run.parent, wanted.chain(leaving).chain(staying), slice.is_none());
         }
 
         let mut outcome = Outcome::default();
-        let work = Work { keeper: self, cluster, parent: run.parent, dry_run, verify: run.verify };
+        let work = Work { keeper: self, cluster, parent: run.parent, dry_run, verify: run.verify, needs_proof: false };
         let mut groups: HashMap<ObjectKey, Vec<(Item, Desired)>> = HashMap::new();
         for (item, desired) in matched.wanted.into_iter().zip(desired) {
             groups.entry(item.identity.object()).or_default().push((item, desired));
@@ -317,9 +325,15 @@ impl Keeper {
             journal.record(&sorted([&outcome.items[..], &matched.unwanted, &kept].concat())).await?;
             self.shared.index.lock().recorded(&run.parent.key);
         }
-        if let Some(guard) = guard.filter(|_| run.extent == Extent::Whole) {
+        if run.extent != Extent::Whole {
+            remainder.unwanted = std::mem::take(&mut matched.unwanted);
+            outcome.items.extend(remainder.unwanted.iter().cloned());
+        }
+        let releaser = slice.and_then(|slice| slice.releaser);
+        let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
+        if let Some(&Slice { guard: Some(guard), total, .. }) = slice.filter(|_| run.extent == Extent::Whole) {
             let held;
-            (matched.unwanted, held) = work.screen(guard, matched.unwanted, before.len()).await;
+            (matched.unwanted, held) = work.screen(guard, matched.unwanted, total).await;
             match held.len() {
                 0 => self.shared.held.lock().remove(run.parent.key.as_str()),
                 count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
@@ -339,19 +353,30 @@ impl Keeper {
         .await;
         outcome.items.extend(kept);
         outcome.items = sorted(std::mem::take(&mut outcome.items));
-        outcome.is_changed = outcome.items != sorted(before);
+        let before = sorted(before);
+        outcome.is_changed = outcome.items != before;
         if !dry_run {
-            // What was released is claimed no longer, what stays keeps its claim.
-            let remaining: HashSet<(ObjectKey, CompactString)> =
-                outcome.items.iter().map(|item| (item.identity.object(), manager(run.parent, item))).collect();
-            let keep = |key: &ObjectKey, manager: &str| remaining.contains(&(key.clone(), manager.into()));
-            self.shared.index.lock().retain(&run.parent.key, keep);
-            self.shared.watching.notify_one();
+            self.unclaim(run.parent, before.iter().chain(&recorded), &outcome.items);
         }
-        Ok(outcome)
+        Ok((outcome, remainder))
     }
 
-    fn claim<'a>(&self, parent: &Parent, items: impl Iterator<Item = (&'a Item, bool, bool)>) {
+    /// Removes the claims of the `claimed` items that are not among the `remaining` ones.
+    fn unclaim<'a>(&self, parent: &Parent, claimed: impl Iterator<Item = &'a Item>, remaining: &[Item]) {
+        let remaining: HashSet<_> =
+            remaining.iter().map(|item| (item.identity.object(), manager(parent, item))).collect();
+        let key: Arc<str> = Arc::from(parent.key.as_str());
+        for claim in claimed.map(|item| (item.identity.object(), manager(parent, item))) {
+            if !remaining.contains(&claim) {
+                self.shared.index.lock().remove_claim(&key, &claim.0, &claim.1);
+            }
+        }
+        self.shared.watching.notify_one();
+    }
+
+    /// Claims items, each with whether it is being released and whether it protects its object. With `replaces`, the
+    /// parent's other claims end.
+    fn claim<'a>(&self, parent: &Parent, items: impl Iterator<Item = (&'a Item, bool, bool)>, replaces: bool) {
         let now = self.shared.now();
         let key: Arc<str> = Arc::from(parent.key.as_str());
         let mut managers: HashSet<Arc<str>> = HashSet::new();
@@ -376,7 +401,12 @@ impl Keeper {
             };
             (item.identity.object(), item.identity.kind.version.clone(), claim)
         });
-        self.shared.index.lock().claim(&key, claims.collect());
+        let claims: Vec<_> = claims.collect();
+        let mut index = self.shared.index.lock();
+        match replaces {
+            true => index.claim(&key, claims),
+            false => claims.into_iter().for_each(|(object, version, claim)| index.add_claim(object, version, claim)),
+        }
         self.shared.watching.notify_one();
     }
 }
@@ -388,6 +418,8 @@ pub(crate) struct Work<'a> {
     pub parent: &'a Parent,
     pub dry_run: bool,
     pub verify: bool,
+    /// Whether `cluster` has more permissions than the identity that applied the targets.
+    pub needs_proof: bool,
 }
 
 /// What became of one target.

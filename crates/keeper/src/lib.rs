@@ -36,6 +36,7 @@ mod index;
 mod item;
 mod keep;
 mod keeper;
+mod listed;
 pub mod managed;
 pub mod matching;
 mod migration;
@@ -48,6 +49,7 @@ pub mod prune;
 mod release;
 mod resync;
 mod seen;
+mod slice;
 pub mod tracking;
 mod turns;
 mod watch;
@@ -65,4 +67,5 @@ pub use resync::jittered;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::prune;
+    pub use crate::slice::{Remainder, Slice};
 }

@@ -11,6 +11,7 @@ use crate::item::Item;
 use crate::keeper::{Done, Work, manager};
 use crate::plan::{self, Heirs, Release, Rivals, Target};
 use crate::policy::Deletion;
+use crate::tracking::MANAGED_BY;
 
 /// What releasing a target takes, and the state on which that is based.
 pub(crate) struct Planned {
@@ -61,7 +62,9 @@ impl Work<'_> {
         if self.cluster.scope(&id.kind).await?.is_none() {
             return Ok(Planned { release: Release::Forget, live: None, heirs: Heirs::None, rivals: Rivals::default() });
         }
-        let live = self.cluster.get(id).await?;
+        // The field manager alone proves nothing: an earlier parent of the same name may have orphaned the object.
+        let is_proven = |live: &Value| !self.needs_proof || item.state.created || live.label(MANAGED_BY).is_some();
+        let live = self.cluster.get(id).await?.filter(is_proven);
         let live = self.adopt_field_manager(item, manager, live.as_ref()).await?.or(live);
         let key = id.object();
         let target = Target { item, manager, parent: self.parent };

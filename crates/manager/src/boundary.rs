@@ -3,7 +3,7 @@
 use application::internal::{ALLOWED_CLUSTERS, Author, Tenant};
 use client::{BoxFuture, Error};
 use runtime::admission::Request;
-use tenancy::internal::{Boundary, Standing};
+use tenancy::internal::Boundary;
 
 /// The tenants, as the Application controller sees them.
 pub(crate) struct Tenants(pub Boundary);
@@ -22,9 +22,5 @@ impl application::internal::Boundary for Tenants {
 
 /// Returns the author of a write to one of the Application controller's inputs.
 pub(crate) async fn author(admission: &tenancy::admission::Admission, request: &Request<'_>) -> Result<Author, String> {
-    Ok(match Box::pin(Boundary::standing(admission, request)).await? {
-        Standing::Unrestricted => Author::Administrator,
-        Standing::Controller => Author::Controller,
-        Standing::Member => Author::Member,
-    })
+    Box::pin(Boundary::author(admission, request)).await
 }

@@ -1,6 +1,7 @@
 //! Building blocks for controllers: the runner, status conditions, metrics, admission requests and parameter schemas.
 
 pub mod admission;
+mod confinement;
 pub mod crds;
 pub mod expression;
 pub mod json_schema;
@@ -13,5 +14,9 @@ mod worker;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    /// The record that a tenant member has written an object.
+    pub mod confinement {
+        pub use crate::confinement::{Author, CONFINED, UNCONFINE, is_confined, record, require, warning};
+    }
     pub use crate::worker::{release_worker, resync_after};
 }

@@ -1,6 +1,6 @@
 //! Connects the caches, queues and controllers.
 
-use crate::admission::{Admission, BY_PENDING, BY_PROTECTED, pending, protected, reduce};
+use crate::admission::{Admission, index_parents, reduce, watch_pages};
 use crate::api::{
     CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS,
     TENANT_OWNERS, TENANT_RESOURCES, TENANTS, labels,
@@ -13,6 +13,7 @@ use crate::quota::{self, projection::GlobalQuotas};
 use crate::relabel::Relabeler;
 use crate::replication;
 use crate::replication::controller::Replications;
+use crate::replication::inventory::Limits;
 use crate::resources::identity::Account;
 use crate::resources::identity::Defaults;
 use crate::shared::pending::PendingScopes;
@@ -30,14 +31,21 @@ use keeper::Keeper;
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::confinement::{CONFINED, is_confined};
 use runtime::metrics::Metrics;
 use runtime::runner::{self, Reconciler};
 use runtime::status::{self, is_deleted};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// Workers of the controller of tenants.
 const WIDTH: usize = 8;
+/// How long verification waits for the lists of the managed objects, and then for their watches.
+const LIST_TIMEOUT: Duration = Duration::from_secs(60);
+const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Settings of the controllers.
 #[derive(Clone)]
@@ -57,6 +65,7 @@ pub struct Controllers {
     shared: Arc<Shared>,
     tenants: Arc<Cache>,
     namespaces: Arc<Cache>,
+    limits: Limits,
 }
 
 impl Controllers {
@@ -64,6 +73,12 @@ impl Controllers {
     #[doc(hidden)]
     pub fn set_prune_rules(&self, rules: keeper::internal::prune::Rules) {
         self.shared.keeper.set_prune_rules(rules);
+    }
+
+    /// Replaces the sizes that govern inventories, so that tests can overflow small ones.
+    #[doc(hidden)]
+    pub fn with_inventory_limits(self, limits: Limits) -> Self {
+        Controllers { limits, ..self }
     }
 
     /// Opens the caches and waits until they have synced.
@@ -100,12 +115,15 @@ impl Controllers {
             schema_warnings: Default::default(),
             tenant_resources: reduced(&TENANT_RESOURCES),
             global_tenant_resources: reduced(&GLOBAL_TENANT_RESOURCES),
+            inventory_pages: Default::default(),
             permits: open(&PERMITS),
             permit_templates: open(&PERMIT_TEMPLATES),
             global_permit_templates: open(&GLOBAL_PERMIT_TEMPLATES),
             pending: PendingScopes::default(),
             user: options.user,
-            accounts: Mutex::default(),
+            executors: Mutex::default(),
+            granted: Mutex::default(),
+            is_listed: false.into(),
             clock: options.clock,
             client,
         });
@@ -127,10 +145,10 @@ impl Controllers {
             cache.synced().await;
         }
         for cache in shared.parents() {
-            cache.index(BY_PROTECTED, protected);
-            cache.index(BY_PENDING, pending);
+            index_parents(cache);
             cache.index(BY_ACCOUNT, recorded_accounts);
         }
+        watch_pages(&shared);
         shared.tenant_owners.index(owners::BY_SUBJECT, |owner| vec![owner.sub("spec").text("name").to_owned()]);
         shared
             .cluster_role_bindings
@@ -146,7 +164,7 @@ impl Controllers {
                 crate::metrics::collect(out, &shared);
             }
         });
-        Controllers { shared, tenants, namespaces }
+        Controllers { shared, tenants, namespaces, limits: Limits::default() }
     }
 
     /// Runs the controllers until the future is dropped.
@@ -161,15 +179,18 @@ impl Controllers {
     }
 
     async fn run_workers(self) {
-        let Controllers { shared, tenants, namespaces } = self;
+        let Controllers { shared, tenants, namespaces, limits } = self;
         let mut tasks = JoinSet::new();
 
         run_tenants(&mut tasks, &shared);
+        report_unconfined(&shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.
-        let replications = Replications::new(shared.clone());
+        let replications = Replications::new(shared.clone(), limits);
         replications.load().await;
         on_replications(&shared, &tenants, &namespaces);
+        // Subscribing has reported every namespace as new.
+        shared.pending.reset();
         runner::run(&mut tasks, Arc::new(replications), &shared.replications, fairness::WORKERS, &shared.metrics);
 
         let permits = fairness::queue(&namespaces);
@@ -185,6 +206,7 @@ impl Controllers {
         let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());
         let keeper = shared.keeper.clone();
         tasks.spawn(async move { keeper.watch(cluster).await });
+        tasks.spawn(list_managed(shared.clone()));
         tasks.spawn(heal(shared, permits));
         while tasks.join_next().await.is_some() {}
     }
@@ -198,13 +220,51 @@ async fn inspect_crds(shared: Arc<Shared>) {
     }
 }
 
-/// Puts parents to work whose objects are not as they should be.
+/// Logs the objects in tenants that act with the manager's permissions. Their authors are unknown after an upgrade.
+fn report_unconfined(shared: &Shared) {
+    if shared.defaults().local.is_some() {
+        return;
+    }
+    for (cache, kind, account) in [
+        (&shared.tenant_resources, &TENANT_RESOURCES.kind, "serviceAccount"),
+        (&shared.permit_templates, &PERMIT_TEMPLATES.kind, "impersonation"),
+    ] {
+        let mut objects = cache.list();
+        objects.retain(|object| {
+            !is_confined(object)
+                && !object.sub("spec").has(account)
+                && shared.tenancy.tenant_of(object.namespace()).is_some()
+        });
+        if !objects.is_empty() {
+            let objects = objects.iter().map(|object| client::cache::key(object)).collect::<Vec<_>>().join(",");
+            tracing::warn!(%kind, objects, "these objects are not confined to their tenant; label any that a member wrote with {CONFINED}=true");
+        }
+    }
+}
+
+/// Lists the managed objects once, and then lets the verification of their parents begin.
+async fn list_managed(shared: Arc<Shared>) {
+    let _ = tokio::time::timeout(LIST_TIMEOUT, shared.keeper.verify_from_lists(&shared.client)).await;
+    let watched = async {
+        while !shared.keeper.is_watching() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let _ = tokio::time::timeout(WATCH_TIMEOUT, watched).await;
+    shared.is_listed.store(true, Ordering::Relaxed);
+}
+
+/// Enqueues the parents of drifted objects.
 async fn heal(shared: Arc<Shared>, permits: Queue) {
     loop {
         let drift = shared.keeper.drifted().await;
         if let Some(key) = drift.parent.strip_prefix(REPLICATION_PREFIX) {
             shared.metrics.drifted(Replications::NAME, key);
-            shared.enqueue(key);
+            let namespaces: BTreeSet<String> = drift.objects.iter().map(|it| it.namespace.to_string()).collect();
+            match namespaces.contains("") {
+                true => shared.enqueue(key),
+                false => shared.enqueue_namespaces(key, namespaces, true),
+            }
         } else if let Some(key) = drift.parent.strip_prefix(permit_controller::PREFIX) {
             shared.metrics.drifted(Permits::NAME, key);
             permits.add(key.to_owned());
@@ -303,7 +363,9 @@ fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
             .any(|field| differs(&["metadata", field]))
             || ["owners", "classes", "promotions"].iter().any(|field| differs(&["status", field]))
         {
-            enqueue(&shared, change.object().name(), None);
+            let tenant = change.object().name();
+            let namespaces = shared.tenancy.all_namespaces(tenant);
+            enqueue(&shared, tenant, &namespaces.iter().map(|it| it.name().to_owned()).collect(), true);
         }
     });
     let weak = Arc::downgrade(shared);
@@ -313,10 +375,13 @@ fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
         let (old, new) = (tenant(&change.old), tenant(&change.new));
         let goes = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(is_deleted);
         if old != new || is_declared_anew(change) || goes(&change.old) != goes(&change.new) {
-            // What is new changes nothing for what was there.
-            let fresh = if change.old.is_none() { change.new.as_deref().map(Value::name) } else { None };
+            let namespaces = BTreeSet::from([change.object().name().to_owned()]);
             for tenant in [old, new].into_iter().flatten() {
-                enqueue(&shared, &tenant, fresh);
+                enqueue(&shared, &tenant, &namespaces, change.old.is_some());
+            }
+            // The namespace may have left the tenant of its own TenantResources, or changed their executor.
+            for own in shared.tenant_resources.in_namespace(change.object().name()) {
+                shared.enqueue(&client::cache::key(&own));
             }
         }
     });
@@ -332,15 +397,9 @@ fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
     });
 }
 
-/// What a tenant's change means work for: perhaps only in a new namespace.
-fn enqueue(shared: &Shared, tenant: &str, fresh: Option<&str>) {
-    let ask = |parent: &Value| {
-        let key = client::cache::key(parent);
-        match fresh {
-            Some(namespace) => shared.enqueue_namespace(&key, namespace),
-            None => shared.enqueue(&key),
-        }
-    };
+/// Requests work in some namespaces from the replications that may cover a tenant.
+fn enqueue(shared: &Shared, tenant: &str, namespaces: &BTreeSet<String>, is_change: bool) {
+    let ask = |parent: &Value| shared.enqueue_namespaces(&client::cache::key(parent), namespaces.clone(), is_change);
     shared.global_tenant_resources.list().iter().for_each(|global| ask(global));
     for namespace in shared.tenancy.all_namespaces(tenant) {
         shared.tenant_resources.in_namespace(namespace.name()).iter().for_each(|own| ask(own));

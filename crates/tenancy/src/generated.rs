@@ -4,6 +4,7 @@ use crate::api::labels::{self, CONTROLLER, MANAGED_BY, METADATA, TENANT_LABELS};
 use crate::api::{MANAGER, TENANTS};
 use crate::index::{Tenancy, is_terminating};
 use client::cache::{Selection, key};
+use client::internal::Priority;
 use client::{Api, Cache, Client, DeleteParams, Error, Queue, Resource, WriteParams};
 use kinds::read::Read;
 use object::{Map, Value, map};
@@ -30,13 +31,16 @@ impl Generated {
             Selection { label_selector: format!("{marker},{MANAGED_BY}={CONTROLLER}"), ..Selection::default() };
         let cache = Cache::open(client.api(resource), selection);
         cache.index(BY_PARENT, parent_name);
-        let queue = queue.clone();
+        let (queue, weak) = (queue.clone(), Arc::downgrade(&cache));
         cache.subscribe(move |change| {
+            // The first list reports every object.
+            let is_event = weak.upgrade().is_some_and(|cache| cache.is_synced());
+            let priority = if is_event { Priority::Urgent } else { Priority::Background };
             [&change.old, &change.new]
                 .into_iter()
                 .flatten()
                 .flat_map(|object| parent_name(object))
-                .for_each(|name| queue.add(name));
+                .for_each(|name| queue.add_with(name, priority));
         });
         Generated { api: client.api(resource), marker, cache }
     }

@@ -30,7 +30,8 @@ pub use controllers::{Controllers, Options};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::admission::boundary::{Boundary, Standing};
+    pub use crate::admission::boundary::Boundary;
     pub use crate::admission::unmanaged::Unmanaged;
+    pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
 }

@@ -37,8 +37,9 @@ impl Reconciler for Relabeler {
             return Ok(None);
         };
         let mut resources = discovery::patchable(&self.shared.client).await?;
+        // The core group serves the same Events.
+        resources.retain(|resource| resource.group != "events.k8s.io");
         // ServiceAccounts come last, because `find_moved` takes their label as proof that the work is complete.
-        resources.retain(|resource| resource.plural != "events");
         resources.sort_by_key(|resource| *resource == SERVICE_ACCOUNTS);
         for resource in &resources {
             self.relabel(resource, key, namespace.label(TENANT_LABEL)).await?;
@@ -80,7 +81,9 @@ impl Relabeler {
 
     async fn relabel(&self, resource: &Resource, namespace: &str, tenant: Option<&str>) -> Result<(), Error> {
         let client = &self.shared.client;
-        let params = ListParams { metadata_only: true, ..ListParams::default() };
+        // The webhooks skip Events, so these have labels only if admission runs inside the server.
+        let label_selector = if resource.plural == "events" { SELECTED } else { "" }.to_owned();
+        let params = ListParams { label_selector, metadata_only: true, ..ListParams::default() };
         let objects = match discovery::list(client, resource, namespace, params).await {
             Err(error) if error.is_forbidden() || error.is_not_found() => {
                 tracing::debug!(%error, namespace, kind = %resource.kind, "not updating tenant labels");

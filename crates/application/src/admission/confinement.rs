@@ -2,26 +2,14 @@
 
 use object::Value;
 use runtime::admission::Request;
+pub use runtime::internal::confinement::Author;
+use runtime::internal::confinement::{record, require, warning};
 
-use crate::api::confinement::{CONFINED, UNCONFINE, is_confined};
+use crate::api::confinement::is_confined;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS, POLICIES, REVISIONS, WORKFLOWS};
 use crate::api::names;
 use crate::api::spec::list;
 use crate::definition::kind::DefinitionKind;
-
-const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
-const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
-
-/// The sender of a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Author {
-    /// An administrator, or anyone in a namespace outside all tenants.
-    Administrator,
-    /// The manager or a component of the cluster.
-    Controller,
-    /// Anyone else.
-    Member,
-}
 
 /// Returns whether the outcome of a write depends on its [`Author`].
 pub fn concerns(request: &Request<'_>, object: &Value) -> bool {
@@ -37,31 +25,7 @@ pub fn mutate(request: &Request<'_>, object: &mut Value, author: Author) -> Resu
     if !is_source(request) || !request.subresource.is_empty() {
         return Ok(false);
     }
-    let before = object.get("metadata").cloned();
-    let old = request.old.unwrap_or(&Value::Null);
-    let generation = runtime::status::generation(old).to_string();
-    let reviewed = object.annotation(UNCONFINE).filter(|reviewed| old.annotation(UNCONFINE) != Some(reviewed));
-    let remedy =
-        || format!("an administrator lifts the confinement by setting the annotation {UNCONFINE}={generation}");
-    if object.label(CONFINED).is_some_and(|value| value != "true") {
-        return Err(format!("the label {CONFINED} can only be \"true\"; {}", remedy()));
-    }
-    match (author, reviewed.filter(|_| is_confined(old))) {
-        (Author::Administrator, Some(reviewed)) if reviewed == generation => _ = object.remove_at(&LABEL),
-        (Author::Administrator, Some(reviewed)) => {
-            return Err(format!(
-                "the current generation is {generation}, not {reviewed:?}; after a review, {}",
-                remedy()
-            ));
-        }
-        (Author::Member, Some(_)) => return Err(format!("only {}", remedy())),
-        _ if author == Author::Member || is_confined(old) || is_confined(object) => {
-            object.set_at(&LABEL, "true".into());
-            object.remove_at(&ANNOTATION);
-        }
-        _ => {}
-    }
-    Ok(before.as_ref() != object.get("metadata"))
+    record(request.old, object, author)
 }
 
 /// Rejects a member's write that would reach an Application without leaving the record.
@@ -84,8 +48,8 @@ pub fn validate(request: &Request<'_>, object: &Value, author: Author) -> Result
         Err("revisions in a tenant are written by the Application controller only".to_owned())
     } else if !request.subresource.is_empty() && !request.old.is_some_and(is_confined) {
         Err(format!("only administrators can change the status, because this {} is not confined", request.kind))
-    } else if request.subresource.is_empty() && !is_confined(object) {
-        Err(format!("the label {CONFINED} is required, but a mutating webhook was skipped or has removed it"))
+    } else if request.subresource.is_empty() {
+        require(object, author)
     } else {
         Ok(())
     }
@@ -96,15 +60,7 @@ pub fn warnings(request: &Request<'_>, application: &Value, author: Author, auth
     if !is_confined(application) {
         return Vec::new();
     }
-    let change = match (author, request.old.map(is_confined)) {
-        (Author::Member, Some(false)) => {
-            Some("this edit confines the Application: it now has only the tenant's permissions".to_owned())
-        }
-        (Author::Administrator, Some(true)) => {
-            Some(format!("the Application stays confined until you set the annotation {UNCONFINE} to its generation"))
-        }
-        _ => None,
-    };
+    let change = warning("Application", request.old, application, author);
     let keys = [Some(names::SERVICE_ACCOUNT), (!authenticates).then_some(names::USERNAME)].into_iter().flatten();
     let ignored = keys
         .filter(|key| application.annotation(key).is_some_and(|value| !value.is_empty()))
@@ -142,7 +98,11 @@ fn changes_workflow_context(request: &Request<'_>, object: &Value) -> bool {
 mod tests {
     use super::Author::{Administrator, Controller, Member};
     use super::*;
+    use crate::api::confinement::{CONFINED, UNCONFINE};
     use object::{map, yaml};
+
+    const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
+    const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
 
     fn request<'a>(resource: &'a str, subresource: &'a str, old: Option<&'a Value>) -> Request<'a> {
         Request {

@@ -3,11 +3,13 @@
 //! * `namespaces`: which tenant a namespace belongs to, and who may change it;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
+//! * `confinement`: the record that a member has written a replication or a permit template;
 //! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
 mod autoscaling;
 pub(crate) mod boundary;
+mod confinement;
 mod generated;
 mod namespaces;
 mod nodes;
@@ -19,7 +21,7 @@ mod specs;
 pub(crate) mod unmanaged;
 pub mod webhooks;
 
-pub(crate) use protection::{BY_PENDING, BY_PROTECTED, pending, protected, reduce};
+pub(crate) use protection::{index_parents, reduce, watch_pages};
 
 use crate::api::subject::is_superuser;
 use crate::api::{GROUP, PERMITS, TENANTS, discovery};
@@ -81,7 +83,11 @@ impl Admission {
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
         let request = &normalize(request, None);
         let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
-        Ok(self.mutate(request, object)? | rules::mutate(shared, request, object).await?)
+        let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
+        if confinement::concerns(request) {
+            changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
+        }
+        Ok(changed)
     }
 
     /// Runs all checks and reserves quota. `object` is the object to be stored, or `None` for a delete.
@@ -115,6 +121,9 @@ impl Admission {
         if let Some(object) = object {
             if request.group == GROUP && request.subresource.is_empty() {
                 Box::pin(specs::review(shared, request, object, context)).await?;
+            }
+            if confinement::concerns(request) {
+                Box::pin(confinement::validate(shared, request, object, context)).await?;
             }
             rules::validate(shared, request, object, context).await?;
         }

@@ -1,7 +1,7 @@
 //! Permits, before they are written.
 
 use crate::index::is_terminating;
-use crate::permit::record::phase;
+use crate::permit::record::{is_editable, phase};
 use crate::permit::review::review;
 use crate::permit::template::PermitTemplate;
 use crate::permit::{Phase, approval};
@@ -10,22 +10,18 @@ use crate::shared::Shared;
 use jiff::Timestamp;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::confinement::CONFINED;
 use std::sync::Arc;
 
-/// Says who asks, and builds statuses that people write.
+/// Sets the requester, and builds the status from the transition that a user requests.
 pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: &mut Value) -> Result<bool, String> {
     match (request.operation, sub) {
-        ("CREATE", "") => {
-            let requester = request.actor();
+        ("CREATE" | "UPDATE", "") => {
+            let stored = |old: &Value| old.at(&["spec", "requester"]).cloned().unwrap_or_default();
+            let requester = request.old.map_or_else(|| request.actor(), stored);
             let changed = object.at(&["spec", "requester"]) != Some(&requester);
             object.set_at(&["spec", "requester"], requester);
-            Ok(changed)
-        }
-        ("UPDATE", "") => {
-            let requester = request.old.and_then(|o| o.at(&["spec", "requester"])).cloned().unwrap_or_default();
-            let changed = object.at(&["spec", "requester"]) != Some(&requester);
-            object.set_at(&["spec", "requester"], requester);
-            Ok(changed)
+            Ok(changed | (!shared.is_controller(request.user) && restore_confinement(request.old, object)))
         }
         ("UPDATE", "status") if !shared.is_controller(request.user) => {
             let Some(old) = request.old else { return Ok(false) };
@@ -36,6 +32,29 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
             Ok(changed)
         }
         _ => Ok(false),
+    }
+}
+
+/// Undoes a change to the label with which the controller marks a permit that was rendered from a member's template.
+/// Returns whether the permit changed.
+fn restore_confinement(old: Option<&Value>, permit: &mut Value) -> bool {
+    let (path, stored) = (["metadata", "labels", CONFINED], old.and_then(|old| old.label(CONFINED)));
+    let changed = permit.label(CONFINED) != stored;
+    match stored {
+        Some(value) => permit.set_at(&path, value.into()),
+        None => _ = permit.remove_at(&path),
+    }
+    changed
+}
+
+/// Rejects an edit after which the spec would no longer describe the snapshot. Reviewers and approval conditions read both.
+fn check_edit(old: &Value, permit: &Value) -> Result<(), String> {
+    if permit.at(&["spec", "template"]) != old.at(&["spec", "template"]) {
+        Err("spec.template is immutable".to_owned())
+    } else if permit.get("spec") != old.get("spec") && !is_editable(old) {
+        Err("spec is immutable once the permit has been submitted for review; create another permit".to_owned())
+    } else {
+        Ok(())
     }
 }
 
@@ -52,12 +71,7 @@ fn template(shared: &Shared, permit: &Value) -> Option<Arc<Value>> {
 /// Whether a permit may be asked for.
 pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
     if request.operation != "CREATE" {
-        let was = request.old.and_then(|o| o.at(&["spec", "template"]));
-        return if object.at(&["spec", "template"]) == was {
-            Ok(())
-        } else {
-            Err("spec.template is immutable".to_owned())
-        };
+        return check_edit(request.old.unwrap_or(&Value::Null), object);
     }
     let named = |key| object.str_at(&["spec", "template", key]).unwrap_or_default();
     let mut permit = object.clone();

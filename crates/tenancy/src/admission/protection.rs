@@ -2,37 +2,67 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
+use crate::api::INVENTORY_PAGES;
 use crate::index::is_terminating;
 use crate::permit::controller::recorded_account;
 use crate::permit::record::phase;
 use crate::permit::{Phase, controller as permit_controller};
+use crate::resources::executor::{Executor, TENANT_USERS, is_tenant_executor};
+use crate::resources::identity::Account;
+use crate::resources::pages;
 use crate::shared::{REPLICATION_PREFIX, Shared};
+use client::Cache;
+use client::cache::Selection;
 use keeper::{Item, ObjectKey};
+use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 /// The index of parents by the targets that they protect.
-pub(crate) const BY_PROTECTED: &str = "protected";
+const BY_PROTECTED: &str = "protected";
 /// The index of parents by the targets that they are about to write for the first time.
-pub(crate) const BY_PENDING: &str = "pending";
+const BY_PENDING: &str = "pending";
 /// Where a parent in a cache notes digests of what it protects, and of what it is about to write.
 const DIGESTS: &str = "protects";
 const PENDING: &str = "pends";
+/// Where a cached parent notes that its inventory continues in pages.
+const PAGED: &str = "isPaged";
 /// The label by which a protected object is known.
 pub(super) const PROTECTED_BY: &str = "projectcapsule.dev/protected-by";
 /// What markers of single controllers begin with.
 pub(super) const MARKER: &str = "protection.projectcapsule.dev/";
 
+/// Indexes a cache of parents or of their pages by their targets.
+pub(crate) fn index_parents(cache: &Cache) {
+    cache.index(BY_PROTECTED, protected);
+    cache.index(BY_PENDING, pending);
+}
+
+/// Opens the cache of InventoryPages as soon as a replication has some.
+pub(crate) fn watch_pages(shared: &Arc<Shared>) {
+    for parents in [&shared.tenant_resources, &shared.global_tenant_resources] {
+        let shared = Arc::downgrade(shared);
+        parents.subscribe(move |change| {
+            let Some(shared) = shared.upgrade().filter(|_| change.object().sub("status").flag(PAGED)) else { return };
+            shared.inventory_pages.get_or_init(|| {
+                let cache = Cache::open_reduced(shared.client.api(&INVENTORY_PAGES), Selection::default(), reduce_page);
+                index_parents(&cache);
+                cache
+            });
+        });
+    }
+}
+
 /// The targets that a parent protects, as the index knows them: digests in base 16.
-pub(crate) fn protected(parent: &Value) -> Vec<String> {
+fn protected(parent: &Value) -> Vec<String> {
     noted(parent, DIGESTS, is_protected)
 }
 
 /// The targets that a parent recorded and is about to write for the first time, or just wrote. Whether it protects them is
 /// known from what they bear.
-pub(crate) fn pending(parent: &Value) -> Vec<String> {
+fn pending(parent: &Value) -> Vec<String> {
     noted(parent, PENDING, is_pending)
 }
 
@@ -54,6 +84,9 @@ fn is_pending(item: &Item) -> bool {
 /// What a cache keeps of a parent: in place of the inventory, by far the largest part, digests of what is protected.
 pub(crate) fn reduce(parent: &mut Value) {
     let items = items(parent);
+    if pages::is_paged(parent) {
+        parent.set_at(&["status", PAGED], true.into());
+    }
     parent.remove_at(&["status", "processedItems"]);
     if parent.get("status").is_none() {
         return;
@@ -62,6 +95,13 @@ pub(crate) fn reduce(parent: &mut Value) {
         let digests: Vec<Value> = digests(&items, is).into_iter().map(Value::Int).collect();
         parent.set_at(&["status", member], digests.into());
     }
+}
+
+/// Reduces a page to the same form as a parent.
+fn reduce_page(page: &mut Value) {
+    let items = page.remove_at(&["spec", "processedItems"]).unwrap_or_default();
+    page.set_at(&["status", "processedItems"], items);
+    reduce(page);
 }
 
 fn items(parent: &Value) -> Vec<Item> {
@@ -83,7 +123,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if is_harmless(request, object) || shared.is_controller(request.user) || is_part_of_the_cluster(request.user) {
         return Ok(());
     }
-    let is_account = shared.is_account(request.user);
+    let is_account = is_tenant_executor(request) || shared.is_account(request.user);
     // A backup of a protected object has the labels.
     let is_restore = request.operation == "CREATE" && shared.is_administrator(request);
     if let Some(object) = object.filter(|_| !is_account && !is_restore) {
@@ -111,7 +151,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     let key = format!("{:x}", digest(&target));
     let parents = indexed(shared, BY_PROTECTED, &key);
     let Some(parent) = parents.first() else { return unrecorded(shared, request, old, &target, &key) };
-    if is_account && parents.iter().any(|p| account(shared, p).as_deref() == Some(request.user)) {
+    if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
         return Ok(());
     }
     Err(refusal(parent.str_at(&["kind"]).unwrap_or("parent"), &client::cache::key(parent)))
@@ -132,15 +172,18 @@ fn unrecorded(
     }
     let parents = most_privileged(shared.keeper.protectors(target), |parent| shared.keeper.is_restricted(parent));
     match parents.first() {
-        Some(parent) if !parents.iter().any(|parent| shared.works_for(parent, request.user)) => {
+        Some(parent) if !parents.iter().any(|parent| is_sender(request, shared.executor_of(parent))) => {
             let (kind, name) = described(parent);
             Err(refusal(kind, name))
         }
         Some(_) => Ok(()),
+        None if shared.inventory_pages.get().is_some_and(|pages| !pages.is_synced()) => {
+            Err("the manager has not read the InventoryPages yet; try again".to_owned())
+        }
         None => {
             let pending = indexed(shared, BY_PENDING, key);
             match pending.first() {
-                Some(parent) if !pending.iter().any(|p| account(shared, p).as_deref() == Some(request.user)) => {
+                Some(parent) if !pending.iter().any(|parent| is_sender(request, account(shared, parent))) => {
                     Err(refusal(parent.str_at(&["kind"]).unwrap_or("parent"), &client::cache::key(parent)))
                 }
                 _ => Ok(()),
@@ -155,7 +198,14 @@ pub(super) fn protectors(shared: &Shared, object: &ObjectKey) -> Vec<Arc<Value>>
 }
 
 fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
-    let parents = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
+    let mut parents: Vec<_> = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
+    for page in shared.inventory_pages.get().map(|pages| pages.indexed(index, key)).unwrap_or_default() {
+        let reference = page.sub("spec").sub("parent");
+        let counts = |parent: &Arc<Value>| {
+            page.label(pages::PARENT) == Some(parent.meta_str("uid")) && parent.sub("status").flag(PAGED)
+        };
+        parents.extend(shared.replication(reference.text("namespace"), reference.text("name")).filter(counts));
+    }
     most_privileged(parents, |parent| crate::resources::boundary::is_restricted(parent))
 }
 
@@ -221,12 +271,20 @@ fn forged(old: Option<&Value>, object: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// The user name of the account that works for a parent.
+/// Returns the user that writes for a parent, unless that is the manager.
 fn account(shared: &Shared, parent: &Value) -> Option<String> {
+    let recorded = |account| Executor::of(parent, account, &shared.tenancy).user();
     if parent.at(&["spec", "template"]).is_some() {
-        return recorded_account(parent).map(|a| a.user());
+        return recorded(recorded_account(parent));
     }
-    shared.account_of(parent).map(|a| a.user())
+    let current = shared.executor_of(&format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)));
+    current.or_else(|| recorded(Account::of_replication(parent)))
+}
+
+/// Returns whether a request comes from the executor with a user name.
+fn is_sender(request: &Request<'_>, executor: Option<String>) -> bool {
+    executor
+        .is_some_and(|user| user == request.user && (!user.starts_with(TENANT_USERS) || is_tenant_executor(request)))
 }
 
 /// Whether a service account still works for somebody.

@@ -437,3 +437,35 @@ definitions:
                 conditions: *conditions
                 processedItems: {<<: *items, description: "The managed objects and their state."}
                 size: {type: integer, format: int64}
+- apiVersion: apiextensions.k8s.io/v1
+  kind: CustomResourceDefinition
+  metadata: {name: inventorypages.tenancy.stanchion.dev}
+  spec:
+    group: tenancy.stanchion.dev
+    scope: Cluster
+    names: {kind: InventoryPage, listKind: InventoryPageList, plural: inventorypages, singular: inventorypage}
+    versions:
+    - name: v1
+      served: true
+      storage: true
+      additionalPrinterColumns:
+      - {name: Parent-Kind, type: string, jsonPath: .spec.parent.kind}
+      - {name: Parent-Namespace, type: string, jsonPath: .spec.parent.namespace}
+      - {name: Parent, type: string, jsonPath: .spec.parent.name}
+      - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+      schema:
+        openAPIV3Schema:
+          description: "Continues the status.processedItems of a large replication. Only the manager writes it."
+          type: object
+          properties:
+            spec:
+              type: object
+              properties:
+                parent:
+                  description: "The TenantResource or GlobalTenantResource."
+                  type: object
+                  properties:
+                    kind: {type: string}
+                    namespace: {type: string}
+                    name: {type: string}
+                processedItems: {type: array, items: *free, description: "Managed objects and their state."}

@@ -10,7 +10,7 @@ use object::{Value, map};
 pub async fn prepare<'a>(client: &Client, definitions: &'a [Value]) -> Result<Vec<&'a Value>, Error> {
     let api = client.api(&CUSTOM_RESOURCE_DEFINITIONS);
     let (mut converted, mut inherited) = (Vec::new(), Vec::new());
-    for definition in definitions {
+    for definition in definitions.iter().filter(|definition| definition.sub("spec").text("group") == super::GROUP) {
         let name = definition.name();
         let Some(live) = api.find("", name).await? else { continue };
         if let Some(old) =

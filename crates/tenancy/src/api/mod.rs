@@ -41,6 +41,10 @@ pub const RULE_STATUSES: Resource = known("rulestatuses", "RuleStatus", true);
 /// QuantityLedgers.
 pub const LEDGERS: Resource = known("quantityledgers", "QuantityLedger", true);
 
+/// The pages in which large inventories continue.
+pub(crate) const INVENTORY_PAGES: Resource =
+    Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
+
 const fn known(plural: &'static str, kind: &'static str, namespaced: bool) -> Resource {
     Resource::known(GROUP, "v1beta2", plural, kind, namespaced)
 }

@@ -30,6 +30,15 @@ pub fn phase(permit: &Value) -> Phase {
     permit.str_at(&["status", "phase"]).and_then(Phase::of).unwrap_or(Phase::New)
 }
 
+/// Returns whether a permit's spec may change, because its snapshot is going to be rendered again before any review.
+pub(crate) fn is_editable(permit: &Value) -> bool {
+    match phase(permit) {
+        Phase::New | Phase::Created => true,
+        Phase::Failed | Phase::Retrying => permit.str_at(&["status", "failure", "stage"]) != Some("Activation"),
+        _ => false,
+    }
+}
+
 /// The transitions of a status with more of them; nothing that is there changes.
 pub fn with_transitions(status: Option<&Value>, more: &[Transition<'_>]) -> Value {
     let old = status.and_then(|s| s.get("transitions")).and_then(Value::as_array).unwrap_or_default();

@@ -2,9 +2,8 @@
 
 use super::template::PermitTemplate;
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
-use crate::replication::controller::Record;
 use crate::shared::Shared;
-use client::Error;
+use client::{Error, Patch, PatchParams};
 use object::{Value, map};
 use runtime::runner::Reconciler;
 use runtime::status::{self, Condition};
@@ -47,7 +46,9 @@ impl Reconciler for PermitTemplates {
         if namespace.is_empty() {
             wanted.insert("namespaces", self.namespaces(read.as_ref().ok()));
         }
-        Record::new(&api, &object).status(wanted).await?;
+        if let Some(patch) = status::difference(object.get("status"), wanted) {
+            api.patch(namespace, name, &Patch::Merge(patch), &PatchParams::status()).await?;
+        }
         Ok(None)
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! The namespace quota is the exception: every replica measures it, with one consistent list.
 
-use super::usage::{Amounts, Usage, add, amounts, excess, get, object_id, to_map};
+use super::usage::{Amounts, Counted, Usage, add, amounts, excess, get, object_id, to_map};
 use super::{Budget, Source};
 use crate::api::subject::split_account;
 use crate::api::{GROUP, LEDGERS, labels};
@@ -225,7 +225,7 @@ async fn is_settled(
     let (id, object) = (reservation.text("id"), reservation.sub("objectRef"));
     let (uid, namespace, name) = (object.text("uid"), object.text("namespace"), object.text("name"));
     let counted = usage.by_object.get(id);
-    let own = counted.filter(|counted| uid.is_empty() || counted.uid == uid);
+    let own = counted.filter(|counted| is_for(reservation, counted));
     if own.is_some_and(|own| own.is_finished || excess(&amounts(reservation.members("usage")), &own.amounts).is_empty())
     {
         return Ok(true);
@@ -247,6 +247,12 @@ async fn is_settled(
         }
         Some(_) => Ok(false),
     }
+}
+
+/// Returns whether a reservation is for an object of its name. One without a UID is for any.
+fn is_for(reservation: &Value, counted: &Counted) -> bool {
+    let uid = reservation.sub("objectRef").text("uid");
+    uid.is_empty() || counted.uid == uid
 }
 
 /// Creates an empty ledger, or its namespace if that is missing.
@@ -287,4 +293,20 @@ fn contended(budget: &Budget<'_>) -> Error {
         "failed to update QuantityLedger {}: too many concurrent updates; try again",
         budget.ledger_name()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_reservation_with_a_uid_is_only_for_that_object() {
+        let ledger = object::json::parse(include_bytes!("ledger.fixture.json")).unwrap();
+        let reservations = ledger.sub("status").sub("resourceQuota").list("reservations");
+        for (uid, expected) in [("0b9d6a1e-3c47-4f0a-8e52-91c7d4a6f3b8", [true, true]), ("another", [false, true])] {
+            let (resource_version, amounts) = Default::default();
+            let counted = Counted { uid: uid.to_owned(), resource_version, amounts, is_finished: false };
+            assert_eq!(reservations.iter().map(|it| is_for(it, &counted)).collect::<Vec<_>>(), expected);
+        }
+    }
 }

@@ -1,35 +1,54 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
-use super::targets::{Collected, collect_partially};
+use super::inventory::{Inventory, Limits};
+use super::pass::{Inputs, Pass, Stop, Totals, releaser};
+use super::record::{Record, Store, is_current, lacks_pages, read_inventory};
 use super::{Replication, Scope, held};
-use crate::api::labels::FINALIZER;
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
-use crate::resources::boundary::declares;
-use crate::resources::identity::{Account, acting_as};
-use crate::resources::render::Moment;
-use crate::resources::{boundary, inventory};
+use crate::resources::executor::Executor;
+use crate::resources::identity::Account;
+use crate::resources::{boundary, inventory, pages};
+use crate::shared::pending::Request;
 use crate::shared::{REPLICATION_PREFIX, Shared};
-use client::{Api, BoxFuture, Error, ListParams, Patch, PatchParams, Resource};
-use keeper::{Desired, Extent, Family, Identity, Item, Journal, Keeper, Naming, Outcome, Parent, Run, tracking};
+use client::{Api, Error, ListParams, Patch, PatchParams, Resource};
+use keeper::internal::Slice;
+use keeper::{Extent, Family, Item, Naming, Outcome, Parent, Run};
 use kinds::read::Read;
 use object::{Map, Value, map};
 use parking_lot::Mutex;
+use runtime::internal::resync_after;
 use runtime::runner::Reconciler;
 use runtime::status::{self, Condition, is_deleted};
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
-/// How many objects, each with a large inventory, are read at a time.
+/// The number of parents, each with a large inventory, that are listed in one request.
 const PAGE: u32 = 50;
-/// The finalizer of older versions.
-const LEGACY_FINALIZER: &str = "capsule.clastix.io/resources";
-/// The annotation by which people ask for a run.
+/// The annotation with which users request a reconciliation.
 const REQUESTED_AT: &str = "reconcile.projectcapsule.dev/requestedAt";
+/// The time that an API server gets to honor new RoleBindings.
+const AUTHORIZATION_DELAY: Duration = Duration::from_secs(1);
 
 pub(crate) struct Replications {
     shared: Arc<Shared>,
+    limits: Limits,
+    /// The paged inventories, by the key of their parent and with its UID. Only this controller writes them.
+    paged: Mutex<HashMap<String, (String, Inventory)>>,
+    /// When each parent is due for its next whole pass.
+    resyncs: Mutex<HashMap<String, Instant>>,
+}
+
+/// One reconciliation of a parent that is neither deleted nor cordoned.
+struct Job<'a> {
+    key: &'a str,
+    declared: &'a Replication,
+    record: &'a Record<'a>,
+    request: Request,
+    /// The reason why the inventory cannot grow, other than its limit.
+    obstacle: Option<&'a Error>,
 }
 
 impl Reconciler for Replications {
@@ -40,84 +59,27 @@ impl Reconciler for Replications {
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
-        let run = self.run(key, self.shared.pending.take(key)).await;
-        // A namespace that comes before the next attempt must not narrow it.
-        if run.is_err() {
+        if let Some(delay) = self.shared.await_lists() {
+            return Ok(Some(delay));
+        }
+        let result = match self.run(key, self.shared.pending.take(key), None).await {
+            Err(error) if lacks_pages(&error) => Box::pin(self.run(key, Request::whole(), Some(&error))).await,
+            result => result,
+        };
+        // A namespace that is requested before the next attempt must not narrow it.
+        if result.is_err() {
             self.shared.pending.whole(key);
         }
-        run
+        result
     }
 }
 
 impl Replications {
-    /// Looks at a parent; if its declaration is as before, only at what it has in the namespaces `asked` for, if some are.
-    async fn run(&self, key: &str, asked: Option<BTreeSet<String>>) -> Result<Option<Duration>, Error> {
-        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-        let api = self.api(namespace);
-        let Some(object) = api.find(namespace, name).await? else {
-            self.forget(&format!("{REPLICATION_PREFIX}{key}"));
-            return Ok(None);
-        };
-        let record = Record::new(&api, &object);
-        self.shared.keeper.set_restricted(&format!("{REPLICATION_PREFIX}{key}"), boundary::is_restricted(&object));
-        if is_deleted(&object) {
-            return self.clean_up(&record).await;
-        }
-        let now = self.shared.now();
-        let generation = status::generation(&object);
-        if object.at(&["status", "observedGeneration"]).and_then(Value::as_int).unwrap_or_default() != generation {
-            record.status(self.conditions(&object, &[Condition::reconciling()])).await?;
-        }
-        let mut parent = match Replication::read(&object) {
-            Ok(parent) => parent,
-            Err(error) => {
-                record.status(self.failure(&object, &error)).await?;
-                return Ok(None);
-            }
-        };
-        if parent.cordoned {
-            record.status(self.conditions(&object, &[Condition::cordoned(true)])).await?;
-            return Ok(None);
-        }
-        let again = keeper::jittered(parent.resync, key, u64::try_from(now.as_second()).unwrap_or_default());
-        let account = self.shared.defaults().resolve(parent.account.as_ref(), namespace);
-        parent.account.clone_from(&account);
-        // Admission lets only a recorded account write what is protected, in whichever replica it is asked.
-        record.status(map! { "serviceAccount" => account_value(&self.shared, account.as_ref()) }).await?;
-        let is_current = object.annotation(REQUESTED_AT).is_none() && status::is_observed(&object);
-        let only = asked.filter(|_| is_current && (!namespace.is_empty() || parent.scope == Scope::Namespace));
-        let mut wanted = self.work(&parent, &object, account.as_ref(), &record, only.as_ref()).await?;
-        let retry = wanted.retry_after;
-        if retry.is_some() {
-            self.shared.pending.whole(key);
-        }
-        wanted.status.insert("observedGeneration", generation);
-        record.status(wanted.status).await?;
-        if wanted.is_empty || !object.meta_list("finalizers").contains(&FINALIZER) {
-            record.finalizers(!wanted.is_empty).await?;
-        }
-        if object.annotation(REQUESTED_AT).is_some() {
-            let nothing = map! { "metadata" => map! { "annotations" => map! { REQUESTED_AT => Value::Null } } };
-            api.patch(namespace, name, &Patch::Merge(nothing.into()), &PatchParams::default()).await?;
-        }
-        Ok(Some(retry.map_or(again, |retry| retry.min(again))))
-    }
-}
-
-/// What a run came to.
-struct Work {
-    status: Map,
-    retry_after: Option<Duration>,
-    /// Nothing is managed.
-    is_empty: bool,
-}
-
-impl Replications {
-    pub fn new(shared: Arc<Shared>) -> Self {
-        Replications { shared }
+    pub fn new(shared: Arc<Shared>, limits: Limits) -> Self {
+        Replications { shared, limits, paged: Mutex::default(), resyncs: Mutex::default() }
     }
 
-    /// Makes known what all objects managed before. The caches do not know.
+    /// Passes all inventories to the keeper, and deletes the pages that no parent needs.
     pub async fn load(&self) {
         for kind in [&TENANT_RESOURCES, &GLOBAL_TENANT_RESOURCES] {
             while let Err(error) = self.load_all(kind).await {
@@ -125,31 +87,68 @@ impl Replications {
                 tokio::time::sleep(Duration::from_secs(1)).await;
             }
         }
-    }
-
-    async fn load_all(&self, kind: &Resource) -> Result<(), Error> {
-        let api = self.shared.client.api(kind);
-        let mut params = ListParams { limit: PAGE, ..ListParams::default() };
-        loop {
-            let page = match api.list("", &params).await {
-                Err(error) if error.is_unserved() => return Ok(()),
-                page => page?,
-            };
-            for object in &page.items {
-                let items = Item::read_all(object.at(&["status", "processedItems"]));
-                self.shared.keeper.set_restricted(&parent(object).key, boundary::is_restricted(object));
-                self.shared.keeper.load(&parent(object), &items);
-            }
-            if page.continue_token.is_empty() {
-                return Ok(());
-            }
-            params.continue_token = page.continue_token;
+        let needed: Vec<String> = self.paged.lock().values().map(|(uid, _)| uid.clone()).collect();
+        let is_needed = |uid: &str| needed.iter().any(|needed| needed == uid);
+        match pages::delete(&self.shared.client, ListParams::default(), is_needed).await {
+            Err(error) if !error.is_unserved() => tracing::warn!(%error, "failed to delete unused InventoryPages"),
+            _ => {}
         }
     }
 
-    fn forget(&self, key: &str) {
-        self.shared.acts_as(key, None);
-        self.shared.keeper.forget(key);
+    async fn load_all(&self, kind: &Resource) -> Result<(), Error> {
+        let Shared { client, keeper, .. } = &*self.shared;
+        let mut params = ListParams { limit: PAGE, ..ListParams::default() };
+        loop {
+            let list = match client.api(kind).list("", &params).await {
+                Err(error) if error.is_unserved() => return Ok(()),
+                list => list?,
+            };
+            for object in &list.items {
+                let (parent, inventory) = (parent(object), read_inventory(client, object).await?);
+                keeper.set_restricted(&parent.key, boundary::is_restricted(object));
+                keeper.load(&parent, &inventory.items().cloned().collect::<Vec<_>>());
+                keeper.expect(&parent.key);
+                self.retain(object, inventory);
+            }
+            if list.continue_token.is_empty() {
+                return Ok(());
+            }
+            params.continue_token = list.continue_token;
+        }
+    }
+
+    /// Keeps an inventory in memory if it is paged.
+    fn retain(&self, object: &Value, inventory: Inventory) {
+        if inventory.is_paged() {
+            self.paged.lock().insert(client::cache::key(object), (object.meta_str("uid").to_owned(), inventory));
+        }
+    }
+
+    /// Takes a parent's inventory from memory, or else reads it. With `verify`, someone else's change to a page is noticed.
+    async fn inventory(&self, object: &Value, verify: bool) -> Result<Inventory, Error> {
+        let client = &self.shared.client;
+        let retained = self.paged.lock().remove(&client::cache::key(object));
+        match retained {
+            Some((uid, _)) if uid != object.meta_str("uid") => {
+                pages::delete(client, pages::of_parent(&uid), |_| false).await?;
+            }
+            Some((_, inventory)) if !verify || is_current(client, object, &inventory).await? => return Ok(inventory),
+            _ => {}
+        }
+        read_inventory(client, object).await
+    }
+
+    /// Forgets a parent that is gone, and deletes its pages.
+    async fn forget(&self, key: &str) -> Result<Option<Duration>, Error> {
+        let parent = format!("{REPLICATION_PREFIX}{key}");
+        self.shared.acts_as(&parent, &Executor::Manager);
+        self.shared.keeper.forget(&parent);
+        self.resyncs.lock().remove(key);
+        let retained = self.paged.lock().remove(key);
+        if let Some((uid, _)) = retained {
+            pages::delete(&self.shared.client, pages::of_parent(&uid), |_| false).await?;
+        }
+        Ok(None)
     }
 
     fn api(&self, namespace: &str) -> Api {
@@ -157,97 +156,172 @@ impl Replications {
         self.shared.client.api(kind)
     }
 
-    async fn work(
-        &self,
-        declared: &Replication,
-        object: &Value,
-        account: Option<&Account>,
-        record: &Record<'_>,
-        only: Option<&BTreeSet<String>>,
-    ) -> Result<Work, Error> {
-        let inventory = inventory::read(&self.shared.client, &self.shared.tenancy, object).await?;
-        let is_empty = inventory.is_empty();
-        let failed = |message: &str| Work { status: self.failure(object, message), retry_after: None, is_empty };
-        if let Some(problem) = self.dependency(declared) {
-            return Ok(failed(&problem));
+    async fn run(&self, key: &str, request: Request, obstacle: Option<&Error>) -> Result<Option<Duration>, Error> {
+        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
+        let api = self.api(namespace);
+        let Some(object) = api.find(namespace, name).await? else { return self.forget(key).await };
+        let record = Record::new(&api, &object);
+        self.shared.keeper.set_restricted(&format!("{REPLICATION_PREFIX}{key}"), boundary::is_restricted(&object));
+        if is_deleted(&object) {
+            return self.clean_up(key, &record).await;
         }
-        self.shared.acts_as(&parent(object).key, account);
-        let client = acting_as(&self.shared.client, account);
-        let shared = &self.shared;
-        let (time, reader) = (moment(shared.now()), client.clone());
-        let (tenancy, clock) = (&shared.tenancy, &shared.clock);
-        let collected = collect_partially(declared, object, tenancy, reader, clock, time, only).await;
-        let (Collected { mut desired, tenants }, failures) = match collected {
-            Ok(collected) => collected,
-            Err(error) => return Ok(failed(&error)),
+        if !status::is_observed(&object) {
+            record.status(self.conditions(&object, &[Condition::reconciling()])).await?;
+        }
+        let mut declared = match Replication::read(&object) {
+            Ok(declared) => declared,
+            Err(error) => return record.status(self.failure(&object, &error)).await.map(|()| None),
         };
-        if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|desired| declares(&desired.object)) {
-            return Ok(failed("a generated replication cannot create further replications or permits"));
+        if declared.cordoned {
+            return record.status(self.conditions(&object, &[Condition::cordoned(true)])).await.map(|()| None);
         }
-        if !declared.namespace.is_empty() {
-            desired.iter_mut().for_each(|desired| {
-                spare(&shared.keeper, desired, |key| is_global(key) || !key.starts_with(REPLICATION_PREFIX))
-            });
+        declared.account = self.shared.defaults().resolve(declared.account.as_ref(), namespace);
+        let request = self.widen(key, request, &declared, &object);
+        if request.is_whole {
+            let seed = u64::try_from(self.shared.now().as_second()).unwrap_or_default();
+            let due = Instant::now().checked_add(keeper::jittered(declared.resync, key, seed));
+            self.resyncs.lock().extend(due.map(|due| (key.to_owned(), due)));
         }
-        let parent = parent(object);
-        let verify = object.annotation(REQUESTED_AT).is_some();
-        // For new namespaces nothing is released, and nothing is said of all the others.
-        let extent = if only.is_some() { Extent::Part } else { Extent::Whole };
-        let run = Run { parent: &parent, inventory, desired, extent, verify };
-        let (guard, is_retained) = (shared.keeper.guard(object), |item: &Item| failures.covers(item));
-        let outcome = shared.keeper.reconcile_except(&client, run, record, &is_retained, Some(&guard)).await?;
-        if extent == Extent::Whole {
-            held::expire_decisions(&self.api(object.namespace()), object).await?;
+        let started = Instant::now();
+        let retry = self.work(Job { key, declared: &declared, record: &record, request, obstacle }).await?;
+        if retry.is_some() {
+            self.shared.pending.whole(key);
         }
-        let condition = failures.report(verdict(&outcome));
-        self.tell(object, &condition, &outcome);
-        let is_silent = only.is_some() && condition.status == Some(true);
-        let mut status = match is_silent {
-            true => Map::new(),
-            false => self.conditions(object, &[condition, Condition::cordoned(false)]),
-        };
-        items(&outcome.items).into_iter().for_each(|(k, v)| drop(status.insert(k, v)));
-        held::report(shared, object, &outcome.items, &mut status);
-        if declared.namespace.is_empty() && only.is_none() {
-            status.insert("selectedTenants", tenants);
+        if object.annotation(REQUESTED_AT).is_some() {
+            let nothing = map! { "metadata" => map! { "annotations" => map! { REQUESTED_AT => Value::Null } } };
+            api.patch(namespace, name, &Patch::Merge(nothing.into()), &PatchParams::default()).await?;
         }
-        Ok(Work { status, retry_after: outcome.retry_after, is_empty: outcome.items.is_empty() })
+        let due = self.resyncs.lock().get(key).copied();
+        let resync = resync_after(due.map_or(declared.resync, |due| due.saturating_duration_since(started)));
+        Ok(Some(retry.map_or(resync, |retry| retry.min(resync))))
     }
 
-    /// Lets go of everything, and then of the object.
-    async fn clean_up(&self, record: &Record<'_>) -> Result<Option<Duration>, Error> {
+    /// Turns a request for some namespaces into one for all where that is necessary or cheap.
+    fn widen(&self, key: &str, mut request: Request, declared: &Replication, object: &Value) -> Request {
+        request.is_whole |= declared.scope != Scope::Namespace
+            || !status::is_observed(object)
+            || object.annotation(REQUESTED_AT).is_some()
+            || request.is_change && !pages::is_paged(object)
+            || self.resyncs.lock().get(key).is_none_or(|due| *due <= Instant::now());
+        request
+    }
+
+    /// Reconciles the objects of a parent, and writes its status. Returns when to retry before the next resync.
+    async fn work(&self, job: Job<'_>) -> Result<Option<Duration>, Error> {
+        let (shared, Job { declared, record, .. }) = (&*self.shared, &job);
         let object = record.object;
-        let mut inventory = inventory::read(&self.shared.client, &self.shared.tenancy, object).await?;
-        inventory::honor_orphans(object.sub("spec"), &mut inventory);
-        let parent = parent(object);
-        if inventory.is_empty() {
-            record.finalizers(false).await?;
-            self.forget(&parent.key);
-            return Ok(None);
+        let executor = Executor::of(object, declared.account.clone(), &shared.tenancy);
+        // Admission in other replicas lets only a recorded account write protected objects.
+        record.status(map! { "serviceAccount" => account_value(shared, &executor) }).await?;
+        let inventory = self.inventory(object, job.request.is_whole).await?;
+        let selected =
+            if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
+        let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
+        let store = Store::new(record, inventory, self.limits, &tenants);
+        let retry = match self.apply(&job, &executor, &store, tenants).await {
+            Ok(retry) => retry,
+            Err(Stop::Failed(message)) => record.status(self.failure(object, &message)).await.map(|()| None)?,
+            Err(Stop::Superseded) => Some(Duration::from_secs(1)),
+            Err(Stop::Error(error)) => return Err(error),
+        };
+        let inventory = store.inventory.into_inner();
+        record.set_finalizer(inventory.len() > 0).await?;
+        self.retain(object, inventory);
+        Ok(retry)
+    }
+
+    async fn apply(
+        &self,
+        job: &Job<'_>,
+        executor: &Executor,
+        store: &Store<'_>,
+        tenants: Vec<String>,
+    ) -> Result<Option<Duration>, Stop> {
+        let (shared, &Job { key, declared, record, ref request, obstacle }) = (&*self.shared, job);
+        let (object, parent) = (record.object, &parent(record.object));
+        self.check_dependencies(declared)?;
+        shared.acts_as(&parent.key, executor);
+        let limit = if declared.namespace.is_empty() { self.limits.global_items } else { self.limits.tenant_items };
+        let (capacity, verify) =
+            (if obstacle.is_some() { 0 } else { limit }, object.annotation(REQUESTED_AT).is_some());
+        let mut pass = Pass::new(Inputs { shared, declared, object, parent, executor, store, capacity, verify })?;
+        let (size, mut urgent) = (store.inventory.lock().len(), request.namespaces.clone());
+        if request.is_whole {
+            let requested = || {
+                urgent.append(&mut shared.pending.take_namespaces(key));
+                std::mem::take(&mut urgent)
+            };
+            pass.whole(requested).await?;
+            held::expire_decisions(&self.api(object.namespace()), object).await?;
+        } else {
+            let is_incomplete = pass.some(urgent).await?;
+            // Only a whole pass knows whether the other namespaces are ready, and who needs a cluster-scoped object.
+            let has_shared_items = store.inventory.lock().in_namespace("").next().is_some();
+            if is_incomplete || request.is_change && (has_shared_items || !status::is_ready(object)) {
+                shared.enqueue(key);
+            }
         }
+        let Totals { outcome, rejected, is_newly_granted } = &pass.totals;
+        let overflow = (*rejected > 0).then(|| match obstacle {
+            Some(error) => format!("{rejected} new resources were not applied: {error}"),
+            None => {
+                format!("{rejected} new resources were not applied, because the inventory would exceed {limit} objects")
+            }
+        });
+        let condition = pass.collector.failures.report(verdict(outcome, overflow));
+        self.report(object, &condition, outcome);
+        let is_ready = condition.status == Some(true);
+        let mut fields = Map::new();
+        if request.is_whole || !is_ready {
+            fields = self.conditions(object, &[condition, Condition::cordoned(false)]);
+            held::report(shared, object, store.inventory.lock().items(), &mut fields);
+        }
+        if declared.namespace.is_empty() {
+            fields.insert("selectedTenants", tenants);
+        }
+        fields.insert("observedGeneration", status::generation(object));
+        store.save(fields).await?;
+        let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
+        let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);
+        Ok(outcome.retry_after.into_iter().chain(retry).min())
+    }
+
+    /// Releases all items of a deleted parent, and then removes its finalizer.
+    async fn clean_up(&self, key: &str, record: &Record<'_>) -> Result<Option<Duration>, Error> {
+        let (shared, object) = (&*self.shared, record.object);
+        let tenants: Vec<String> =
+            object.sub("status").strings("selectedTenants").into_iter().map(Into::into).collect();
+        let store = Store::new(record, self.inventory(object, true).await?, self.limits, &tenants);
+        let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
         // The account that applied the objects is tried first.
-        let account = Account::of_replication(object).filter(|account| !self.shared.is_controller(&account.user()));
-        self.shared.acts_as(&parent.key, account.as_ref());
-        let client = acting_as(&self.shared.client, account.as_ref());
-        let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-        let outcome = self.shared.keeper.reconcile(&client, run, record).await?;
-        let mut status = self.conditions(object, &[verdict(&outcome)]);
-        items(&outcome.items).into_iter().for_each(|(k, v)| drop(status.insert(k, v)));
-        record.status(status).await?;
+        let account = Account::of_replication(object).filter(|account| !shared.is_controller(&account.user()));
+        let (parent, executor) = (parent(object), Executor::of(object, account, &shared.tenancy));
+        let mut outcome = Outcome::default();
+        if !items.is_empty() {
+            let journal = store.journal(&items);
+            let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+            inventory::honor_orphans(object.sub("spec"), &mut inventory);
+            shared.acts_as(&parent.key, &executor);
+            let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+            let releaser = releaser(shared, &executor);
+            let slice = Slice { is_retained: &|_| false, guard: None, total: 0, room: 0, releaser };
+            (outcome, _) =
+                shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
+            journal.replace(&outcome.items);
+            store.save(self.conditions(object, &[verdict(&outcome, None)])).await?;
+        }
+        self.retain(object, store.inventory.into_inner());
         if outcome.items.is_empty() {
-            record.finalizers(false).await?;
-            self.forget(&parent.key);
-            return Ok(None);
+            record.set_finalizer(false).await?;
+            return self.forget(key).await;
         }
         // If it lacks permissions, the user can unblock the deletion by specifying another account.
         if outcome.release_failures > 0
             && let Ok(declared) = Replication::read(object)
         {
-            let current = account_value(
-                &self.shared,
-                self.shared.defaults().resolve(declared.account.as_ref(), object.namespace()).as_ref(),
-            );
-            if current != account_value(&self.shared, account.as_ref()) {
+            let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
+            let current = account_value(shared, &Executor::of(object, account, &shared.tenancy));
+            if current != account_value(shared, &executor) {
                 record.status(map! { "serviceAccount" => current }).await?;
                 return Ok(Some(Duration::ZERO));
             }
@@ -255,41 +329,30 @@ impl Replications {
         Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(10))))
     }
 
-    /// What a dependency still lacks.
-    fn dependency(&self, declared: &Replication) -> Option<String> {
-        let all = if declared.namespace.is_empty() {
-            &self.shared.global_tenant_resources
-        } else {
-            &self.shared.tenant_resources
-        };
-        declared.depends_on.iter().find_map(|name| match all.get(&declared.namespace, name) {
-            None => Some(format!("dependency {name} not found")),
-            Some(other) if !status::is_ready(&other) => Some(format!("dependency {name} not ready")),
-            Some(_) => None,
+    fn check_dependencies(&self, declared: &Replication) -> Result<(), String> {
+        declared.depends_on.iter().try_for_each(|name| match self.shared.replication(&declared.namespace, name) {
+            None => Err(format!("dependency {name} not found")),
+            Some(other) if !status::is_ready(&other) => Err(format!("dependency {name} not ready")),
+            Some(_) => Ok(()),
         })
     }
 
     fn conditions(&self, object: &Value, changed: &[Condition]) -> Map {
         let old = object.at(&["status", "conditions"]);
         let conditions = status::with_conditions(old, changed, status::generation(object), self.shared.now());
-        let mut status = map! { "conditions" => conditions };
-        // Capsule's schema requires the size in every status.
-        if object.at(&["status", "size"]).is_none() {
-            status.insert("size", 0i64);
-        }
-        status
+        map! { "conditions" => conditions }
     }
 
     fn failure(&self, object: &Value, message: &str) -> Map {
         let condition = Condition::failed(message);
-        self.tell(object, &condition, &Outcome::default());
+        self.report(object, &condition, &Outcome::default());
         let mut status = self.conditions(object, &[condition, Condition::cordoned(false)]);
         status.insert("observedGeneration", status::generation(object));
         status
     }
 
-    /// Tells people what went wrong, once.
-    fn tell(&self, object: &Value, condition: &Condition, outcome: &Outcome) {
+    /// Records Events for a new failure and for objects that keep drifting.
+    fn report(&self, object: &Value, condition: &Condition, outcome: &Outcome) {
         let known = status::condition(object, "Ready").and_then(|c| c.str_at(&["message"]));
         if condition.status == Some(false) && known != Some(&condition.message) {
             self.shared.warn(object, "ReconcileFailed", &condition.message);
@@ -301,22 +364,9 @@ impl Replications {
     }
 }
 
-/// Takes no fields by force from what others declare who are above: whose keys are so.
-pub(crate) fn spare(keeper: &Keeper, desired: &mut Desired, is_above: impl Fn(&str) -> bool) {
-    let claimants = || Identity::of(&desired.object).map(|identity| keeper.claimants(&identity.object()));
-    if desired.policy.force && claimants().is_some_and(|all| all.iter().any(|key| is_above(key))) {
-        desired.policy.force = false;
-    }
-}
-
-/// Whether a key of the keeper is a GlobalTenantResource's.
-pub(crate) fn is_global(key: &str) -> bool {
-    key.strip_prefix(REPLICATION_PREFIX).is_some_and(|name| !name.contains('/'))
-}
-
-/// The condition that follows from a run.
-pub(crate) fn verdict(outcome: &Outcome) -> Condition {
-    let mut problems = Vec::new();
+/// Returns the Ready condition for an outcome and a further problem.
+fn verdict(outcome: &Outcome, problem: Option<String>) -> Condition {
+    let mut problems = Vec::from_iter(problem);
     if outcome.apply_failures > 0 {
         problems.push(format!("applying of {} resources failed", outcome.apply_failures));
     }
@@ -326,20 +376,13 @@ pub(crate) fn verdict(outcome: &Outcome) -> Condition {
     if problems.is_empty() { Condition::ready() } else { Condition::failed(problems.join("; ")) }
 }
 
-/// The inventory's part of a status.
-pub(crate) fn items(items: &[Item]) -> Map {
-    let size = i64::try_from(items.len()).unwrap_or(i64::MAX);
-    let all: Vec<Value> = items.iter().map(Item::to_value).collect();
-    map! { "processedItems" => all, "size" => size }
+/// Returns `status.serviceAccount`, which is null unless the executor is a ServiceAccount.
+fn account_value(shared: &Shared, executor: &Executor) -> Value {
+    let user = executor.user().unwrap_or_else(|| shared.user.clone());
+    split_account(&user).map(|(namespace, name)| map! { "name" => name, "namespace" => namespace }).into()
 }
 
-/// Returns `status.serviceAccount`: the execution account, or else the manager's own if it is a ServiceAccount.
-fn account_value(shared: &Shared, account: Option<&Account>) -> Value {
-    let account = account.map(|a| (a.namespace.as_str(), a.name.as_str())).or(split_account(&shared.user));
-    account.map(|(namespace, name)| map! { "name" => name, "namespace" => namespace }).into()
-}
-
-/// How the keeper knows an object.
+/// Describes a replication to the keeper.
 fn parent(object: &Value) -> Parent {
     let (namespace, name) = (object.namespace(), object.name());
     let is_global = namespace.is_empty();
@@ -357,73 +400,5 @@ fn parent(object: &Value) -> Parent {
         owner_reference: is_global.then(|| reference.into()),
         service_account: None,
         prune_without_policy: object.at(&["spec", "pruningOnDelete"]).and_then(Value::as_bool).unwrap_or(true),
-    }
-}
-
-/// The time and a fresh seed for templates.
-pub(crate) fn moment(now: jiff::Timestamp) -> Moment {
-    let mut seed = [0; 32];
-    if let Err(error) = getrandom::fill(&mut seed) {
-        tracing::error!(%error, "failed to get random data; seeding templates from the clock");
-        seed[..16].copy_from_slice(&now.as_nanosecond().to_le_bytes());
-    }
-    let since = Duration::try_from(now.duration_since(jiff::Timestamp::UNIX_EPOCH)).unwrap_or_default();
-    Moment { now: std::time::SystemTime::UNIX_EPOCH + since, seed }
-}
-
-/// Writes what becomes of an object to the server.
-pub(crate) struct Record<'a> {
-    api: &'a Api,
-    object: &'a Value,
-    /// The status as it was written last.
-    status: Mutex<Option<Value>>,
-}
-
-impl<'a> Record<'a> {
-    /// For an object as it was just read.
-    pub fn new(api: &'a Api, object: &'a Value) -> Self {
-        Record { api, object, status: Mutex::new(object.get("status").cloned()) }
-    }
-
-    /// Writes what differs of the status.
-    pub async fn status(&self, wanted: Map) -> Result<(), Error> {
-        let patch = status::difference(self.status.lock().as_ref(), wanted);
-        match patch {
-            Some(patch) => self.patch(patch, &PatchParams::status()).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Sets the finalizer, or takes it away with that of older versions.
-    pub async fn finalizers(&self, wanted: bool) -> Result<(), Error> {
-        let old = self.api.get(self.object.namespace(), self.object.name()).await?;
-        let current = old.meta_list("finalizers");
-        let mut next: Vec<&str> =
-            current.iter().copied().filter(|f| *f != FINALIZER && *f != LEGACY_FINALIZER).collect();
-        if wanted {
-            next.push(FINALIZER);
-        }
-        if next.len() == current.len() && current.iter().all(|f| next.contains(f)) {
-            return Ok(());
-        }
-        let metadata = map! { "finalizers" => next, "resourceVersion" => old.meta_str("resourceVersion") };
-        self.patch(map! { "metadata" => metadata }.into(), &PatchParams::default()).await
-    }
-
-    async fn patch(&self, patch: Value, params: &PatchParams) -> Result<(), Error> {
-        let (namespace, name) = (self.object.namespace(), self.object.name());
-        // NotFound must stop the reconciliation: nothing would ever delete the objects of a parent that is gone.
-        let mut written = self.api.patch(namespace, name, &Patch::Merge(patch), params).await?;
-        *self.status.lock() = written.remove_at(&["status"]);
-        Ok(())
-    }
-}
-
-impl Journal for Record<'_> {
-    fn record<'a>(&'a self, inventory: &'a [Item]) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            self.finalizers(true).await?;
-            self.patch(map! { "status" => items(inventory) }.into(), &PatchParams::status()).await
-        })
     }
 }

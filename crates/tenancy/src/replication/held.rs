@@ -9,10 +9,9 @@ use runtime::status::{self, Condition};
 use crate::shared::Shared;
 
 /// Updates the condition among the new `fields` of a status, and emits an Event if its message changes.
-pub(super) fn report(shared: &Shared, parent: &Value, items: &[Item], fields: &mut Map) {
-    let held = items
-        .iter()
-        .filter_map(|item| item.hold().map(|(reason, uid)| (item.identity.object().to_string(), uid, reason)));
+pub(super) fn report<'a>(shared: &Shared, parent: &Value, items: impl Iterator<Item = &'a Item>, fields: &mut Map) {
+    let held =
+        items.filter_map(|item| item.hold().map(|(reason, uid)| (item.identity.object().to_string(), uid, reason)));
     let held: Vec<_> = held.collect();
     let Some(conditions) = fields.get_mut("conditions") else { return };
     let Some((_, _, reason)) = held.first() else {

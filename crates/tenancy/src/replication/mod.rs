@@ -3,10 +3,15 @@
 pub(crate) mod controller;
 mod failures;
 mod held;
+pub(crate) mod inventory;
+mod pass;
+mod record;
 pub mod targets;
 
 use crate::resources::block::{Block, list};
 use crate::resources::identity::Account;
+use crate::shared::REPLICATION_PREFIX;
+use keeper::{Desired, Identity, Keeper};
 use object::selector::Labels;
 use object::{Value, duration};
 use std::time::Duration;
@@ -104,6 +109,19 @@ fn account(spec: &Value, namespace: &str) -> Option<Account> {
     let name = text("name")?;
     let namespace = if namespace.is_empty() { text("namespace")? } else { namespace };
     Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
+}
+
+/// Disables `force` for an object that a parent whose key `is_above` accepts also declares.
+pub(crate) fn spare(keeper: &Keeper, desired: &mut Desired, is_above: impl Fn(&str) -> bool) {
+    let claimants = || Identity::of(&desired.object).map(|identity| keeper.claimants(&identity.object()));
+    if desired.policy.force && claimants().is_some_and(|all| all.iter().any(|key| is_above(key))) {
+        desired.policy.force = false;
+    }
+}
+
+/// Returns whether a key of the keeper is that of a GlobalTenantResource.
+pub(crate) fn is_global(key: &str) -> bool {
+    key.strip_prefix(REPLICATION_PREFIX).is_some_and(|name| !name.contains('/'))
 }
 
 #[cfg(test)]

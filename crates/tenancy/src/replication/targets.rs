@@ -2,11 +2,12 @@
 
 use super::failures::Failures;
 use super::{Replication, Scope};
-use crate::index::Tenancy;
+use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use crate::resources::block::{Block, Generator};
 use crate::resources::load::Loader;
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
+use crate::shared::Shared;
 use crate::shared::rules::template_data;
 use client::{Client, Clock};
 use keeper::{Deletion, Desired};
@@ -21,10 +22,11 @@ use template::Data;
 
 /// The name that stands for the tenant of what is rendered once.
 const NO_TENANT: &str = "None";
-/// How many objects one parent may declare, and how large they may be together as JSON, in bytes: more than its status could
-/// list, and no more than the program can hold for many parents at once.
-const MOST: usize = 20_000;
-const LARGEST: usize = 32 << 20;
+/// The most targets for one namespace or tenant, and their largest size as JSON.
+pub(super) const MOST_TARGETS: usize = 20_000;
+pub(super) const MOST_BYTES: usize = 32 << 20;
+/// The largest size of the targets for all tenants under `scope: Tenant`, which are applied together.
+const MOST_BYTES_OF_TENANTS: usize = 64 << 20;
 /// The time that failed renderings may take before the remaining namespaces are given up.
 const FAILURE_BUDGET: Duration = Duration::from_secs(5);
 /// The label of objects that are copies themselves.
@@ -66,25 +68,24 @@ pub async fn collect(
     moment: Moment,
     only: Option<&BTreeSet<String>>,
 ) -> Result<Collected, String> {
-    let (collected, failures) = Collector::new(parent, metadata, tenancy, client, clock, moment, only).run().await?;
-    failures.first().map_or(Ok(collected), Err)
+    let mut collector = Collector::new(parent, metadata.clone(), tenancy, client, clock, moment)?;
+    collector.outside_namespaces().await?;
+    let mut namespaces = if parent.scope == Scope::Namespace { collector.namespaces() } else { Vec::new() };
+    namespaces.retain(|name| only.is_none_or(|only| only.contains(name)));
+    for name in namespaces {
+        collector.namespace(&name).await?;
+        check_size(collector.desired.len(), collector.bytes)?;
+    }
+    let selected = if parent.namespace.is_empty() { tenancy.select(&parent.tenants) } else { Vec::new() };
+    let tenants = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
+    collector.failures.first().map_or(Ok(Collected { desired: collector.desired, tenants }), Err)
 }
 
-/// Collects like [`collect`] for the parent stored as `object`, but omits the namespaces and tenants whose rendering fails.
-/// Returns an error only if no rendering succeeds, or a limit is exceeded.
-pub(crate) async fn collect_partially(
-    parent: &Replication,
-    object: &Value,
-    tenancy: &Tenancy,
-    client: Client,
-    clock: &Clock,
-    moment: Moment,
-    only: Option<&BTreeSet<String>>,
-) -> Result<(Collected, Failures), String> {
-    let metadata: Value = object::map! { "metadata" => object.sub("metadata").clone() }.into();
-    let mut collector = Collector::new(parent, &metadata, tenancy, client, clock, moment, only);
-    collector.lacks_policy = object.sub("spec").list("resources").iter().map(|block| !block.has("policy")).collect();
-    collector.run().await
+fn check_size(targets: usize, bytes: usize) -> Result<(), String> {
+    if targets > MOST_TARGETS || bytes > MOST_BYTES {
+        return Err(format!("the rendered resources exceed {MOST_TARGETS} objects or {} MiB", MOST_BYTES >> 20));
+    }
+    Ok(())
 }
 
 fn sanitised(object: &Arc<Value>) -> Value {
@@ -93,20 +94,27 @@ fn sanitised(object: &Arc<Value>) -> Value {
     object
 }
 
-struct Collector<'a> {
+/// Renders a replication for one namespace or tenant after the other. One whose rendering fails is recorded and omitted.
+pub(super) struct Collector<'a> {
     parent: &'a Replication,
-    metadata: &'a Value,
+    metadata: Value,
     tenancy: &'a Tenancy,
+    /// The tenant of a TenantResource.
+    own_tenant: Option<Arc<Value>>,
+    /// The last tenant, and the form in which templates see it.
+    tenant_data: Option<(Arc<Value>, Arc<Value>)>,
     loader: Loader,
     clock: &'a Clock,
     moment: Moment,
-    only: Option<&'a BTreeSet<String>>,
+    /// The targets that have not been taken.
     desired: Vec<Desired>,
-    /// How large these are.
-    size: usize,
+    /// The size of all targets so far.
+    bytes: usize,
+    /// The length of `desired` and the value of `bytes` before the current namespace or tenant.
+    start: (usize, usize),
     /// For each block, whether it is stored without a policy.
     lacks_policy: Vec<bool>,
-    failures: Failures,
+    pub failures: Failures,
     /// The time that the failed renderings took.
     wasted: Duration,
     has_succeeded: bool,
@@ -115,78 +123,117 @@ struct Collector<'a> {
 impl<'a> Collector<'a> {
     fn new(
         parent: &'a Replication,
-        metadata: &'a Value,
+        metadata: Value,
         tenancy: &'a Tenancy,
         client: Client,
         clock: &'a Clock,
         moment: Moment,
-        only: Option<&'a BTreeSet<String>>,
-    ) -> Self {
-        Collector {
+    ) -> Result<Self, String> {
+        let own_tenant = tenancy.tenant_of(&parent.namespace).and_then(|name| tenancy.tenant(&name));
+        if own_tenant.is_none() && !parent.namespace.is_empty() {
+            return Err(format!("namespace {:?} belongs to no tenant", parent.namespace));
+        }
+        Ok(Collector {
             parent,
             metadata,
             tenancy,
+            own_tenant,
+            tenant_data: None,
             loader: Loader::new(client),
             clock,
             moment,
-            only,
             desired: Vec::new(),
-            size: 0,
+            bytes: 0,
+            start: (0, 0),
             lacks_policy: Vec::new(),
             failures: Failures::default(),
             wasted: Duration::ZERO,
             has_succeeded: false,
-        }
+        })
     }
 
-    async fn run(mut self) -> Result<(Collected, Failures), String> {
-        let (parent, tenancy) = (self.parent, self.tenancy);
-        let mut tenants = Vec::new();
-        if parent.namespace.is_empty() {
-            if parent.scope == Scope::None {
-                self.turn(&Turn { tenant: None, tenant_name: NO_TENANT, namespace: None }, |_| true).await?;
-            }
-            for tenant in tenancy.select(&parent.tenants) {
-                match parent.scope {
-                    Scope::None => {}
-                    Scope::Tenant => {
-                        let data = template_data(&tenant);
-                        let turn = Turn { tenant: Some(&data), tenant_name: tenant.name(), namespace: None };
-                        self.turn(&turn, |_| true).await?;
+    /// Creates the collector for the parent that is stored as `object`.
+    pub fn of_stored(
+        parent: &'a Replication,
+        object: &Value,
+        shared: &'a Shared,
+        client: Client,
+    ) -> Result<Self, String> {
+        let metadata = object::map! { "metadata" => object.sub("metadata").clone() }.into();
+        let collector = Self::new(parent, metadata, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()))?;
+        let lacks_policy = object.sub("spec").list("resources").iter().map(|block| !block.has("policy")).collect();
+        Ok(Collector { lacks_policy, ..collector })
+    }
+
+    /// Returns the namespaces of the selected tenants.
+    pub fn namespaces(&self) -> Vec<String> {
+        let tenants =
+            self.own_tenant.clone().map_or_else(|| self.tenancy.select(&self.parent.tenants), |own| vec![own]);
+        let namespaces = tenants.iter().flat_map(|tenant| self.tenancy.namespaces(tenant.name()));
+        namespaces.map(|namespace| namespace.name().to_owned()).collect()
+    }
+
+    /// Renders for a namespace, unless it is terminating or its tenant is not selected.
+    pub async fn namespace(&mut self, name: &str) -> Result<(), String> {
+        let Some(namespace) = self.tenancy.namespace(name).filter(|it| !is_terminating(it)) else { return Ok(()) };
+        let label = namespace.label(TENANT_LABEL).unwrap_or_default();
+        let tenant = match &self.own_tenant {
+            Some(own) => Some(own.clone()).filter(|own| own.name() == label),
+            None => self.tenancy.tenant(label).filter(|tenant| self.parent.tenants.matches_object(tenant)),
+        };
+        let Some(tenant) = tenant else { return Ok(()) };
+        let data = match self.tenant_data.take() {
+            Some((last, data)) if Arc::ptr_eq(&last, &tenant) => data,
+            _ => Arc::new(template_data(&tenant)),
+        };
+        self.tenant_data = Some((tenant, data.clone()));
+        let turn = Turn { tenant: Some(&data), tenant_name: label, namespace: Some(&sanitised(&namespace)) };
+        self.turn(&turn, |selector| selector.matches_object(&namespace)).await
+    }
+
+    /// Renders a parent whose scope is `None` or `Tenant`.
+    pub async fn outside_namespaces(&mut self) -> Result<(), String> {
+        match self.parent.scope {
+            Scope::Namespace => Ok(()),
+            Scope::None => self.turn(&Turn { tenant: None, tenant_name: NO_TENANT, namespace: None }, |_| true).await,
+            Scope::Tenant => {
+                for tenant in self.tenancy.select(&self.parent.tenants) {
+                    let data = template_data(&tenant);
+                    self.turn(&Turn { tenant: Some(&data), tenant_name: tenant.name(), namespace: None }, |_| true)
+                        .await?;
+                    if self.bytes > MOST_BYTES_OF_TENANTS {
+                        return Err(format!("the rendered resources exceed {} MiB", MOST_BYTES_OF_TENANTS >> 20));
                     }
-                    Scope::Namespace => self.tenant(&tenant).await?,
                 }
-                tenants.push(tenant.name().to_owned());
+                Ok(())
             }
-        } else {
-            let tenant = tenancy.tenant_of(&parent.namespace).and_then(|name| tenancy.tenant(&name));
-            let tenant = tenant.ok_or_else(|| format!("namespace {:?} belongs to no tenant", parent.namespace))?;
-            self.tenant(&tenant).await?;
-        }
-        match self.failures.first() {
-            Some(error) if !self.has_succeeded && self.only.is_none() => Err(error),
-            _ => Ok((Collected { desired: self.desired, tenants }, self.failures)),
         }
     }
 
-    /// Renders for every namespace of a tenant.
-    async fn tenant(&mut self, tenant: &Arc<Value>) -> Result<(), String> {
-        let clean = template_data(tenant);
-        for namespace in self.tenancy.namespaces(tenant.name()) {
-            if self.only.is_some_and(|only| !only.contains(namespace.name())) {
-                continue;
-            }
-            let labels = namespace.at(&["metadata", "labels"]).and_then(Value::as_object).cloned();
-            let namespace = sanitised(&namespace);
-            let turn = Turn { tenant: Some(&clean), tenant_name: tenant.name(), namespace: Some(&namespace) };
-            self.turn(&turn, |selector| selector.matches(labels.as_ref())).await?;
-        }
-        Ok(())
+    /// Takes the targets that were rendered since the last call.
+    pub fn take(&mut self) -> Vec<Desired> {
+        std::mem::take(&mut self.desired)
+    }
+
+    /// Returns the size of all targets so far.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Makes the next renderings read their sources and context again.
+    pub fn reload(&mut self) {
+        self.loader.clear();
+    }
+
+    /// Returns the first error if every rendering has failed.
+    pub fn require_success(&self) -> Result<(), String> {
+        self.failures.first().filter(|_| !self.has_succeeded).map_or(Ok(()), Err)
     }
 
     /// Renders all blocks for one namespace or tenant. If one fails, records the failure and discards the others.
     async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), String> {
-        let (parent, count, size, started) = (self.parent, self.desired.len(), self.size, Instant::now());
+        let (parent, started) = (self.parent, Instant::now());
+        self.start = (self.desired.len(), self.bytes);
         let mut copied = HashSet::new();
         for (number, block) in parent.blocks.iter().enumerate() {
             if !selects(&block.namespaces) {
@@ -195,20 +242,16 @@ impl<'a> Collector<'a> {
             let Err(error) = self.block(number, block, turn, &mut copied).await else { continue };
             let error = format!("spec.resources[{number}]: {error}");
             self.wasted += started.elapsed();
-            if self.is_too_large() || self.wasted > FAILURE_BUDGET {
+            if self.wasted > FAILURE_BUDGET {
                 return Err(error);
             }
-            self.desired.truncate(count);
-            self.size = size;
+            self.desired.truncate(self.start.0);
+            self.bytes = self.start.1;
             self.failures.add(turn.tenant_name, turn.names().namespace, error);
             return Ok(());
         }
         self.has_succeeded = true;
         Ok(())
-    }
-
-    fn is_too_large(&self) -> bool {
-        self.desired.len() >= MOST || self.size > LARGEST
     }
 
     /// Renders a generator with a new seed. Otherwise all tenants would receive the same generated keys.
@@ -277,10 +320,8 @@ impl<'a> Collector<'a> {
                 boundary::within_rights(&target.object, &block.policy)
                     .map_err(|e| format!("{}: {e}", target.origin))?;
             }
-            self.size += object::json::to_string(&target.object).len();
-            if self.is_too_large() {
-                return Err(format!("the rendered resources exceed {MOST} objects or {} MiB", LARGEST >> 20));
-            }
+            self.bytes += object::json::to_string(&target.object).len();
+            check_size(self.desired.len() + 1 - self.start.0, self.bytes - self.start.1)?;
             let rendered_from = match &block.condition {
                 Some(_) => self.loader.seen(&target.object).map(Into::into),
                 None => None,
@@ -306,7 +347,7 @@ impl<'a> Collector<'a> {
         let mut members: Vec<(&str, &Value)> = context.iter().collect();
         members.extend(turn.tenant.map(|t| ("tenant", t)));
         members.extend(turn.namespace.map(|n| ("namespace", n)));
-        members.push(("replications", self.metadata));
+        members.push(("replications", &self.metadata));
         Data::Members(members)
     }
 

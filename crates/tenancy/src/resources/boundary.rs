@@ -1,6 +1,6 @@
-//! How far somebody reaches who declares something in a namespace without naming a service account for it. Then it is done
-//! by the manager's own rights. They are not its author's: what is in other tenants' namespaces or in none is out of reach,
-//! and so is what would carry the manager's rights on to others.
+//! The limits of a TenantResource or namespaced permit template without a ServiceAccount. It reaches neither other tenants nor
+//! cluster-scoped objects, and creates nothing that passes permissions on. These limits also hold if an administrator wrote
+//! it, and it therefore has the manager's permissions.
 
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, GROUP, PERMITS, TENANT_RESOURCES, labels};
 use crate::index::Tenancy;

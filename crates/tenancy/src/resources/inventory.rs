@@ -12,10 +12,13 @@ use std::collections::BTreeSet;
 /// never deleted. The origin records this, because a CRD that prunes the block's policy also prunes the item's.
 pub const RANDOM: &str = "-random";
 
-/// Returns a parent's items, except those in a namespace that is terminating or gone. These count as deleted, because the
-/// execution account loses its permissions there.
-pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<Vec<Item>, Error> {
-    let mut items = stored_items(parent);
+/// Removes the items in namespaces that are terminating or gone. These count as deleted, because the execution account loses
+/// its permissions there.
+pub async fn without_deleted_namespaces(
+    client: &Client,
+    tenancy: &Tenancy,
+    mut items: Vec<Item>,
+) -> Result<Vec<Item>, Error> {
     let mut suspects: BTreeSet<_> = items.iter().map(|item| item.identity.namespace.clone()).collect();
     suspects.retain(|name| {
         object::names::dns1123_label(name).is_empty() && tenancy.namespace(name).is_none_or(|n| is_terminating(&n))
@@ -29,8 +32,9 @@ pub async fn read(client: &Client, tenancy: &Tenancy, parent: &Value) -> Result<
     Ok(items)
 }
 
-fn stored_items(parent: &Value) -> Vec<Item> {
-    let mut items = Item::read_all(parent.at(&["status", "processedItems"]));
+/// Reads the `processedItems` of a parent's status or a page's spec.
+pub fn stored_items(holder: &Value) -> Vec<Item> {
+    let mut items = Item::read_all(holder.get("processedItems"));
     for item in items.iter_mut().filter(|item| item.origin.ends_with(RANDOM)) {
         item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
     }
@@ -70,7 +74,8 @@ mod tests {
     #[test]
     fn a_stored_item_with_random_content_is_orphaned() {
         let parent = object::json::parse(include_bytes!("inventory.fixture.json")).unwrap();
-        let deletions: Vec<_> = stored_items(&parent).iter().map(|item| Some(item.state.policy?.deletion)).collect();
+        let deletions: Vec<_> =
+            stored_items(parent.sub("status")).iter().map(|item| Some(item.state.policy?.deletion)).collect();
         assert_eq!(deletions, [Some(Deletion::Orphan), None]);
     }
 }

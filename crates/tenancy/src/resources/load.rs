@@ -38,6 +38,12 @@ impl Loader {
         Loader { client, loaded: HashMap::new(), seen: HashMap::new() }
     }
 
+    /// Discards the loaded objects, so that they are read again.
+    pub(crate) fn clear(&mut self) {
+        self.loaded.clear();
+        self.seen.clear();
+    }
+
     /// The objects of a reference, without what belongs to no template. `namespace` is where the reference looks if it
     /// names none; `may_read` says whether a namespace may be read; an empty one stands for what is in none.
     ///

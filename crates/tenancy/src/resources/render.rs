@@ -3,7 +3,7 @@
 use super::block::{Block, Generator, Reference};
 use object::{Map, Value};
 use std::collections::BTreeSet;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 use template::{Data, Settings, fast};
 
 /// What a block is rendered for.
@@ -41,6 +41,19 @@ pub struct Moment {
     pub now: SystemTime,
     /// The seed of random functions.
     pub seed: [u8; 32],
+}
+
+impl Moment {
+    /// Returns the given time with a fresh seed.
+    pub(crate) fn at(now: jiff::Timestamp) -> Self {
+        let mut seed = [0; 32];
+        if let Err(error) = getrandom::fill(&mut seed) {
+            tracing::error!(%error, "failed to get random data; seeding templates from the clock");
+            seed[..16].copy_from_slice(&now.as_nanosecond().to_le_bytes());
+        }
+        let since = Duration::try_from(now.duration_since(jiff::Timestamp::UNIX_EPOCH)).unwrap_or_default();
+        Moment { now: SystemTime::UNIX_EPOCH + since, seed }
+    }
 }
 
 /// The raw items of a block.

@@ -9,9 +9,11 @@ pub(crate) mod watches;
 use crate::api::configuration::{self, Configuration};
 use crate::api::subject::{any_includes, is_superuser};
 use crate::index::Tenancy;
-use crate::resources::identity::{Account, Defaults};
+use crate::resources::executor::Executor;
+use crate::resources::identity::Defaults;
 use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
+use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
 use kinds::read::Read;
@@ -22,9 +24,10 @@ use pending::PendingScopes;
 use rules::RuleCache;
 use runtime::admission::Request;
 use runtime::metrics::Metrics;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use watches::Watches;
 
 /// The index of parents by the users that work for them.
@@ -67,6 +70,8 @@ pub(crate) struct Shared {
     pub schema_warnings: OnceLock<HashMap<String, String>>,
     pub tenant_resources: Arc<Cache>,
     pub global_tenant_resources: Arc<Cache>,
+    /// Opened when the first replication has a paged inventory.
+    pub inventory_pages: OnceLock<Arc<Cache>>,
     pub permits: Arc<Cache>,
     pub permit_templates: Arc<Cache>,
     pub global_permit_templates: Arc<Cache>,
@@ -76,8 +81,12 @@ pub(crate) struct Shared {
     pub pending: PendingScopes,
     /// The user as whom the client works.
     pub user: String,
-    /// The accounts that work for parents, by the parents' keys.
-    pub accounts: Mutex<HashMap<String, Account>>,
+    /// The users that are impersonated for parents, by the parents' keys.
+    pub executors: Mutex<HashMap<String, String>>,
+    /// The ClusterRoles whose bindings to the tenant's user have been awaited, by the UID of the namespace.
+    pub granted: Mutex<HashMap<String, BTreeSet<String>>>,
+    /// Set once the managed objects have been listed after the start.
+    pub is_listed: AtomicBool,
 }
 
 impl Shared {
@@ -100,13 +109,25 @@ impl Shared {
         (self.clock)()
     }
 
-    /// An account is about to work for a parent; without one the manager works itself.
-    pub fn acts_as(&self, parent: &str, account: Option<&Account>) {
-        let mut accounts = self.accounts.lock();
-        match account {
-            Some(account) => drop(accounts.insert(parent.to_owned(), account.clone())),
-            None => drop(accounts.remove(parent)),
+    /// Records the identity that is about to write for a parent.
+    pub fn acts_as(&self, parent: &str, executor: &Executor) {
+        let mut executors = self.executors.lock();
+        match executor.user() {
+            Some(user) => drop(executors.insert(parent.to_owned(), user)),
+            None => drop(executors.remove(parent)),
         }
+    }
+
+    /// Returns how long to postpone the running reconciliation if it is not urgent, and the lists that save its requests
+    /// are still being read.
+    pub fn await_lists(&self) -> Option<Duration> {
+        let waits = !self.is_listed.load(Ordering::Relaxed) && Priority::current() == Priority::Background;
+        waits.then(|| runtime::internal::resync_after(Duration::from_millis(200)))
+    }
+
+    /// Returns a cached TenantResource, or a GlobalTenantResource if the namespace is empty.
+    pub fn replication(&self, namespace: &str, name: &str) -> Option<Arc<Value>> {
+        if namespace.is_empty() { &self.global_tenant_resources } else { &self.tenant_resources }.get(namespace, name)
     }
 
     /// Whether this user is the manager.
@@ -114,12 +135,13 @@ impl Shared {
         user == self.user
     }
 
-    /// Whether this user is an account that works for some parent.
+    /// Returns whether a user is a ServiceAccount that writes for some parent.
     pub fn is_account(&self, user: &str) -> bool {
-        let parts = user.strip_prefix("system:serviceaccount:").and_then(|u| u.split_once(':'));
-        let Some((namespace, name)) = parts else { return false };
-        // Where another replica does the work, only statuses say who does it.
-        self.accounts.lock().values().any(|a| a.namespace == namespace && a.name == name)
+        if !user.starts_with("system:serviceaccount:") {
+            return false;
+        }
+        // If another replica runs the controllers, only the statuses name the account.
+        self.executors.lock().values().any(|executor| executor == user)
             || self.parents().into_iter().any(|cache| !cache.indexed(BY_ACCOUNT, user).is_empty())
     }
 
@@ -144,9 +166,9 @@ impl Shared {
         self.replications.add(key.to_owned());
     }
 
-    /// There is work for a parent in a new namespace.
-    pub fn enqueue_namespace(&self, key: &str, namespace: &str) {
-        self.pending.part(key, namespace);
+    /// Requests work for a replication in some namespaces.
+    pub fn enqueue_namespaces(&self, key: &str, namespaces: BTreeSet<String>, is_change: bool) {
+        self.pending.add(key, pending::Request { is_whole: false, namespaces, is_change });
         self.replications.add(key.to_owned());
     }
 
@@ -155,18 +177,9 @@ impl Shared {
         [&self.global_tenant_resources, &self.tenant_resources, &self.permits]
     }
 
-    /// Whether a user is the account that works for a parent, by the parent's key.
-    pub fn works_for(&self, parent: &str, user: &str) -> bool {
-        self.accounts.lock().get(parent).is_some_and(|account| account.user() == user)
-    }
-
-    /// The account that works for a TenantResource or GlobalTenantResource.
-    pub fn account_of(&self, parent: &Value) -> Option<Account> {
-        if let Some(account) = self.accounts.lock().get(&format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)))
-        {
-            return Some(account.clone());
-        }
-        Account::of_replication(parent)
+    /// Returns the user that this process impersonates for the parent with a key.
+    pub fn executor_of(&self, parent: &str) -> Option<String> {
+        self.executors.lock().get(parent).cloned()
     }
 
     /// Whether whoever writes is an administrator: by the configuration, or of the cluster.

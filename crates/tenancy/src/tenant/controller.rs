@@ -8,6 +8,7 @@ use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::quota::{self, projection};
 use crate::shared::{Shared, rules};
 use crate::status::{ready_status, write_status};
+use client::internal::Priority;
 use client::resources::{LIMIT_RANGES, NAMESPACES, RESOURCE_QUOTAS, ROLE_BINDINGS};
 use client::{Cache, Error, ListParams, Patch, PatchParams, Queue, Resource};
 use kinds::read::Read;
@@ -298,7 +299,9 @@ pub(crate) async fn watch_classes(shared: Arc<Shared>, queue: Queue) {
                 {
                     let (tenancy, queue) = (shared.tenancy.clone(), queue.clone());
                     cache.subscribe(move |_| {
-                        tenancy.tenants().iter().for_each(|tenant| queue.add(tenant.name().to_owned()))
+                        for tenant in tenancy.tenants() {
+                            queue.add_with(tenant.name().to_owned(), Priority::Background);
+                        }
                     });
                 }
                 subscribed = caches.iter().map(Arc::downgrade).collect();

@@ -8,6 +8,7 @@ use crate::api::TENANTS;
 use crate::api::labels::ROLE_BINDING;
 use crate::api::matching::selects;
 use crate::api::subject::Subject;
+use crate::resources::executor::Executor;
 use crate::shared::Shared;
 use client::resources::ROLE_BINDINGS;
 use client::{Error, ListParams, Patch, PatchParams};
@@ -16,8 +17,8 @@ use object::{Value, map};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The prefix of the user names. Kubernetes reserves `system:`, so no authenticator issues them.
-pub const PREFIX: &str = "system:stanchion:tenant:";
+pub use crate::resources::executor::TENANT_USERS as PREFIX;
+
 /// The annotation of a Tenant that requests the RoleBindings. Its value is the user name.
 const REQUESTED: &str = "tenancy.stanchion.dev/user";
 
@@ -45,8 +46,34 @@ pub fn roles(shared: &Shared, tenant: &Value, namespace: &Value) -> BTreeSet<Str
     owners.values().flatten().cloned().chain(additional).collect()
 }
 
+/// Ensures that an executor has its RoleBindings if it is a tenant's user. Returns whether any had to be awaited.
+pub async fn prepare(shared: &Shared, executor: &Executor) -> Result<bool, Error> {
+    let Executor::Tenant(name) = executor else { return Ok(false) };
+    let mut is_new = false;
+    for namespace in shared.tenancy.namespaces(name) {
+        let Some(tenant) = shared.tenancy.tenant(name) else { break };
+        is_new |= grant(shared, &tenant, &namespace).await?;
+    }
+    Ok(is_new)
+}
+
+/// Ensures that a tenant's user has its RoleBindings in one namespace. Returns whether they had to be awaited.
+pub async fn grant(shared: &Shared, tenant: &Value, namespace: &Value) -> Result<bool, Error> {
+    let (uid, roles) = (namespace.meta_str("uid"), roles(shared, tenant, namespace));
+    if is_requested(tenant) && shared.granted.lock().get(uid) == Some(&roles) {
+        return Ok(false);
+    }
+    request(shared, tenant, namespace).await?;
+    let mut granted = shared.granted.lock();
+    if granted.len() > 2 * shared.tenancy.namespaces.len() {
+        granted.clear();
+    }
+    granted.insert(uid.to_owned(), roles);
+    Ok(true)
+}
+
 /// Requests the RoleBindings of a tenant's user, and waits briefly for those in one namespace.
-pub async fn request(shared: &Shared, tenant: &Value, namespace: &Value) -> Result<(), Error> {
+async fn request(shared: &Shared, tenant: &Value, namespace: &Value) -> Result<(), Error> {
     let subject = Subject::new("User", &user(tenant.name()));
     if !is_requested(tenant) {
         let metadata = map! { "annotations" => map! { REQUESTED => subject.name.as_str() } };

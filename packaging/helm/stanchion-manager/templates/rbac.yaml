@@ -27,6 +27,9 @@ rules:
   verbs: [get]
 {{- if has "tenancy" .Values.controllers }}
 - {apiGroups: [capsule.clastix.io], resources: ["*"], verbs: [{{ $write }}]}
+- {apiGroups: [tenancy.stanchion.dev], resources: [inventorypages], verbs: [{{ $write }}]}
+- {apiGroups: [""], resources: [users], verbs: [impersonate]}
+- {apiGroups: [""], resources: [groups], resourceNames: ["system:stanchion:managed-resources"], verbs: [impersonate]}
 - {apiGroups: [""], resources: [namespaces, limitranges, resourcequotas], verbs: [{{ $write }}]}
 - {apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [{{ $write }}]}
 - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings, clusterrolebindings], verbs: [{{ $write }}]}

@@ -118,14 +118,19 @@ struct Reservations {
 impl Reservations {
     async fn read(shared: &Shared, name: &str) -> Result<Self, Error> {
         let lease = shared.client.api(&LEASES).find(ledger::namespace(shared), name).await?;
+        Ok(Reservations::of(lease, shared.now().as_second()))
+    }
+
+    /// Parses a Lease at a time in Unix seconds.
+    fn of(lease: Option<Value>, now: i64) -> Self {
         let stored = lease.as_ref().and_then(|lease| json::parse(lease.annotation(ANNOTATION)?.as_bytes()).ok());
         let mut entries = stored.as_ref().and_then(Value::as_array).unwrap_or_default().to_vec();
-        entries.retain(|entry| entry.int("expires") > shared.now().as_second());
+        entries.retain(|entry| entry.int("expires") > now);
         let watermark = lease.as_ref().and_then(|lease| {
             let (version, until) = lease.annotation(WATERMARK)?.split_once(' ')?;
-            version.parse().ok().zip(until.parse().ok().filter(|until| *until > shared.now().as_second()))
+            version.parse().ok().zip(until.parse().ok().filter(|until| *until > now))
         });
-        Ok(Reservations { lease, entries, watermark: watermark.unwrap_or_default() })
+        Reservations { lease, entries, watermark: watermark.unwrap_or_default() }
     }
 
     /// Drops the reservations whose write is stored.
@@ -288,4 +293,18 @@ fn difference<'a>(ingress: Option<&'a Value>, other: Option<&Value>) -> Routes<'
 
 fn contended(lease: &str) -> Error {
     Error::Content(format!("failed to update Lease {lease}: too many concurrent updates; try again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_reservation_and_watermark_hold_until_they_expire() {
+        let lease = json::parse(include_bytes!("collisions.fixture.json")).ok();
+        for (now, entries, version) in [(1000, 1, 4711), (1030, 0, 4711), (1040, 0, 0)] {
+            let stored = Reservations::of(lease.clone(), now);
+            assert_eq!((stored.entries.len(), stored.watermark.0), (entries, version), "{now}");
+        }
+    }
 }

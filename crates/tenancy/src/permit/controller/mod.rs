@@ -8,17 +8,19 @@ use super::record::{self, Transition, phase, system, with_transitions};
 use super::{Actor, Phase, approval};
 use crate::api::{PERMIT_TEMPLATES, PERMITS};
 use crate::index::is_terminating;
-use crate::replication::controller::{is_global, spare};
+use crate::replication::{is_global, spare};
 use crate::resources::block;
 use crate::resources::condition::{ApplyCondition, Mode};
+use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
-use crate::resources::identity::acting_as;
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
+use crate::tenant::identity;
 use client::events::{EventType, Marks};
 use client::{DeleteParams, Error, Queue};
 use jiff::Timestamp;
 use keeper::{Desired, Extent, Family, Item, Naming, Outcome, Parent, Policy, Run};
+use kinds::read::Read;
 use object::{Map, Value, map};
 use runtime::runner::Reconciler;
 use runtime::status::{self, Condition, is_deleted, rfc3339};
@@ -60,7 +62,16 @@ impl Reconciler for Permits {
         vec![&self.shared.permits]
     }
 
+    /// [`Permits::load`] has scheduled the deadline.
+    fn can_wait(&self, permit: &Value) -> bool {
+        let is_idle = matches!(phase(permit), Phase::Requested | Phase::Active | Phase::Denied | Phase::Failed);
+        is_idle && !is_deleted(permit) && deadline(permit).is_none_or(|deadline| deadline > self.shared.now())
+    }
+
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+        if let Some(delay) = self.shared.await_lists() {
+            return Ok(Some(delay));
+        }
         let result = self.reconcile(key).await;
         // The backoff after errors must not postpone the deletion of targets.
         let cached = self.shared.permits.get_key(key).filter(|_| result.is_err());
@@ -82,7 +93,7 @@ impl Permits {
         let api = self.shared.client.api(&PERMITS);
         let Some(permit) = api.find(namespace, name).await?.map(Arc::new) else {
             let key = format!("{PREFIX}{key}");
-            self.shared.acts_as(&key, None);
+            self.shared.acts_as(&key, &Executor::Manager);
             self.shared.keeper.forget(&key);
             return Ok(None);
         };
@@ -116,11 +127,15 @@ impl Permits {
         Ok(again.into_iter().chain(remaining).min())
     }
 
-    /// Makes known what a permit managed before.
+    /// Passes a permit's inventory to the keeper, and schedules its deadline.
     pub fn load(&self, permit: &Value) {
         let inventory = Item::read_all(permit.at(&["status", "processedItems"]));
         self.shared.keeper.set_restricted(&parent(permit).key, boundary::is_restricted(permit));
         self.shared.keeper.load(&parent(permit), &inventory);
+        self.shared.keeper.expect(&parent(permit).key);
+        if let Some(remaining) = deadline(permit).and_then(|deadline| until(self.shared.now(), deadline)) {
+            self.queue.after(client::cache::key(permit), remaining);
+        }
     }
 }
 
@@ -341,7 +356,7 @@ impl Step<'_> {
     /// Deletes or orphans all targets.
     async fn release_targets(&self) -> Result<Outcome, Error> {
         let outcome = self.run(Vec::new(), Extent::Whole).await?;
-        if outcome.release_failures == 0 || recorded_account(self.permit).is_none() {
+        if outcome.release_failures == 0 || self.executor() == Executor::Manager {
             return Ok(outcome);
         }
         // Revoking the execution account's permissions must not extend the permit.
@@ -412,17 +427,25 @@ impl Step<'_> {
         desired(blocks, &self.shared.clock, end, active)
     }
 
+    fn executor(&self) -> Executor {
+        Executor::of(self.permit, recorded_account(self.permit), &self.shared.tenancy)
+    }
+
     async fn run(&self, mut desired: Vec<Desired>, extent: Extent) -> Result<Outcome, Error> {
-        let inventory = inventory::read(&self.shared.client, &self.shared.tenancy, self.permit).await?;
-        let account = recorded_account(self.permit);
-        let parent = parent(self.permit);
+        let stored = inventory::stored_items(self.permit.sub("status"));
+        let inventory =
+            inventory::without_deleted_namespaces(&self.shared.client, &self.shared.tenancy, stored).await?;
+        let (parent, executor) = (parent(self.permit), self.executor());
+        if !desired.is_empty() {
+            identity::prepare(self.shared, &executor).await?;
+        }
         self.shared.keeper.set_restricted(&parent.key, boundary::is_restricted(self.permit));
-        self.shared.acts_as(&parent.key, account.as_ref());
+        self.shared.acts_as(&parent.key, &executor);
         let is_of_a_namespace = self.permit.str_at(&["spec", "template", "kind"]) == Some(&*PERMIT_TEMPLATES.kind);
-        if is_of_a_namespace && account.is_none() {
+        if is_of_a_namespace && !matches!(executor, Executor::Account(_)) {
             desired.iter_mut().for_each(|desired| spare(&self.shared.keeper, desired, is_global));
         }
-        let client = acting_as(&self.shared.client, account.as_ref());
+        let client = executor.client(&self.shared.client);
         let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
         self.shared.keeper.reconcile(&client, run, self.writer).await
     }

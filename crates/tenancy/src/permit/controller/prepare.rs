@@ -6,15 +6,18 @@ use crate::permit::record::system;
 use crate::permit::render::{Params, render};
 use crate::permit::template::PermitTemplate;
 use crate::permit::{Phase, approval};
-use crate::replication::controller::{is_global, moment, spare};
+use crate::replication::{is_global, spare};
 use crate::resources::block;
 use crate::resources::boundary::{Reach, declares};
-use crate::resources::identity::acting_as;
+use crate::resources::executor::Executor;
 use crate::resources::load::Loader;
+use crate::resources::render::Moment;
+use crate::tenant::identity;
 use client::resources::SERVICE_ACCOUNTS;
 use client::{Client, Error};
 use keeper::{Extent, Policy, Run, tracking};
 use object::{Map, Value, json, map};
+use runtime::internal::confinement::is_confined;
 use runtime::runner::compute;
 use runtime::status::rfc3339;
 use std::time::Duration;
@@ -80,23 +83,31 @@ impl Step<'_> {
         if let Err(error) = template.check_params(&params) {
             return self.trouble(from, fail("TemplateRenderingFailed", error), Map::new()).await;
         }
-        self.shared.acts_as(&parent(self.permit).key, account.as_ref());
+        let mut executor = Executor::of(self.permit, account.clone(), &self.shared.tenancy);
+        if executor == Executor::Manager && !is_global && is_confined(&object) {
+            self.writer.confine().await?;
+            executor = Executor::tenant(&self.shared.tenancy, self.permit.namespace());
+        }
+        if identity::prepare(self.shared, &executor).await? {
+            // A failed dry run is final, so the API server gets time to honor the new RoleBindings.
+            return Ok(Some(Duration::from_millis(200)));
+        }
+        self.shared.acts_as(&parent(self.permit).key, &executor);
         if recorded_account(self.permit) != account {
             // Admission lets only a recorded account try out what is protected, in whichever replica it is asked.
             let impersonation = request.get("impersonation").cloned().unwrap_or_default();
             self.writer.status(map! { "request" => map! { "impersonation" => impersonation } }).await?;
         }
-        let client = acting_as(&self.shared.client, account.as_ref());
+        let client = executor.client(&self.shared.client);
         let mut loader = Loader::new(client.clone());
         let namespace = self.permit.namespace();
-        // By whose rights what is named in a namespace is done if not by an account's: see `reach`.
         let reach = (!is_global && account.is_none()).then(|| Reach::from(&self.shared.tenancy, namespace));
         let may_read = |place: &str| reach.is_none_or(|reach| reach.includes(place));
         let context = match loader.context(&template.context, &Params(&params), namespace, &may_read).await {
             Ok(context) => context,
             Err(error) => return self.trouble(from, fail("TemplateContextFailed", error), Map::new()).await,
         };
-        let mut snapshot = compute(|| render(&template, self.permit, &context, &moment(self.now)));
+        let mut snapshot = compute(|| render(&template, self.permit, &context, &Moment::at(self.now)));
         if snapshot.blocks.iter().map(|block| json::to_string(block).len()).sum::<usize>() > LARGEST {
             let message = format!("the rendered objects are larger than {} MiB together", LARGEST >> 20);
             return self.trouble(from, fail("TemplateRenderingFailed", message), Map::new()).await;

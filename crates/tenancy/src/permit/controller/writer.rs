@@ -3,13 +3,13 @@
 
 use crate::api::labels::FINALIZER;
 use crate::permit::Phase;
-use crate::permit::record::phase;
-use crate::replication::controller::items;
+use crate::permit::record::{is_editable, phase};
 use client::{Api, BoxFuture, Error, Patch, PatchParams};
 use keeper::guard::{WriteError, retry_on_conflict};
 use keeper::{Item, Journal};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
+use runtime::internal::confinement::{CONFINED, is_confined};
 use runtime::status;
 use std::sync::Arc;
 
@@ -18,33 +18,45 @@ pub(super) struct Writer<'a> {
     api: &'a Api,
     /// The phase in which the reconciliation found the permit.
     phase: Phase,
+    /// Its generation then, if the spec can still be edited.
+    generation: Option<i64>,
     /// The permit as it was last read or written.
     latest: Mutex<Arc<Value>>,
 }
 
 impl<'a> Writer<'a> {
     pub fn new(api: &'a Api, permit: Arc<Value>) -> Self {
-        Writer { api, phase: phase(&permit), latest: Mutex::new(permit) }
+        let generation = is_editable(&permit).then(|| status::generation(&permit));
+        Writer { api, phase: phase(&permit), generation, latest: Mutex::new(permit) }
     }
 
-    /// Writes the fields that `wanted` derives from the latest status, unless the phase has changed. That change has
-    /// queued another reconciliation.
+    /// Writes the fields that `wanted` derives from the latest status, unless the phase or the spec has changed. That
+    /// change has queued another reconciliation.
     pub async fn status_with(&self, wanted: impl Fn(&Value) -> Map + Sync) -> Result<(), Error> {
         self.patch(&PatchParams::status(), &|permit| {
-            let fields = Some(permit).filter(|permit| phase(permit) == self.phase).map(&wanted)?;
+            let is_edited = self.generation.is_some_and(|generation| generation != status::generation(permit));
+            let fields = (phase(permit) == self.phase && !is_edited).then(|| wanted(permit))?;
             status::difference(permit.get("status"), fields)
         })
         .await
     }
 
-    /// Writes fields of the status, unless the phase has changed.
+    /// Writes fields of the status, unless the phase or the spec has changed.
     pub async fn status(&self, wanted: Map) -> Result<(), Error> {
         self.status_with(|_| wanted.clone()).await
     }
 
     /// Writes the inventory in any phase, because the cleanup depends on it.
     pub async fn inventory(&self, inventory: &[Item]) -> Result<(), Error> {
-        self.patch(&PatchParams::status(), &|permit| status::difference(permit.get("status"), items(inventory))).await
+        let items: Vec<Value> = inventory.iter().map(Item::to_value).collect();
+        let fields = map! { "size" => i64::try_from(items.len()).unwrap_or(i64::MAX), "processedItems" => items };
+        self.patch(&PatchParams::status(), &|permit| status::difference(permit.get("status"), fields.clone())).await
+    }
+
+    /// Records that the permit is rendered from a member's template. This outlasts the template.
+    pub async fn confine(&self) -> Result<(), Error> {
+        let patch: Value = map! { "metadata" => map! { "labels" => map! { CONFINED => "true" } } }.into();
+        self.patch(&PatchParams::default(), &|permit| (!is_confined(permit)).then(|| patch.clone())).await
     }
 
     /// Adds or removes the finalizer.

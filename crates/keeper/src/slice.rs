@@ -1,0 +1,88 @@
+//! Reconciliation of a part of an inventory, so that the work does not grow with the rest.
+
+use std::collections::HashSet;
+
+use client::Error;
+
+use crate::cluster::Cluster;
+use crate::identity::ObjectKey;
+use crate::item::Item;
+use crate::keeper::{Desired, Journal, Keeper, Outcome, Run, manager};
+use crate::matching::Matched;
+use crate::parent::Parent;
+use crate::prune::Guard;
+
+/// The settings of a run whose inventory may be only a part of the parent's. Claims for other items are not touched, and
+/// the journal receives only this part.
+pub struct Slice<'a> {
+    /// Selects the items that are not released even if nothing renders them.
+    pub is_retained: &'a (dyn Fn(&Item) -> bool + Sync),
+    /// The deletion guard, if the releases are subject to it.
+    pub guard: Option<&'a Guard>,
+    /// The size of the parent's whole inventory, to which the guard's share refers.
+    pub total: usize,
+    /// The number of items that may be added. If more are new, none of them is applied.
+    pub room: usize,
+    /// Releases items in place of the run's cluster, with more permissions. It changes only objects that the parent
+    /// created or that are still labelled as managed.
+    pub releaser: Option<&'a dyn Cluster>,
+}
+
+/// The work that a run has left undone.
+#[derive(Debug, Default)]
+pub struct Remainder {
+    /// The items that nothing renders, after a run with `Extent::Part`. They are still in the inventory, and a later run
+    /// with `Extent::Whole` releases them.
+    pub unwanted: Vec<Item>,
+    /// The number of new targets for which there was no room.
+    pub rejected: usize,
+}
+
+impl Keeper {
+    /// Runs [`Keeper::reconcile`] for a part of an inventory.
+    #[doc(hidden)]
+    pub async fn reconcile_slice(
+        &self,
+        cluster: &dyn Cluster,
+        run: Run<'_>,
+        journal: &dyn Journal,
+        slice: &Slice<'_>,
+    ) -> Result<(Outcome, Remainder), Error> {
+        self.execute(cluster, run, journal, Some(slice)).await
+    }
+
+    /// Removes a parent's claims on everything but `inventory`.
+    #[doc(hidden)]
+    pub fn retain<'a>(&self, parent: &Parent, inventory: impl IntoIterator<Item = &'a Item>) {
+        let claims: HashSet<_> =
+            inventory.into_iter().map(|item| (item.identity.object(), manager(parent, item))).collect();
+        self.shared.index.lock().retain(&parent.key, |key, manager| claims.contains(&(key.clone(), manager.into())));
+        self.shared.watching.notify_one();
+    }
+}
+
+/// Removes the new targets if there are more than `room`, and returns their objects. `desired` corresponds to
+/// `matched.wanted`.
+pub(crate) fn reject_new(
+    matched: &mut Matched,
+    desired: &mut Vec<Desired>,
+    inventory: &[Item],
+    room: usize,
+) -> Vec<ObjectKey> {
+    let new = (matched.wanted.len() + matched.unwanted.len()).saturating_sub(inventory.len());
+    if new <= room {
+        return Vec::new();
+    }
+    let known: HashSet<_> = inventory.iter().map(|item| (item.identity.object(), &item.tenant, item.slot)).collect();
+    let mut rejected = Vec::with_capacity(new);
+    for (item, target) in std::mem::take(&mut matched.wanted).into_iter().zip(std::mem::take(desired)) {
+        if known.contains(&(item.identity.object(), &item.tenant, item.slot)) {
+            matched.wanted.push(item);
+            desired.push(target);
+        } else {
+            rejected.push(item.identity.object());
+        }
+    }
+    matched.is_new = false;
+    rejected
+}

@@ -1,0 +1,88 @@
+//! The record that a tenant member has written an object that a controller acts on. The controller then acts with the
+//! tenant's permissions instead of its own.
+
+use object::Value;
+
+use crate::status;
+
+/// Label: `true` once a member has written the object. Admission sets and retains it.
+pub const CONFINED: &str = "app.stanchion.dev/confined";
+/// Annotation: the generation that an administrator has reviewed. Setting it removes [`CONFINED`].
+pub const UNCONFINE: &str = "app.stanchion.dev/unconfine";
+
+const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
+const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
+
+/// The sender of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Author {
+    /// An administrator, or anyone in a namespace outside all tenants.
+    Administrator,
+    /// The manager or a component of the cluster.
+    Controller,
+    /// Anyone else. Owners can give access to any user, so no list of members exists.
+    Member,
+}
+
+/// Returns whether an object has the record.
+pub fn is_confined(object: &Value) -> bool {
+    object.label(CONFINED).is_some()
+}
+
+/// Sets, retains or lifts the record. Returns whether the object changed. Repeating the call changes nothing.
+///
+/// # Errors
+///
+/// The reason why the confinement cannot be lifted.
+pub fn record(old: Option<&Value>, object: &mut Value, author: Author) -> Result<bool, String> {
+    let before = object.get("metadata").cloned();
+    let old = old.unwrap_or(&Value::Null);
+    let generation = status::generation(old).to_string();
+    let reviewed = object.annotation(UNCONFINE).filter(|reviewed| old.annotation(UNCONFINE) != Some(reviewed));
+    let remedy =
+        || format!("an administrator lifts the confinement by setting the annotation {UNCONFINE}={generation}");
+    if object.label(CONFINED).is_some_and(|value| value != "true") {
+        return Err(format!("the label {CONFINED} can only be \"true\"; {}", remedy()));
+    }
+    match (author, reviewed.filter(|_| is_confined(old))) {
+        (Author::Administrator, Some(reviewed)) if reviewed == generation => _ = object.remove_at(&LABEL),
+        (Author::Administrator, Some(reviewed)) => {
+            return Err(format!(
+                "the current generation is {generation}, not {reviewed:?}; after a review, {}",
+                remedy()
+            ));
+        }
+        (Author::Member, Some(_)) => return Err(format!("only {}", remedy())),
+        _ if author == Author::Member || is_confined(old) || is_confined(object) => {
+            object.set_at(&LABEL, "true".into());
+            object.remove_at(&ANNOTATION);
+        }
+        _ => {}
+    }
+    Ok(before.as_ref() != object.get("metadata"))
+}
+
+/// Checks that a member's write has the record.
+///
+/// # Errors
+///
+/// The reason for rejecting the write.
+pub fn require(object: &Value, author: Author) -> Result<(), String> {
+    if author == Author::Member && !is_confined(object) {
+        return Err(format!("the label {CONFINED} is required, but a mutating webhook was skipped or has removed it"));
+    }
+    Ok(())
+}
+
+/// Returns the warning for a write that confines an existing object, or that does not lift its confinement.
+pub fn warning(kind: &str, old: Option<&Value>, object: &Value, author: Author) -> Option<String> {
+    match (author, old.map(is_confined), is_confined(object)) {
+        (Author::Member, Some(false), true) => {
+            Some(format!("this edit confines the {kind}: it now has only the tenant's permissions"))
+        }
+        (Author::Administrator, Some(true), true) => {
+            Some(format!("the {kind} stays confined until you set the annotation {UNCONFINE} to its generation"))
+        }
+        _ => None,
+    }
+}

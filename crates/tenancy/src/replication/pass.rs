@@ -1,0 +1,266 @@
+//! One pass over the namespaces of a replication: renders and applies them in batches, and prunes at the end.
+//!
+//! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
+//! requested meanwhile between them.
+
+use super::record::Store;
+use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
+use super::{Replication, Scope, is_global, spare};
+use crate::resources::boundary::declares;
+use crate::resources::executor::Executor;
+use crate::resources::inventory::without_deleted_namespaces;
+use crate::shared::{REPLICATION_PREFIX, Shared};
+use crate::tenant::identity;
+use client::{Client, Error};
+use keeper::internal::{Remainder, Slice};
+use keeper::{Cluster, Desired, Extent, Item, Outcome, Parent, Run, tracking};
+use kinds::read::Read;
+use object::{Map, Value, json};
+use runtime::status::{generation, is_deleted};
+use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+
+/// The most bytes of cluster-scoped targets, which wait for the last batch.
+const MOST_DEFERRED_BYTES: usize = 64 << 20;
+
+/// The reason why a pass ended early. The inventory is stored and correct, except after an error.
+pub enum Stop {
+    /// The replication cannot be rendered.
+    Failed(String),
+    /// The replication was edited or deleted meanwhile.
+    Superseded,
+    Error(Error),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Stop::Error(error)
+    }
+}
+
+impl From<String> for Stop {
+    fn from(message: String) -> Self {
+        Stop::Failed(message)
+    }
+}
+
+/// The inputs of a pass.
+pub struct Inputs<'a> {
+    pub shared: &'a Shared,
+    pub declared: &'a Replication,
+    pub object: &'a Value,
+    pub parent: &'a Parent,
+    pub executor: &'a Executor,
+    pub store: &'a Store<'a>,
+    /// The number of items above which no new target is applied.
+    pub capacity: usize,
+    /// Whether objects are read even if a watch shows them unchanged.
+    pub verify: bool,
+}
+
+/// The sum of the results of all batches.
+#[derive(Default)]
+pub struct Totals {
+    /// Has no items; those are in the inventory.
+    pub outcome: Outcome,
+    /// The number of new targets that exceeded the capacity.
+    pub rejected: usize,
+    /// Whether the tenant's user received RoleBindings, which the API server may not honor yet.
+    pub is_newly_granted: bool,
+}
+
+/// The state of a pass.
+pub struct Pass<'a> {
+    inputs: Inputs<'a>,
+    client: Client,
+    pub collector: Collector<'a>,
+    pub totals: Totals,
+    /// The namespaces that have been applied, each with its items that are no longer rendered.
+    applied: HashMap<String, Vec<Item>>,
+    /// The cluster-scoped targets, each with the namespace that it was rendered for and its size.
+    deferred: Vec<(String, Desired, usize)>,
+    /// The kinds that the inventory has as cluster-scoped. Discovery does not know a kind while it is not served.
+    cluster_kinds: HashSet<(String, String)>,
+}
+
+/// Some namespaces, and all their targets.
+#[derive(Default)]
+struct Batch {
+    namespaces: BTreeSet<String>,
+    desired: Vec<Desired>,
+}
+
+impl<'a> Pass<'a> {
+    /// Starts a pass. Fails for a TenantResource outside all tenants.
+    pub fn new(inputs: Inputs<'a>) -> Result<Self, String> {
+        let Inputs { shared, declared, object, executor, store, .. } = inputs;
+        let client = executor.client(&shared.client);
+        let collector = Collector::of_stored(declared, object, shared, client.clone())?;
+        let kind = |item: &Item| (item.identity.kind.api_version(), item.identity.kind.kind.to_string());
+        let cluster_kinds = store.inventory.lock().in_namespace("").map(kind).collect();
+        let (totals, applied, deferred) = Default::default();
+        Ok(Pass { inputs, client, collector, totals, applied, deferred, cluster_kinds })
+    }
+
+    /// Applies the targets in some namespaces, and prunes nothing. Returns whether a whole pass has to follow.
+    pub async fn some(&mut self, namespaces: BTreeSet<String>) -> Result<bool, Stop> {
+        let mut namespaces = VecDeque::from_iter(namespaces);
+        while !namespaces.is_empty() {
+            let batch = self.render(&mut namespaces).await?;
+            self.apply(batch).await?;
+        }
+        Ok(!self.deferred.is_empty() || self.applied.values().flatten().any(|item| item.hold().is_none()))
+    }
+
+    /// Applies all targets, and releases the other items. The caller saves the last changes of the inventory. `urgent`
+    /// returns the namespaces that were requested since its last call.
+    pub async fn whole(&mut self, mut urgent: impl FnMut() -> BTreeSet<String>) -> Result<(), Stop> {
+        let Inputs { shared, declared, parent, store, .. } = self.inputs;
+        let total = store.inventory.lock().len();
+        shared.keeper.retain(parent, store.inventory.lock().items());
+        if declared.scope != Scope::Namespace {
+            self.collector.outside_namespaces().await?;
+            let desired = self.collector.take();
+            return self.finish(Batch { desired, ..Batch::default() }, total).await;
+        }
+        let mut rest = VecDeque::from(self.collector.namespaces());
+        if self.is_paged() {
+            // These were created while no controller ran.
+            let inventory = store.inventory.lock();
+            rest.make_contiguous().sort_by_cached_key(|name| inventory.in_namespace(name).next().is_some());
+        }
+        loop {
+            if self.is_paged() {
+                self.some(urgent()).await?;
+            }
+            let batch = self.render(&mut rest).await?;
+            if rest.is_empty() {
+                return self.finish(batch, total).await;
+            }
+            self.apply(batch).await?;
+        }
+    }
+
+    fn is_paged(&self) -> bool {
+        self.inputs.store.inventory.lock().is_paged()
+    }
+
+    /// Takes namespaces from the front, and renders them until the batch is full.
+    async fn render(&mut self, namespaces: &mut VecDeque<String>) -> Result<Batch, Stop> {
+        let Inputs { shared, executor, store, .. } = self.inputs;
+        self.totals.is_newly_granted |= identity::prepare(shared, executor).await?;
+        self.collector.reload();
+        let most = if self.is_paged() { store.limits.batch } else { MOST_TARGETS + 1 };
+        let (mut batch, start) = (Batch::default(), self.collector.bytes());
+        while batch.desired.len() < most
+            && self.collector.bytes() - start < MOST_BYTES
+            && let Some(namespace) = namespaces.pop_front()
+        {
+            if self.applied.remove(&namespace).is_some() {
+                self.deferred.retain(|(rendered_for, ..)| *rendered_for != namespace);
+            }
+            self.collector.namespace(&namespace).await?;
+            for target in self.collector.take() {
+                if self.is_cluster_scoped(&target.object) {
+                    let bytes = json::to_vec(&target.object).len();
+                    self.deferred.push((namespace.clone(), target, bytes));
+                } else {
+                    batch.desired.push(target);
+                }
+            }
+            batch.namespaces.insert(namespace);
+        }
+        if self.deferred.iter().map(|(.., bytes)| bytes).sum::<usize>() > MOST_DEFERRED_BYTES {
+            return Err(format!("the cluster-scoped resources exceed {} MiB", MOST_DEFERRED_BYTES >> 20).into());
+        }
+        Ok(batch)
+    }
+
+    fn is_cluster_scoped(&self, object: &Value) -> bool {
+        let is_kind =
+            |(version, kind): &(String, String)| object.text("apiVersion") == version && object.text("kind") == kind;
+        object.namespace().is_empty() || self.cluster_kinds.iter().any(is_kind)
+    }
+
+    /// Applies a batch that is not the last.
+    async fn apply(&mut self, Batch { namespaces, desired }: Batch) -> Result<(), Stop> {
+        let store = self.inputs.store;
+        let items: Vec<Item> = {
+            let inventory = store.inventory.lock();
+            namespaces.iter().flat_map(|namespace| inventory.in_namespace(namespace)).cloned().collect()
+        };
+        let unwanted = self.run(items, desired, Extent::Part, 0).await?;
+        self.applied.extend(namespaces.into_iter().map(|namespace| (namespace, Vec::new())));
+        for item in unwanted {
+            self.applied.entry(item.identity.namespace.to_string()).or_default().push(item);
+        }
+        if store.inventory.lock().is_changed() {
+            store.save(Map::new()).await?;
+        }
+        // A batch in which everything is settled sends no request.
+        tokio::task::yield_now().await;
+        if self.is_superseded() { Err(Stop::Superseded) } else { Ok(()) }
+    }
+
+    /// Applies the last batch and the cluster-scoped targets, and prunes for all batches. The deletion guard so sees the
+    /// whole prune.
+    async fn finish(&mut self, Batch { mut desired, .. }: Batch, total: usize) -> Result<(), Stop> {
+        self.collector.require_success()?;
+        desired.extend(self.deferred.drain(..).map(|(_, target, _)| target));
+        let mut items: Vec<Item> = {
+            let inventory = self.inputs.store.inventory.lock();
+            let remaining = inventory.namespaces().filter(|namespace| !self.applied.contains_key(*namespace));
+            remaining.flat_map(|namespace| inventory.in_namespace(namespace)).cloned().collect()
+        };
+        items.extend(self.applied.drain().flat_map(|(_, unwanted)| unwanted));
+        self.run(items, desired, Extent::Whole, total).await.map(drop)
+    }
+
+    /// Reconciles some items with their targets. Returns the items that remain to be released.
+    async fn run(
+        &mut self,
+        items: Vec<Item>,
+        mut desired: Vec<Desired>,
+        extent: Extent,
+        total: usize,
+    ) -> Result<Vec<Item>, Stop> {
+        let Inputs { shared, declared, object, parent, executor, store, capacity, verify } = self.inputs;
+        if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|target| declares(&target.object)) {
+            return Err("a generated replication cannot create further replications or permits".to_owned().into());
+        }
+        if !declared.namespace.is_empty() {
+            let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
+            desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
+        }
+        let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
+        let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+        let room = capacity.saturating_sub(store.inventory.lock().len());
+        let is_retained = |item: &Item| failures.covers(item);
+        let slice =
+            Slice { is_retained: &is_retained, guard: Some(&guard), total, room, releaser: releaser(shared, executor) };
+        let run = Run { parent, inventory, desired, extent, verify };
+        let (outcome, Remainder { unwanted, rejected }) =
+            shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
+        journal.replace(&outcome.items);
+        self.totals.rejected += rejected;
+        let sum = &mut self.totals.outcome;
+        sum.apply_failures += outcome.apply_failures;
+        sum.release_failures += outcome.release_failures;
+        sum.fought_over.extend(outcome.fought_over);
+        sum.retry_after = sum.retry_after.into_iter().chain(outcome.retry_after).min();
+        Ok(unwanted)
+    }
+
+    fn is_superseded(&self) -> bool {
+        let object = self.inputs.object;
+        self.inputs.shared.replication(object.namespace(), object.name()).is_none_or(|cached| {
+            cached.meta_str("uid") != object.meta_str("uid")
+                || generation(&cached) > generation(object)
+                || is_deleted(&cached)
+        })
+    }
+}
+
+/// Returns the client that prunes for a tenant's user. Clean-up must finish even if the tenant has lost its permissions.
+pub fn releaser<'a>(shared: &'a Shared, executor: &Executor) -> Option<&'a dyn Cluster> {
+    matches!(executor, Executor::Tenant(_)).then_some(&shared.client as &dyn Cluster)
+}
