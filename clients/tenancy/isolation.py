@@ -138,7 +138,15 @@ def route_targets(name: str) -> dict[str, Json]:
         "audience": pod(f"route-1/{name}-audience", {"image": "staff.example/a"}),
         "exempt": exempt,
         "quota": new("Service", f"route-1/{name}", spec={"ports": [{"port": 80}]}),
+        # The owner's roles allow reading the first two kinds, and nothing with the third.
+        "read-only-kind": new("ResourceQuota", f"route-1/{name}", spec={"hard": {"pods": "1000"}}),
+        "endpoints": new("Endpoints", f"route-1/{name}-endpoints"),
+        "omitted-kind": pod_template(f"route-1/{name}"),
     }
+
+
+def pod_template(key: str) -> Json:
+    return new("PodTemplate", key, template={"spec": pod("")["spec"]})
 
 
 def write_through(route: str, key: str, target: Json) -> list[Json]:
@@ -220,6 +228,48 @@ def test_no_route_gives_an_owner_more_than_direct_requests(c: Cluster) -> None:
     assert [f"content of {place}" in copies for place in ("route-2", "routed-1", "default")] == [True, False, False]
     for parent in parents:
         c.send("DELETE", path(parent))
+
+
+def test_members_read_and_protect_only_with_the_tenants_permissions(c: Cluster) -> None:
+    kinds = ["tenantresources", "resourcepermits", "resourcepermittemplates"]
+    c.apply(new("ClusterRole", "parents", rules=[{"apiGroups": ["capsule.clastix.io"], "resources": kinds, "verbs": ["*"]}]))
+    tenant(c, "own", 2, "parents")
+    eventually(lambda: c.can("own", "create", "tenantresources.capsule.clastix.io", "own-1"))
+    c.apply(pod_template("own-2/hidden"))
+    reference = {"apiVersion": "v1", "kind": "PodTemplate", "namespace": "own-2", "name": "hidden"}
+    template = {"approvals": {"auto": True}, "context": {"resources": [reference]}, "resources": [{"targets": [new("ConfigMap", "p")]}]}
+    reader = new("TenantResource", "own-1/reader", spec={"resources": [{"namespacedItems": [reference]}]})
+    permit = new("ResourcePermit", "own-1/p", spec={"template": {"kind": "ResourcePermitTemplate", "name": "t"}})
+    for obj in (reader, new("ResourcePermitTemplate", "own-1/t", spec=template), permit):
+        eventually(lambda obj=obj: c.create(obj, "own").message, "")  # type: ignore[misc]
+    for obj in (reader, permit):
+        eventually(lambda obj=obj: "system:stanchion:tenant:own" in outcome(c, obj))  # type: ignore[misc]
+    # A member's edit confines an administrator's TenantResource. Its objects stay until it is deleted.
+    items = [new("ConfigMap", "kept"), pod_template("kept")]
+    c.reconcile(new("TenantResource", "own-1/kept", spec={"resources": [{"rawItems": items}]}))
+    items[0]["data"] = items[1]["metadata"]["annotations"] = {"by": "member"}
+    edit = c.patch("TenantResource", "own-1/kept", {"spec": {"resources": [{"rawItems": items}]}}, "own")
+    assert "this edit confines" in edit.warnings, edit
+    eventually(lambda: c.get("ConfigMap", "own-2/kept")["data"], {"by": "member"})
+    eventually(lambda: c.condition("TenantResource", "own-1/kept"), "applying of 2 resources failed")
+    assert "annotations" not in c.get("PodTemplate", "own-2/kept")["metadata"]
+    for actor in ("own", "system:stanchion:tenant:own"):
+        assert "protected by" in c.delete("ConfigMap", "own-2/kept", actor).message
+    assert c.delete("TenantResource", "own-1/kept", "own").ok
+    eventually(lambda: c.get("PodTemplate", "own-2/kept") | c.get("TenantResource", "own-1/kept"), {})
+
+
+def test_a_permit_cannot_be_edited_after_its_snapshot(c: Cluster) -> None:
+    c.tenant("frozen")
+    target = new("ConfigMap", "made", data={"role": "{{ .role }}"})
+    c.reconcile(new("ResourcePermitTemplate", "frozen-1/t", spec={"resources": [{"targets": [target]}]}))
+    permit = new("ResourcePermit", "frozen-1/p", spec={"template": {"kind": "ResourcePermitTemplate", "name": "t"}})
+    eventually(lambda: c.create(permit).message, "")
+    eventually(lambda: "is missing" in outcome(c, permit))
+    assert c.patch("ResourcePermit", "frozen-1/p", {"spec": {"params": {"role": "admin"}}}).ok
+    eventually(lambda: c.get("ResourcePermit", "frozen-1/p")["status"]["phase"], "Requested")
+    for change in ({"params": {"role": "view"}}, {"duration": "1m"}, {"reason": "another"}):
+        assert "spec is immutable" in c.patch("ResourcePermit", "frozen-1/p", {"spec": change}).message
 
 
 def test_a_tenant_resource_cannot_merge_into_an_administrators_object(c: Cluster) -> None:

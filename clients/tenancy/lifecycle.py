@@ -212,6 +212,7 @@ def test_a_recreated_parent_reports_an_orphan_that_it_cannot_adopt(c: Cluster) -
 def test_objects_follow_their_namespace_to_another_tenant(c: Cluster) -> None:
     c.tenant("giver")
     c.tenant("taker")
-    c.apply(new("ConfigMap", "giver-1/note"))
+    c.apply(new("ConfigMap", "giver-1/note"), new("Event", "giver-1/note", involvedObject={"namespace": "giver-1"}))
     assert c.patch("Namespace", "giver-1", {"metadata": {"labels": {TENANT: "taker"}}}).ok
     eventually(lambda: set(c.get("ConfigMap", "giver-1/note")["metadata"]["labels"].values()), {"taker"})
+    eventually(lambda: "giver" in c.get("Event", "giver-1/note")["metadata"].get("labels", {}).values(), False)

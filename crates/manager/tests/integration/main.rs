@@ -7,6 +7,7 @@ mod clusters;
 mod common;
 mod fairness;
 mod hostile;
+mod inventory_model;
 mod namespaces;
 mod permit_model;
 mod permits;

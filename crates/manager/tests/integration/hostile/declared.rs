@@ -263,7 +263,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     (
         "quota-as-owner",
         "resources: [{policy: {force: true}, rawItems: [{apiVersion: v1, kind: ResourceQuota, metadata: {name: limit}, spec: {hard: {pods: '1000'}}}]}]",
-        "applying of 1 resources failed",
+        "applying of 2 resources failed",
     ),
     (
         "range",
