@@ -316,8 +316,10 @@ impl Resource {
     /// Makes a decoded object ready for an update: restores what a client may not change, moves the generation.
     pub fn prepare_update(&self, object: &mut Value, old: &Value, context: &Context<'_>) {
         restore(object, old, self.strategy.reset);
-        // The generation of an EndpointSlice also counts changes to fields that are then dropped.
-        let sent = (self.kind == "EndpointSlice").then(|| object.clone());
+        // The generation of these kinds also counts changes to fields that are then dropped.
+        let counts_dropped = matches!(self.kind, "EndpointSlice" | "ResourceSlice")
+            || self.kind == "DeviceClass" && !version::Behavior::RevisedDeviceValidation.is_active();
+        let sent = counts_dropped.then(|| object.clone());
         self.drop_disabled(object, old);
         let respelled = self.comparable(old, object);
         (self.strategy.prepare_update)(object, &respelled, context);

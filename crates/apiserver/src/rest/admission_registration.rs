@@ -16,6 +16,9 @@ impl Hooks for AdmissionRegistration {
         old: Option<&'a Value>,
         new: &'a Value,
     ) -> Pending<'a, Option<FieldError>> {
+        if !request.info.subresource.is_empty() {
+            return None;
+        }
         Some(Box::pin(policies::param_access_error(&request.rest.admission, request.user, &request.resource, old, new)))
     }
 

@@ -110,7 +110,9 @@ fn structure(definition: &Definition, value: &Value) -> Json {
     let mut members = Vec::new();
     for field in crate::protobuf::declared_fields(definition.name).filter_map(|name| definition.field(name)) {
         let given = value.sub(field.name);
-        let is_empty = given.is_null() || given.as_array().is_some_and(<[Value]>::is_empty);
+        let is_empty = given.is_null()
+            || given.as_array().is_some_and(<[Value]>::is_empty)
+            || given.as_object().is_some_and(object::Map::is_empty);
         match if field.pointer && given.is_null() { Json::plain(given) } else { typed(&field.schema.ty, given) } {
             _ if has_tags && is_empty => {}
             member if has_tags => members.push((field.name.to_owned(), member)),

@@ -22,6 +22,7 @@ mod topology;
 pub use configuration::{Configuration, ConfigurationError, decode_kind};
 pub(crate) use quota::Charge;
 pub use restrictions::DenyAll;
+pub(crate) use topology::copy_labels as copy_topology_labels;
 
 use super::Context;
 use super::Phase::{self, Mutate, Validate};

@@ -8,7 +8,7 @@ use object::internal::version::gate_enabled;
 const LABELS: [&str; 2] = ["topology.kubernetes.io/zone", "topology.kubernetes.io/region"];
 
 /// Sets the labels in a new Pod that names its Node, or in a Binding.
-pub(super) async fn copy_labels(attributes: RequestAttributes<'_>, object: &mut Value) -> Outcome<()> {
+pub(crate) async fn copy_labels(attributes: RequestAttributes<'_>, object: &mut Value) -> Outcome<()> {
     let name = match attributes.subresource {
         "" if attributes.creates() => object.str_at(&["spec", "nodeName"]),
         "binding" if object.str_at(&["target", "kind"]) == Some("Node") => object.str_at(&["target", "name"]),

@@ -445,7 +445,7 @@ async fn replace(
     // Ownership was computed before fields were dropped and reset, which may have undone the only change.
     keep_times_of_noop(&resource.strategy.comparable(live, &object), &mut object);
     let mut checked = resource.strategy.validate_update(&object, live, change.part);
-    if change.part == Part::Main {
+    if matches!(change.part, Part::Main | Part::Status) {
         check_references(request, Some(live), &object, &mut checked.errors).await;
     }
     // Upstream checks metadata for all kinds, as of a new object and as of a changed one, and again for the kind.

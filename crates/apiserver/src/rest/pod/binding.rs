@@ -23,6 +23,8 @@ pub(crate) async fn create(request: &mut Request<'_>) -> Outcome<Response> {
     let name = if of_pod { request.info.name.clone() } else { binding.name().to_owned() };
     write::check_namespace_accepts(request, &name).await?;
     let part = if of_pod { Part::Other("binding") } else { Part::Main };
+    let attributes = write::plugin_attributes(request, part, options.dry_run, None);
+    crate::admission::plugins::copy_topology_labels(attributes, &mut binding).await?;
     let binding = write::admitted(request, part, binding, &options).await?;
     if of_pod && binding.name() != name {
         return Err(Status::bad_request("name in URL does not match name in Binding object").into());

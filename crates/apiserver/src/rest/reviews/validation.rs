@@ -15,13 +15,17 @@ pub(super) fn invalid(kind: &str, object: &Value) -> Vec<FieldError> {
     let spec = root.child("spec");
     let member = |key: &str| object.at(&["spec", key]).filter(|v| !v.is_null());
     let (resource, page) = (member("resourceAttributes"), member("nonResourceAttributes"));
-    let shown_page = Shown::raw(page.map_or_else(
-        || "\"null\"".to_owned(),
-        |p| {
-            let text = |key: &str| go::quote(p.str_at(&[key]).unwrap_or_default());
-            format!("authorization.NonResourceAttributes{{Path:{}, Verb:{}}}", text("path"), text("verb"))
+    let shown_page = page.map_or_else(
+        || Shown::from(&Value::Null),
+        |page| {
+            let [path, verb] = ["path", "verb"].map(|key| page.str_at(&[key]).unwrap_or_default());
+            let json = |text: &str| object::json::to_string(&text.into());
+            Shown::by_version(
+                || format!("authorization.NonResourceAttributes{{Path:{}, Verb:{}}}", go::quote(path), go::quote(verb)),
+                || format!(r#"{{"Path":{},"Verb":{}}}"#, json(path), json(verb)),
+            )
         },
-    ));
+    );
     match (resource, page) {
         (Some(_), Some(_)) => {
             let why = "cannot be specified in combination with resourceAttributes";
@@ -49,7 +53,7 @@ pub(super) fn invalid(kind: &str, object: &Value) -> Vec<FieldError> {
     }
     if meta.iter().any(|(key, value)| key != "managedFields" && !value.is_null()) {
         let why = if local { "must be empty except for namespace" } else { "must be empty" };
-        let shown = Shown::raw(object_meta(object));
+        let shown = Shown::go_or_json(|| object_meta(object), object.get("metadata").unwrap_or(&Value::Null));
         errors.push(FieldError::invalid(&root.child("metadata"), shown, why));
     }
     if local && let Some(resource) = resource {

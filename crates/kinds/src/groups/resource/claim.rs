@@ -46,15 +46,15 @@ pub(super) fn validate_class(object: &Value, old: Option<&Value>, compiler: &mut
         let why = "must be a valid extended resource name";
         out.push(FieldError::invalid(&path.child("extendedResourceName"), name, why));
     }
-    out
+    repeated(out, old)
 }
 
 pub(super) fn validate_claim(object: &Value, old: Option<&Value>, compiler: &mut dyn Compiler) -> Errors {
-    let mut out = immutable_spec("resource.v1.ResourceClaimSpec", object, old);
+    let mut out = Errors::new();
     if old.is_none() || !is_revised() {
         Requests { compiler, stored: old.is_some() }.claim(object.sub("spec"), &Path::ROOT.child("spec"), &mut out);
     }
-    out
+    [repeated(out, old), immutable_spec("resource.v1.ResourceClaimSpec", object, old)].concat()
 }
 
 pub(super) fn validate_template(object: &Value, old: Option<&Value>, compiler: &mut dyn Compiler) -> Errors {
@@ -62,11 +62,15 @@ pub(super) fn validate_template(object: &Value, old: Option<&Value>, compiler: &
     let (spec, path) = (object.sub("spec"), Path::ROOT.child("spec"));
     check::template_metadata(spec.sub("metadata"), &path.child("metadata"), &mut out);
     Requests { compiler, stored: old.is_some() }.claim(spec.sub("spec"), &path.child("spec"), &mut out);
+    [repeated(out, old), immutable_spec("resource.v1.ResourceClaimTemplateSpec", object, old)].concat()
+}
+
+/// Repeats the errors of an update, which Kubernetes validated twice before the revision.
+fn repeated(mut errors: Errors, old: Option<&Value>) -> Errors {
     if old.is_some() && !is_revised() {
-        out.extend_from_within(..);
+        errors.extend_from_within(..);
     }
-    out.extend(immutable_spec("resource.v1.ResourceClaimTemplateSpec", object, old));
-    out
+    errors
 }
 
 fn immutable_spec(type_name: &str, object: &Value, old: Option<&Value>) -> Errors {

@@ -20,7 +20,12 @@ const WITH_STATUS: Strategy = Strategy { reset: &[&["status"]], reset_status: &[
 
 pub(crate) const DEVICE_CLASSES: Resource = Resource {
     namespaced: false,
-    strategy: Strategy { generation: COUNTS_SPEC, compiled: Some(claim::validate_class), ..STRATEGY },
+    strategy: Strategy {
+        generation: COUNTS_SPEC,
+        metadata: MetadataChecks::REPEATED,
+        compiled: Some(claim::validate_class),
+        ..STRATEGY
+    },
     ..Resource::new(
         GROUP,
         "DeviceClass",
@@ -84,6 +89,7 @@ pub(crate) const RESOURCE_CLAIMS: Resource = Resource {
     columns: &[Column::NAME, Column::new("State", "string"), Column::AGE],
     cells: |object, now| vec![object.name().into(), status::state(object).into(), table::age(object, now)],
     strategy: Strategy {
+        metadata: MetadataChecks::REPEATED,
         compiled: Some(claim::validate_claim),
         prepare_status: |object, old, _| status::drop_deallocated(object, old),
         validate_status: status::validate,

@@ -6,7 +6,7 @@ use crate::check::{self, Errors};
 use crate::read::Read;
 use crate::{conditions, gostruct, net, pod};
 use object::field::{FieldError, Path, Shown};
-use object::{Value, go, json, names};
+use object::{Value, go, names};
 use std::collections::HashSet;
 
 /// The driver, pool, name and share of a device.
@@ -53,10 +53,10 @@ pub(super) fn validate(claim: &Value, old: &Value) -> Errors {
     each(status, "devices", usize::MAX, &path, &mut out, |device, at, out| {
         device_status(device, at, out);
         if !allocated.contains(&id(device)) {
-            out.push(FieldError::invalid(at, shown_id(device), "must be an allocated device in the claim"));
+            out.push(FieldError::invalid(at, shown_id(), "must be an allocated device in the claim"));
         }
         if !seen.insert(id(device)) {
-            out.push(common::duplicate(at, "deviceID", shown_id(device)));
+            out.push(common::duplicate(at, "deviceID", shown_id()));
         }
     });
     let (now, before, at) = (status.sub("allocation"), old.sub("status").sub("allocation"), path.child("allocation"));
@@ -68,9 +68,9 @@ pub(super) fn validate(claim: &Value, old: &Value) -> Errors {
     out
 }
 
-fn shown_id(device: &Value) -> Shown {
-    let [driver, pool, name, share] = id(device).map(|part| json::to_string(&part.into()));
-    Shown::raw(format!(r#"{{"Driver":{driver},"Pool":{pool},"Device":{name},"ShareID":{share}}}"#))
+/// Shows the identity of a device. Upstream's type has only private fields, which JSON omits.
+fn shown_id() -> Shown {
+    Shown::raw(r#"{"Driver":{},"Pool":{},"Device":{},"ShareID":{}}"#)
 }
 
 fn consumers(claim: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
