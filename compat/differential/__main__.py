@@ -1,6 +1,7 @@
 """Compare Stanchion with a live kube-apiserver, or record cases from one.
 
-Needs etcd, kube-apiserver 1.33 and openssl on PATH, and PyYAML. All servers are temporary and listen on 127.0.0.1.
+Needs etcd, kube-apiserver and openssl on PATH, and PyYAML. Stanchion runs as the version of that kube-apiserver.
+All servers are temporary and listen on 127.0.0.1.
 """
 
 import argparse
@@ -18,12 +19,17 @@ from .report import Report
 from .run import Run, install_crds
 from .servers import ROOT, built
 
+VERSION_FLAG = "--kubernetes-version="
+
 
 def diff(args: argparse.Namespace, directory: Path, stack: ExitStack) -> int:
-    manifests = list(read(args.paths or [ROOT / "compat/every-kind.yaml"]))
+    version = servers.reference_version()
+    samples = ["every-kind.yaml"] + ["later-versions.yaml"] * (version != servers.DEFAULT_VERSION)
+    manifests = list(read(args.paths or [ROOT / "compat" / name for name in samples]))
     binary = built("STANCHION", "-p", "stanchion")
     flags = [f"--feature-gates={args.feature_gates}"] if args.feature_gates else []
-    pair = servers.reference(stack, directory, flags), servers.stanchion(stack, directory, binary, flags)
+    own = [*flags, VERSION_FLAG + version]
+    pair = servers.reference(stack, directory, flags), servers.stanchion(stack, directory, binary, own)
     install_crds(pair, manifests)
     report = Report()
     for seed in args.seed or [1]:
@@ -39,6 +45,10 @@ def diff(args: argparse.Namespace, directory: Path, stack: ExitStack) -> int:
 
 def record(args: argparse.Namespace, directory: Path, stack: ExitStack) -> int:
     flags = json.loads(args.file.read_bytes()).get("flags", [])
+    wanted = next((f.removeprefix(VERSION_FLAG) for f in flags if f.startswith(VERSION_FLAG)), servers.DEFAULT_VERSION)
+    if (found := servers.reference_version()) != wanted:
+        raise ValueError(f"{args.file} is recorded from kube-apiserver {wanted}, but the one on PATH is {found}")
+    flags = [flag for flag in flags if not flag.startswith(VERSION_FLAG)]
     recorder = built("STANCHION_RECORDER", "-p", "compat", "--example", "record")
     server = servers.reference(stack, directory, flags)
     return subprocess.call([recorder, str(server.port), directory / "pki/apiserver.crt", args.file, args.ids])
@@ -49,7 +59,7 @@ def main() -> int:
     commands = parser.add_subparsers(required=True)
     sub = commands.add_parser("diff", help="send manifests and seeded mutations of them to both servers")
     sub.set_defaults(command=diff)
-    sub.add_argument("paths", nargs="*", type=Path, help="manifest files or directories (default: every-kind.yaml)")
+    sub.add_argument("paths", nargs="*", type=Path, help="manifest files or directories (default: one of each kind)")
     sub.add_argument("--seed", type=int, action="append", help="seed of the mutations; repeatable (default: 1)")
     sub.add_argument("--mutations", type=int, default=56, help="mutated creates per object (default: 56)")
     sub.add_argument("--kinds", default="", help="test only the kinds that match this regular expression")

@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import re
 import socket
 import ssl
 import subprocess
@@ -23,6 +24,7 @@ MEDIA_TYPES = {
 TOKENS = 'admintoken,admin,admin,"system:masters"\nalicetoken,alice,alice,"dev"\nbobtoken,bob,bob,"dev"\n'
 NO_RESPONSE = 599
 START_SECONDS = 240
+DEFAULT_VERSION = "1.33"
 
 
 class Response(NamedTuple):
@@ -100,6 +102,14 @@ def serve(stack: ExitStack, directory: Path, port: int, command: list[str]) -> S
             raise OSError(f"failed to start {command[0]}:\n{log.read_text()[-2000:]}")
         time.sleep(0.2)
     return server
+
+
+def reference_version() -> str:
+    """Return the minor version of the kube-apiserver on PATH, such as "1.34"."""
+    output = subprocess.check_output(["kube-apiserver", "--version"], text=True)
+    if not (found := re.search(r"v(1\.\d+)", output)):
+        raise ValueError(f"failed to find a version in {output!r}")
+    return found[1]
 
 
 def reference(stack: ExitStack, directory: Path, flags: list[str]) -> Server:

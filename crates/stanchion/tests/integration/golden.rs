@@ -121,6 +121,8 @@ themes! {
     ratchet: "ratchet", 81 cases, 432 responses;
     ssa: "ssa", 198 cases, 831 responses;
     storage_versions: "storage-versions", 46 cases, 228 responses;
+    version_1_34: "version-1.34", 15 cases, 67 responses;
+    version_1_34_gates: "version-1.34-gates", 5 cases, 23 responses;
     watch: "watch", 26 cases, 27 responses;
     writes: "writes", 19 cases, 135 responses;
 }

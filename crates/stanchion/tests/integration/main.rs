@@ -5,9 +5,11 @@
 mod applications;
 mod attacks;
 mod audit;
+mod builtin_versions;
 mod check;
 mod cli;
 mod clusters;
+mod connections;
 mod crash;
 mod envtest;
 mod etcd;
@@ -25,4 +27,6 @@ mod scenarios;
 mod slow_watchers;
 mod soak;
 mod transfer;
+mod unreadable;
+mod version_rules;
 mod webhooks;

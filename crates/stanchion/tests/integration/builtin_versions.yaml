@@ -1,0 +1,248 @@
+# Requests whose responses depend on the Kubernetes version. The expectations come from upstream's source, and are not recorded.
+#
+# `vNN` is the response from 1.NN on: the status code, and a text that the warnings or the body contain. Quotes are ignored,
+# and `without` negates the text. Earlier versions skip the step. Steps run in order on one server.
+
+# Pods
+- send: &pod POST /api/v1/namespaces/default/pods?dryRun=All
+  body:
+    metadata: &name {name: a}
+    spec: {resources: {requests: {cpu: "1"}}, containers: [{name: c, image: app, resources: {limits: {cpu: "2"}, requests: {cpu: "1"}}}]}
+  v33: "201 without resources:{requests"
+  v34: "201 resources:{requests:{cpu:1}}"
+  v37: "201 resources:{limits:{cpu:2},requests:{cpu:1}},restartPolicy"
+- send: *pod
+  body: {metadata: *name, spec: {hostnameOverride: "a b", containers: &containers [{name: c, image: app}]}}
+  v33: "201"
+  v35: "422 spec.hostnameOverride: Invalid value"
+- send: *pod
+  body: {metadata: *name, spec: {containers: [{name: c, image: app, restartPolicy: Never}]}}
+  v33: "422 may not be set for non-init containers"
+  v34: "201 without Never"
+  v35: "201 restartPolicy:Never"
+- send: *pod
+  body:
+    metadata: *name
+    spec:
+      containers: *containers
+      initContainers:
+      - {name: s, image: app, restartPolicy: Always, restartPolicyRules: [{action: RestartAllContainers, exitCodes: {operator: In, values: [1]}}]}
+  v35: "422 restartPolicyRules are not allowed for init containers"
+  v36: "201 RestartAllContainers"
+- send: *pod
+  body:
+    metadata: *name
+    spec: {containers: *containers, initContainers: [{name: i, image: app, restartPolicyRules: [{action: Restart}]}]}
+  v35: "422 must specify restartPolicy when restart rules are used"
+- send: *pod
+  body:
+    metadata: *name
+    spec: {containers: [{name: c, image: app, env: [{name: A, valueFrom: {fileKeyRef: {volumeName: v, path: p, key: k}}}]}]}
+  v35: "422 fileKeyRef.volumeName: Not found"
+- send: *pod
+  body: {metadata: *name, spec: {containers: *containers, tolerations: [{key: a, operator: Gt, value: "1"}]}}
+  v33: "422 without Exists, Lt"
+  v35: "422 Equal, Exists, Lt, Gt"
+- send: *pod
+  body:
+    metadata: *name
+    spec: {containers: *containers, volumes: [{name: v, projected: {sources: [{podCertificate: {signerName: example.com/a, keyType: ED25519}}]}}]}
+  v37: "422 specify at least one of credentialBundlePath"
+
+# Binding, status and resize
+- {send: POST /api/v1/nodes, body: {metadata: {name: node, labels: {topology.kubernetes.io/zone: west}}}, v33: "201"}
+- {send: PATCH /api/v1/nodes/node/status, body: {status: {declaredFeatures: [B, A]}}, v33: "200", v36: "422 list must be sorted"}
+- send: POST /api/v1/namespaces/default/pods
+  body: {metadata: *name, spec: {resources: {limits: {cpu: "1"}, requests: {cpu: 500m}}, containers: *containers}}
+  v33: "201"
+- {send: PATCH /api/v1/namespaces/default/pods/a/status, body: {status: {nominatedNodeName: node, observedGeneration: 1}}, v33: "200"}
+- {send: POST /api/v1/namespaces/default/pods/a/binding, body: {metadata: *name, target: {kind: Node, name: node}}, v33: "201"}
+- {send: GET /api/v1/namespaces/default/pods/a, v33: "200 without west", v35: "200 topology.kubernetes.io/zone:west"}
+- {send: GET /api/v1/namespaces/default/pods/a, v33: "200 nominatedNodeName:node", v35: "200 without nominatedNodeName:node"}
+- send: PATCH /api/v1/namespaces/default/pods/a/status
+  body: {status: {nominatedNodeName: other, observedGeneration: null}}
+  v33: "200 without observedGeneration:1"
+  v34: "200 observedGeneration:1"
+  v35: "422 already bound to a node"
+- send: PATCH /api/v1/namespaces/default/pods/a/resize
+  body: {spec: {resources: {limits: {cpu: "2"}}}}
+  v34: "422 pod-level resources"
+  v36: "200 limits:{cpu:2"
+- send: PATCH /api/v1/namespaces/default/pods/a/status
+  body: {status: {containerStatuses: [{name: c, allocatedResourcesStatus: [{name: example.com/gpu}]}]}}
+  v33: "200 without example.com/gpu"
+  v36: "422 must match one of the container's resource requests"
+
+# Pod Security and quotas
+- {send: POST /api/v1/namespaces, body: {metadata: {name: baseline, labels: {pod-security.kubernetes.io/enforce: baseline}}}, v33: "201"}
+- send: POST /api/v1/namespaces/baseline/pods?dryRun=All
+  body: {metadata: *name, spec: {hostUsers: false, containers: [{name: c, image: app, securityContext: {procMount: Unmasked}}]}}
+  v33: "403 procMount"
+  v35: "201"
+- send: PATCH /api/v1/namespaces/baseline
+  body: {metadata: {labels: {pod-security.kubernetes.io/enforce: restricted}}}
+  v33: "200"
+- send: POST /api/v1/namespaces/baseline/pods?dryRun=All
+  body: {metadata: *name, spec: {hostUsers: false, containers: [{name: c, image: app, securityContext: {procMount: Unmasked}}]}}
+  v33: "403 procMount"
+- send: POST /api/v1/namespaces/baseline/pods?dryRun=All
+  body: {metadata: *name, spec: {hostUsers: false, containers: *containers}}
+  v33: "403 runAsNonRoot"
+  v35: "403 without runAsNonRoot"
+- send: POST /api/v1/namespaces/kube-public/resourcequotas
+  body: {metadata: *name, spec: {hard: &hard {cpu: "2", limits.cpu: "1", gpu.deviceclass.resource.k8s.io/devices: "1"}}}
+  v33: "201 without should be less"
+  v35: "201 ResourceQuota cpu (2) should be less than limits.cpu (1)"
+- send: PATCH /api/v1/namespaces/kube-public/resourcequotas/a/status
+  body: {status: {hard: *hard, used: {cpu: "0", limits.cpu: "0", gpu.deviceclass.resource.k8s.io/devices: "0"}}}
+  v33: "200"
+- send: POST /api/v1/namespaces/kube-public/pods
+  body: {metadata: *name, spec: {resources: {limits: {cpu: "2"}}, containers: *containers}}
+  v33: "403 must specify cpu"
+  v34: "403 exceeded quota: a, requested: limits.cpu=2"
+- send: POST /apis/resource.k8s.io/v1/namespaces/kube-public/resourceclaims
+  body: {metadata: *name, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu, count: 2}}]}}}
+  v34: "403 exceeded quota"
+
+# Workloads
+- send: POST /apis/apps/v1/namespaces/default/statefulsets?dryRun=All
+  body: {metadata: *name, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: *containers}}}}
+  v33: "201 without maxUnavailable"
+  v37: "201 maxUnavailable:1"
+- send: POST /apis/batch/v1/namespaces/default/jobs
+  body: {metadata: *name, spec: {suspend: true, template: {spec: {restartPolicy: Never, containers: *containers}}}}
+  v33: "201"
+- send: PATCH /apis/batch/v1/namespaces/default/jobs/a
+  body: {spec: {template: {spec: {containers: [{name: c, image: app, resources: {limits: {cpu: "1"}}}]}}}}
+  v33: "422 field is immutable"
+  v36: "200"
+- send: PATCH /apis/batch/v1/namespaces/default/jobs/a
+  body: {spec: {template: {spec: {containers: [{name: c, image: other}]}}}}
+  v33: "422 field is immutable"
+- send: POST /apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers
+  body:
+    metadata: *name
+    spec:
+      scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}
+      minReplicas: 0
+      maxReplicas: 2
+      metrics: [{type: External, external: {metric: {name: queue}, target: {type: Value, value: "1"}}}]
+  v33: "422 must be greater than or equal to 1"
+  v37: "201 generation:1"
+- {send: PATCH /apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers/a, body: {spec: {maxReplicas: 3}}, v37: "200 generation:2"}
+
+# Networking, storage and authentication
+- send: &service POST /api/v1/namespaces/default/services?dryRun=All
+  body: {metadata: *name, spec: {ports: [{port: 80}], trafficDistribution: PreferClose}}
+  v33: "201 without deprecated"
+  v35: "201 PreferClose is deprecated"
+- send: *service
+  body: {metadata: *name, spec: {ports: [{port: 80}], externalIPs: [192.0.2.1]}}
+  v33: "201 without deprecated"
+  v36: "201 spec.externalIPs is deprecated"
+- send: POST /apis/networking.k8s.io/v1/servicecidrs?dryRun=All
+  body:
+    metadata: *name
+    spec: {cidrs: [192.0.2.0/24]}
+    status: {conditions: [{type: Ready, status: "True", reason: Made, message: "", lastTransitionTime: "2001-02-03T04:05:06Z"}]}
+  v33: "201 reason:Made"
+  v36: "201 without reason:Made"
+- send: POST /apis/storage.k8s.io/v1/csidrivers
+  body: {metadata: *name, spec: {serviceAccountTokenInSecrets: true}}
+  v33: "201"
+  v35: "422 no tokenRequests are specified"
+- {send: POST /apis/storage.k8s.io/v1/csidrivers, body: {metadata: {name: b}}, v37: "201 preventPodSchedulingIfMissing:false"}
+- send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations?dryRun=All
+  body: {metadata: {name: a.static.k8s.io}}
+  v33: "201 without reserved"
+  v36: "201 reserved for static"
+  v37: "422 reserved for static"
+- {send: POST /api/v1/namespaces/default/serviceaccounts, body: {metadata: *name}, v33: "201"}
+- send: POST /api/v1/namespaces/default/serviceaccounts/a/token
+  body: {metadata: {uid: other}, spec: {}}
+  v33: "201"
+  v34: "409 does not match the UID of the service account"
+
+# Devices
+- send: &claims POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims
+  body: {metadata: *name, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu, adminAccess: true}}]}}}
+  v34: "422 admin access to devices requires"
+- {send: *claims, body: {metadata: *name, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu}}]}}}, v34: "201"}
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterroles
+  body:
+    metadata: {name: driver}
+    rules:
+    - {apiGroups: ["*"], resources: [resourceclaims/status, clustertrustbundles, podcertificaterequests/status], verbs: ["*"]}
+    - {apiGroups: [resource.k8s.io], resources: [resourceclaims/driver], resourceNames: [a.example.com], verbs: ["arbitrary-node:patch"]}
+  v34: "201"
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: driver}, roleRef: {kind: ClusterRole, name: driver}, subjects: [{kind: User, name: alice}]}
+  v34: "201"
+- send: &status PATCH /apis/resource.k8s.io/v1/namespaces/default/resourceclaims/a/status
+  as: alice
+  body: &allocation
+    status:
+      allocation:
+        devices: {results: [{request: r, driver: a.example.com, pool: p, device: d}, {request: r, driver: b.example.com, pool: p, device: d}]}
+  v34: "200"
+  v36: "422 resourceclaims/binding"
+- {send: *status, body: *allocation, v34: "200"}
+- {send: *status, as: alice, body: {status: {devices: [{driver: a.example.com, pool: p, device: d}]}}, v34: "200"}
+- {send: *status, as: alice, body: {status: {devices: [{driver: b.example.com, pool: p, device: d}]}}, v34: "200", v36: "422 resourceclaims/driver"}
+- {send: *status, body: {status: {allocation: null}}, v34: "200 status:{}"}
+- send: POST /apis/resource.k8s.io/v1/resourceslices?dryRun=All
+  body:
+    metadata: *name
+    spec:
+      driver: a.example.com
+      allNodes: true
+      pool: {name: p, resourceSliceCount: 1}
+      devices:
+      - name: d
+        allowMultipleAllocations: true
+        capacity: {memory: {value: "8", requestPolicy: {default: "2", validRange: {min: "2", step: "0"}}}}
+  v34: "201 without requestPolicy"
+  v36: "422 not a multiple of a given step"
+- send: POST /apis/resource.k8s.io/v1/devicetaintrules
+  body: {metadata: *name, spec: {taint: {key: a, effect: None, timeAdded: "2001-02-03T04:05:06Z"}}}
+  v33: "404"
+  v37: "201 2001-02-03"
+- {send: PATCH /apis/resource.k8s.io/v1/devicetaintrules/a, body: {spec: {taint: {effect: NoExecute}}}, v37: "200 without 2001-02-03"}
+- {send: PATCH /apis/resource.k8s.io/v1/devicetaintrules/a, body: {spec: {deviceSelector: {pool: ""}}}, v37: "422 pool: Required value"}
+
+# Certificates and storage migration
+- send: &bundles POST /apis/certificates.k8s.io/v1/clustertrustbundles?dryRun=All
+  body: &bundle {metadata: {name: "example.com:a:b"}, spec: {signerName: example.com/a, trustBundle: $AUTHORITY}}
+  v33: "404"
+  v37: "201"
+- {send: *bundles, as: alice, body: *bundle, v37: "403 not permitted to attest"}
+- {send: *bundles, body: {metadata: *name, spec: {signerName: example.com/a, trustBundle: $AUTHORITY}}, v37: "422 must be named with prefix"}
+- {send: *bundles, body: {metadata: *name, spec: {trustBundle: $LEAF}}, v37: "422 entry 0 does not have the CA bit set"}
+- {send: *bundles, body: {metadata: *name, spec: {trustBundle: text}}, v37: "422 at least one trust anchor"}
+- send: &requests POST /apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests
+  body:
+    metadata: *name
+    spec: &request
+      {signerName: example.com/a, podName: p, podUID: u, serviceAccountName: s, serviceAccountUID: u, nodeName: node, nodeUID: u, stubPKCS10Request: $REQUEST}
+  v37: "201 maxExpirationSeconds:86400"
+- {send: *requests, body: {metadata: {name: b}, spec: {<<: *request, stubPKCS10Request: aGk=}}, v37: "422 must be a valid PKCS#10 CSR"}
+- send: &issue PATCH /apis/certificates.k8s.io/v1/namespaces/default/podcertificaterequests/a/status
+  as: alice
+  body:
+    status: &issued
+      conditions: [{type: Issued, status: "True", reason: Signed, message: "", lastTransitionTime: $START}]
+      certificateChain: $LEAF
+      notBefore: $START
+      beginRefreshAt: $MIDDLE
+      notAfter: $END
+  v37: "422 is not permitted to sign"
+- {send: *issue, body: {status: {<<: *issued, certificateChain: $OTHER_LEAF}}, v37: "422 not issued to the requested public key"}
+- {send: *issue, body: {status: {<<: *issued, beginRefreshAt: $END}}, v37: "422 at least 10 minutes before"}
+- {send: *issue, body: {status: *issued}, v37: "200"}
+- {send: *issue, body: {status: {notAfter: $MIDDLE}}, v37: "422 immutable after PodCertificateRequest is issued"}
+- send: POST /apis/storagemigration.k8s.io/v1/storageversionmigrations
+  body: {metadata: *name, spec: {resource: {group: apps, resource: deployments}}}
+  v33: "404"
+  v37: "201"
+- {send: PATCH /apis/storagemigration.k8s.io/v1/storageversionmigrations/a, body: {spec: {resource: {group: b}}}, v37: "422 field is immutable"}
+- {send: PATCH /apis/storagemigration.k8s.io/v1/storageversionmigrations/a/status, body: {status: {resourceVersion: x}}, v37: "422 not well formed"}
