@@ -3,8 +3,8 @@
 //! The crate stands in for `libfuzzer-sys`: its `fuzz_target!` defines a plain function.
 
 #![cfg(test)]
-// Each target has `#![no_main]`, which has no effect in a module.
-#![allow(unused_attributes)]
+// In a module, the `#![no_main]` of a target has no effect, and the macro is in scope without its import.
+#![allow(unused_attributes, unused_imports)]
 
 extern crate self as libfuzzer_sys;
 
