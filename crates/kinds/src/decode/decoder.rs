@@ -457,7 +457,8 @@ pub(super) fn go_type(ty: &Type, definition: Option<&Definition>) -> String {
 pub(super) fn read_base64(text: &str) -> Result<Vec<u8>, usize> {
     let breaks = ['\r', '\n'];
     let clean: Cow<'_, str> = if text.contains(breaks) { text.replace(breaks, "").into() } else { text.into() };
-    static LENIENT: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+    static LENIENT: GeneralPurpose =
+        GeneralPurpose::new(&alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
     LENIENT.decode(&*clean).map_err(|error| match error {
         base64::DecodeError::InvalidByte(at, _) | base64::DecodeError::InvalidLastSymbol(at, _) => at,
         // Go tells where the group of four starts that is not whole, or where more padding would be.
