@@ -163,6 +163,9 @@ class Cluster(contextlib.ExitStack):
         self.spawn("manager", stanchion(), "manager", "--leader-elect=false", f"--webhook-listen={address}", f"--webhook-url=https://{address}", *flags)
         probe = new("Namespace", "stanchion-admission-probe")
         eventually(lambda: "reserved" in self.create(probe, dry_run=True).message, seconds=300)
+        # The mutating webhooks are registered last, and may still name the previous manager.
+        mutating = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/stanchion-manager"
+        eventually(lambda: address in str(self.send("GET", mutating).body))
 
     def start(self, mode: str) -> Self:
         """Starts Stanchion `embedded`, through `webhooks` on kube-apiserver, or `capsule` there with the command in $CAPSULE."""
