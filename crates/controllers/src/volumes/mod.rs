@@ -9,7 +9,7 @@ mod protection;
 
 pub(crate) use binder::Binder;
 pub(crate) use ephemeral::EphemeralVolumes;
-pub(crate) use protection::{ClaimProtection, VolumeProtection};
+pub(crate) use protection::{AttributesClassProtection, ClaimProtection, VolumeProtection};
 
 use kinds::read::Read;
 use object::Value;

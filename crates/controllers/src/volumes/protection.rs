@@ -1,4 +1,4 @@
-//! `persistentvolumeclaim-protection-controller` and `persistentvolume-protection-controller`: hold what is in use.
+//! The controllers that delay the deletion of claims, volumes and VolumeAttributesClasses while they are in use.
 
 use super::claims_of_pod;
 use crate::{Context, Controller, Wiring, pods};
@@ -11,7 +11,16 @@ use std::time::Duration;
 
 const CLAIM_FINALIZER: &str = "kubernetes.io/pvc-protection";
 const VOLUME_FINALIZER: &str = "kubernetes.io/pv-protection";
+const CLASS_FINALIZER: &str = "kubernetes.io/vac-protection";
 const BY_CLAIM: &str = "claim";
+const CLASSES: Resource =
+    Resource::known("storage.k8s.io", "v1", "volumeattributesclasses", "VolumeAttributesClass", false);
+/// The fields in which a claim or a volume names a VolumeAttributesClass.
+const CLASS_FIELDS: [&[&str]; 3] = [
+    &["spec", "volumeAttributesClassName"],
+    &["status", "currentVolumeAttributesClassName"],
+    &["status", "modifyVolumeStatus", "targetVolumeAttributesClassName"],
+];
 
 /// Holds claims that pods use.
 pub struct ClaimProtection {
@@ -83,6 +92,54 @@ impl Controller for VolumeProtection {
         let in_use = pods::phase(&volume) == "Bound";
         protect(&self.context, &PERSISTENT_VOLUMES, &volume, VOLUME_FINALIZER, in_use).await
     }
+}
+
+/// Holds VolumeAttributesClasses that a claim or a volume names.
+pub struct AttributesClassProtection {
+    context: Context,
+    /// `None` if the selected Kubernetes version lacks the kind.
+    classes: Option<Arc<Cache>>,
+}
+
+impl Controller for AttributesClassProtection {
+    const NAME: &'static str = "volumeattributesclass-protection-controller";
+
+    fn new(wiring: &mut Wiring) -> Self {
+        let classes = kinds::find("storage.k8s.io", "v1", "volumeattributesclasses").map(|_| wiring.cache(&CLASSES));
+        if let Some(classes) = &classes {
+            wiring.on_own(classes);
+            for resource in [PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES] {
+                let users = wiring.cache(&resource);
+                wiring.on(&users, |change, queue| {
+                    change.old.iter().flat_map(|old| classes_of(old)).for_each(|name| queue.add(name.to_owned()));
+                });
+            }
+        }
+        AttributesClassProtection { context: wiring.context().clone(), classes }
+    }
+
+    async fn sync(&self, key: &str) -> Result<Option<Duration>> {
+        let Some(class) = self.classes.as_ref().and_then(|classes| classes.get_key(key)) else { return Ok(None) };
+        let in_use = !needs_release(&class, CLASS_FINALIZER) || self.is_used(class.name()).await?;
+        protect(&self.context, &CLASSES, &class, CLASS_FINALIZER, in_use).await
+    }
+}
+
+impl AttributesClassProtection {
+    /// Asks the server, because a cache may lack a claim that was just created.
+    async fn is_used(&self, class: &str) -> Result<bool> {
+        for resource in [PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES] {
+            let users = self.context.api(&resource).list("", &ListParams::default()).await?;
+            if users.items.iter().flat_map(classes_of).any(|name| name == class) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+fn classes_of(object: &Value) -> impl Iterator<Item = &str> {
+    CLASS_FIELDS.into_iter().filter_map(|path| object.str_at(path))
 }
 
 fn needs_release(object: &Value, finalizer: &str) -> bool {

@@ -136,3 +136,39 @@ async fn objects_that_a_later_version_rejects_stay_updatable() {
         assert!(response.starts_with("200"), "{response}");
     }
 }
+
+#[tokio::test]
+async fn a_volume_attributes_class_stays_until_no_claim_names_it() {
+    const STEPS: &str = "
+    - send: POST /apis/storage.k8s.io/v1/volumeattributesclasses
+      body: {metadata: {name: used}, driverName: disk.example.com, parameters: {iops: '1'}}
+    - send: POST /apis/storage.k8s.io/v1/volumeattributesclasses
+      body: {metadata: {name: unused}, driverName: disk.example.com, parameters: {iops: '1'}}
+    - send: POST /api/v1/namespaces/default/persistentvolumeclaims
+      body:
+        metadata: {name: data}
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}, volumeAttributesClassName: used}
+    - send: DELETE /apis/storage.k8s.io/v1/volumeattributesclasses/used
+    - send: DELETE /apis/storage.k8s.io/v1/volumeattributesclasses/unused
+    - {send: GET /apis/storage.k8s.io/v1/volumeattributesclasses/unused, until: '404'}
+    - {send: GET /apis/storage.k8s.io/v1/volumeattributesclasses/used, has: kubernetes.io/vac-protection}
+    - send: DELETE /api/v1/namespaces/default/persistentvolumeclaims/data
+    - {send: GET /apis/storage.k8s.io/v1/volumeattributesclasses/used, until: '404'}
+    ";
+    let flags = ["--kubernetes-version=1.34", "--workloads=simulated"];
+    let server = Server::start(Path::new(env!("CARGO_BIN_EXE_stanchion")), &flags).unwrap();
+    let mut client = Client::new(server.target.clone());
+    for step in yaml::parse(STEPS.as_bytes()).unwrap().as_array().unwrap().iter() {
+        let until = step.str_at(&["until"]);
+        let mut response = send(&mut client, step).await;
+        for _ in 0..600 {
+            if until.is_none_or(|code| response.starts_with(code)) {
+                break;
+            }
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+            response = send(&mut client, step).await;
+        }
+        assert!(response.starts_with(until.unwrap_or("20")), "{response}");
+        assert!(response.contains(step.str_at(&["has"]).unwrap_or_default()), "{response}");
+    }
+}

@@ -312,6 +312,10 @@ pub(crate) async fn mutate(attributes: RequestAttributes<'_>, object: &mut Value
             storage::protect(attributes, object, "kubernetes.io/pvc-protection");
             Ok(())
         }
+        ("storage.k8s.io", "volumeattributesclasses") => {
+            storage::protect(attributes, object, "kubernetes.io/vac-protection");
+            Ok(())
+        }
         ("networking.k8s.io", "ingresses") => {
             attributes.during(Plugin::DefaultIngressClass, Mutate, classes::default_ingress(attributes, object)).await
         }
