@@ -19,7 +19,7 @@ client_jobs() {
         programs=$(sed -nE 's/^(\$|>|<!-- run:) //p' "$page" | grep -owE 'curl|etcd|helm|node|openssl|venv' | sort -u) || true
         job "docs/${page#docs/}" "$client_needs ${programs/venv/python3-venv}" docs/run "${page#docs/}"
     done
-    job limits "linux-x86_64 python3" clients/limits/run --bytes 150000 --sample 10
+    job limits "linux-x86_64 python3" clients/limits/maximal.py --bytes 150000 --sample 10
     job kubevela/recorded python3 compat/kubevela replay
     job docs/index "$client_needs" docs/run --index
     job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
