@@ -131,6 +131,8 @@ behaviors! {
     CsiDriverSchedulingField = 36,
     /// Tables mark the default IngressClass and show a Node's architecture.
     DetailedNodeAndClassTables = 36,
+    /// `http` of an IngressRule has a description, so OpenAPI v3 wraps its reference in `allOf`.
+    DescribedIngressRuleValue = 37,
 }
 
 impl Behavior {
