@@ -31,6 +31,7 @@ pub mod metadata;
 pub mod names;
 mod scan;
 pub mod selector;
+mod spelling;
 pub mod status;
 mod told;
 pub mod url;
@@ -57,6 +58,10 @@ pub mod internal {
     /// Searching text eight bytes at a time.
     pub mod scan {
         pub use crate::scan::{equal, position};
+    }
+    /// Suggestions for misspelt names.
+    pub mod spelling {
+        pub use crate::spelling::{distance, nearest};
     }
     /// The Kubernetes version of this process, its feature gates and its behaviors.
     pub mod version {
