@@ -32,6 +32,8 @@ Object = dict[str, Any]
 OAM = "core.oam.dev/v1beta1"
 CAPSULE = "capsule.clastix.io/v1beta2"
 NAMESPACES = 100
+# A connection is reopened after this time, before the server closes it.
+IDLE_SECONDS = 30
 LIMIT = ["--kube-api-qps=400", "--kube-api-burst=600"]
 TEMPLATE = r"""
 parameter: image: string
@@ -90,13 +92,16 @@ class Cluster:
                 file.write(b"\n".join(base64.b64decode(user[f"client-{part}-data"]) for part in ("certificate", "key")))
                 file.flush()
                 tls.load_cert_chain(file.name)
-        self.kubeconfig, self.sent = kubeconfig, 0
+        self.kubeconfig, self.sent, self.last_used = kubeconfig, 0, time.monotonic()
         self.headers = {"Authorization": f"Bearer {user['token']}"} if "token" in user else {}
         self.connection = http.client.HTTPSConnection(cluster["server"].removeprefix("https://"), context=tls)
 
     def send(self, method: str, path: str, body: Object | None = None) -> tuple[int, bytes]:
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
         data = None if body is None else json.dumps(body)
+        if time.monotonic() - self.last_used > IDLE_SECONDS:
+            self.connection.close()
+        self.last_used = time.monotonic()
         self.connection.request(method, path, data, {**self.headers, "Content-Type": content_type})
         response = self.connection.getresponse()
         self.sent += path != "/metrics"
