@@ -13,10 +13,16 @@
 
 use flate2::read::ZlibDecoder;
 use object::Value;
+use object::internal::version::Behavior;
 use std::collections::HashMap;
 use std::io::Read;
 
 static PACKED: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/texts.zlib"));
+
+/// The fields that have no description in earlier Kubernetes versions, each with the change that adds it. Clients see
+/// the difference, because OpenAPI v3 wraps a described reference in `allOf`.
+const DESCRIBED_LATER: [(&str, &str, Behavior); 1] =
+    [("io.k8s.api.networking.v1.IngressRule", "http", Behavior::DescribedIngressRuleValue)];
 
 /// The texts of all definitions.
 #[derive(Debug, Default)]
@@ -48,6 +54,11 @@ pub fn read() -> Descriptions {
                 name = first;
                 out.entry(name.to_owned()).or_default().text = unescape(text);
             }
+        }
+    }
+    for (name, field, since) in DESCRIBED_LATER {
+        if let Some(definition) = out.get_mut(name).filter(|_| !since.is_active()) {
+            definition.fields.remove(field);
         }
     }
     Descriptions(out)
@@ -104,6 +115,7 @@ mod tests {
             assert!(text.starts_with(begins), "{definition} {field}: {text}");
         }
         assert_eq!(texts.get("io.k8s.api.core.v1.Pod", "nonsense"), None);
+        assert_eq!(texts.get("io.k8s.api.networking.v1.IngressRule", "http"), None);
     }
 
     #[test]

@@ -41,8 +41,9 @@ HEADER = """\
 
 # Alpha and beta APIs are left out, except for these, which can be enabled.
 OPTIONAL = {
-    "io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyList",
-    "io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyBindingList",
+    f"io.k8s.api.admissionregistration.{version}.{kind}List"
+    for version in ("v1alpha1", "v1beta1")
+    for kind in ("MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding")
 }
 UNSTABLE = re.compile(r"\.v\d+(alpha|beta)\d+\.")
 SCALARS = {"Quantity", "Time", "MicroTime", "RawExtension", "IntOrString", "FieldsV1", "JSON"}
@@ -211,7 +212,7 @@ class Release:
                     sys.exit(f"1.{self.minor}: the Go type of {name} has no field {field}")
                 words = [field, type_of(inner), *extensions(inner)]
                 words += self.facts(*members[field], type_of(inner), field in required)
-                yield (name, field), " ".join(corrected(words, name))
+                yield (name, field), " ".join(corrected(words, name, self.minor))
 
     def messages(self) -> Iterator[tuple[tuple[str, str], str]]:
         """Yields the line of each protobuf message, keyed by its name."""
@@ -230,15 +231,20 @@ class Release:
 
 
 @cache
-def corrections() -> dict[str, list[str]]:
-    """Returns the changes in `corrections.txt` by type and field."""
-    lines = Path(__file__).with_name("corrections.txt").read_text().splitlines()
-    return {line.split()[0]: line.split()[1:] for line in lines if line and not line.startswith("#")}
+def corrections(minor: int) -> dict[str, list[str]]:
+    """Returns the changes in `corrections.txt` that apply to a release, by type and field."""
+    text = Path(__file__).with_name("corrections.txt").read_text()
+    lines = re.findall(r"^(?:since=1\.(\d+) )?(?:until=1\.(\d+) )?(\w\S+) (.+)", text, re.MULTILINE)
+    return {
+        field: changes.split()
+        for since, until, field, changes in lines
+        if int(since or minor) <= minor <= int(until or minor)
+    }
 
 
-def corrected(words: list[str], definition: str) -> list[str]:
+def corrected(words: list[str], definition: str, minor: int) -> list[str]:
     """Returns the words of a field's line with its corrections applied."""
-    for change in corrections().get(f"{definition.rpartition('.')[2]}.{words[0]}", []):
+    for change in corrections(minor).get(f"{definition.rpartition('.')[2]}.{words[0]}", []):
         key, _, value = change.removeprefix("-").partition("=")
         words = words[:2] + [change] * bool(value) + [word for word in words[2:] if word.partition("=")[0] != key]
     return words

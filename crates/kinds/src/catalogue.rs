@@ -31,12 +31,11 @@ pub fn resources() -> impl Iterator<Item = &'static Resource> {
     SERVED.iter().flat_map(|group| group.iter())
 }
 
-/// Returns the alpha resources that a server can enable. Only [`find`] and [`find_kind`] include them. A version that
-/// serves their stable form has none.
+/// Returns the alpha and beta resources that a server of the selected version can enable. Each has one version, so a
+/// plural can occur twice. Only [`find`] and [`find_kind`] include them.
 pub fn optional() -> &'static [Resource] {
-    let is_stable = |alpha: &Resource| in_group(alpha.group).iter().any(|stable| stable.plural == alpha.plural);
-    let optional = admissionregistration::OPTIONAL;
-    if optional.iter().any(is_stable) { &[] } else { optional }
+    static OPTIONAL: LazyLock<Vec<Resource>> = LazyLock::new(admissionregistration::optional);
+    &OPTIONAL
 }
 
 /// Returns the groups in the order of discovery, the core group (`""`) first.
@@ -62,17 +61,15 @@ pub fn in_group(group: &str) -> &'static [Resource] {
 
 /// Returns the resources of a group, followed by its optional ones.
 fn known(group: &str) -> impl Iterator<Item = &'static Resource> {
-    in_group(group).iter().chain(admissionregistration::OPTIONAL.iter().filter(move |r| r.group == group))
+    in_group(group).iter().chain(optional().iter().filter(move |r| r.group == group))
 }
 
 /// Returns the resource with this group and plural, and the requested version of it.
 pub fn find(group: &str, version: &str, plural: &str) -> Option<(&'static Resource, &'static Version)> {
-    let resource = known(group).find(|r| r.plural == plural)?;
-    Some((resource, resource.version(version)?))
+    known(group).filter(|r| r.plural == plural).find_map(|r| Some((r, r.version(version)?)))
 }
 
 /// Returns the resource of a kind, and the requested version of it.
 pub fn find_kind(group: &str, version: &str, kind: &str) -> Option<(&'static Resource, &'static Version)> {
-    let resource = known(group).find(|r| r.kind == kind)?;
-    Some((resource, resource.version(version)?))
+    known(group).filter(|r| r.kind == kind).find_map(|r| Some((r, r.version(version)?)))
 }

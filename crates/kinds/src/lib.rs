@@ -67,6 +67,8 @@ pub use resource::{
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::gostruct::shown_metadata;
+
     /// The Kubernetes versions that have what the selected one lacks.
     pub mod other_versions {
         pub use crate::other_versions::{of_field, of_kind, of_resource, resources};

@@ -317,9 +317,7 @@ impl Resource {
     pub fn prepare_update(&self, object: &mut Value, old: &Value, context: &Context<'_>) {
         restore(object, old, self.strategy.reset);
         // The generation of these kinds also counts changes to fields that are then dropped.
-        let counts_dropped = matches!(self.kind, "EndpointSlice" | "ResourceSlice")
-            || self.kind == "DeviceClass" && !version::Behavior::RevisedDeviceValidation.is_active();
-        let sent = counts_dropped.then(|| object.clone());
+        let sent = matches!(self.kind, "EndpointSlice" | "ResourceSlice").then(|| object.clone());
         self.drop_disabled(object, old);
         let respelled = self.comparable(old, object);
         (self.strategy.prepare_update)(object, &respelled, context);
@@ -359,8 +357,13 @@ impl Resource {
         }
         let generation = old.at(&["metadata", "generation"]).cloned();
         put(object, &["metadata", "generation"], generation);
-        self.drop_gated_fields(object, old);
-        (self.strategy.prepare_status)(object, old, context);
+        if self.kind == "ResourceClaim" && !version::Behavior::RevisedClaimStatusWrites.is_active() {
+            (self.strategy.prepare_status)(object, old, context);
+            self.drop_gated_fields(object, old);
+        } else {
+            self.drop_gated_fields(object, old);
+            (self.strategy.prepare_status)(object, old, context);
+        }
     }
 
     /// Completes an object that an earlier release stored, or a server of an earlier Kubernetes version.
@@ -421,7 +424,7 @@ impl Resource {
         let old = &*self.comparable(old, object);
         let checks = self.strategy.metadata;
         let mut errors = Vec::new();
-        for _ in usize::from(crate::repeats::is_removed(self.kind))..checks.anew {
+        for _ in usize::from(crate::repeats::is_removed(self.kind))..checks.repeats() {
             errors.extend(self.validate_new_metadata(object, self.strategy.name));
             errors.extend(self.validate_finalizers(object));
         }

@@ -4,6 +4,7 @@
 
 use crate::Value;
 use crate::field::{FieldError, Path};
+use crate::internal::version::Behavior;
 use crate::names::dns1123_subdomain;
 use crate::url::Url;
 
@@ -42,7 +43,9 @@ pub fn check_service(service: &Value, path: &Path<'_>, errors: &mut Vec<FieldErr
     // Upstream hands over name and namespace in the wrong order: each is reported as the other.
     for (key, value) in [("name", text("namespace")), ("namespace", text("name"))] {
         if value.is_empty() {
-            errors.push(FieldError::required(&path.child(key), format!("service {key} is required")));
+            let is_concise = Behavior::ConciseErrorDetails.is_active();
+            let detail = if is_concise { String::new() } else { format!("service {key} is required") };
+            errors.push(FieldError::required(&path.child(key), detail));
         }
     }
     let port = service.get("port").and_then(Value::as_int).unwrap_or(0);

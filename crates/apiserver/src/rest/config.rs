@@ -22,7 +22,11 @@ pub struct RuntimeConfig(pub BTreeMap<String, bool>);
 impl RuntimeConfig {
     /// Returns whether a resource stays enabled. The most specific entry takes precedence.
     pub fn serves(&self, group: &str, version: &str, resource: &str) -> bool {
-        let stage = if version.contains("alpha") { "api/alpha" } else { "api/ga" };
+        let stage = match version {
+            _ if version.contains("alpha") => "api/alpha",
+            _ if version.contains("beta") => "api/beta",
+            _ => "api/ga",
+        };
         let keys = [&format!("{group}/{version}/{resource}"), &format!("{group}/{version}"), stage, "api/all"];
         keys.into_iter().find_map(|key| self.0.get(key).copied()).unwrap_or(true)
     }

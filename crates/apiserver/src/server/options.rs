@@ -30,7 +30,7 @@ pub struct Options {
     pub converter: Arc<dyn Converter>,
     /// Whether to aggregate ClusterRoles by their `aggregationRule`, which kube-controller-manager does upstream.
     pub role_aggregation: bool,
-    /// The plural names of the [optional resources](kinds::optional) to serve.
+    /// The [optional resources](kinds::optional) to serve, each named by its plural or by its version.
     pub optional: Vec<&'static str>,
     /// Changes the log level.
     pub verbosity: Option<Verbosity>,

@@ -128,9 +128,9 @@ impl Definition {
         self.required.split(',').filter(|r| !r.is_empty())
     }
 
-    /// Whether only kinds that have to be switched on ([`crate::optional`]) lead to it.
+    /// Returns whether only [optional resources](crate::optional) use this definition.
     pub fn is_optional(&self) -> bool {
-        self.name.contains(".v1alpha1.")
+        self.name.contains(".v1alpha1.") || self.name.contains(".admissionregistration.v1beta1.")
     }
 
     /// The name of the Go type: the last part of [`Definition::name`].

@@ -24,6 +24,11 @@ pub(crate) fn shown(name: &str, value: &Value, go_syntax: impl FnOnce() -> Strin
     Shown::by_version(go_syntax, || Json::of_published(name, value).compact())
 }
 
+/// Shows an object's `metadata`. `go_syntax` returns its text for earlier versions.
+pub fn shown_metadata(metadata: &Value, go_syntax: impl FnOnce() -> String) -> Shown {
+    Shown::by_version(go_syntax, || Json::of_meta("ObjectMeta", metadata).compact())
+}
+
 /// Shows a quantity, given its text in Go's syntax.
 pub(crate) fn quantity(amount: Quantity, go_syntax: String) -> Shown {
     Shown::go_or_json(|| go_syntax, &amount.to_string().into())

@@ -31,7 +31,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
             out
         },
         warnings,
-        metadata: MetadataChecks { anew: 1, update: false, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks { update: false, ..MetadataChecks::REPEATED },
         ..Strategy::PLAIN
     },
     ..Resource::new(

@@ -38,7 +38,7 @@ pub(crate) const RESOURCES: &[Resource] = &[Resource {
     strategy: Strategy {
         reset_status: STATUS_LEAVES,
         unconditional_update: false,
-        metadata: MetadataChecks { create: false, anew: 0, update: false, status: false },
+        metadata: MetadataChecks::GENERIC,
         validate,
         validate_update: |new, _| validate(new),
         validate_status,

@@ -13,7 +13,7 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 
 const STRATEGY: Strategy = Strategy {
     name: names::path_segment,
-    metadata: MetadataChecks { anew: 2, ..MetadataChecks::ONCE },
+    metadata: MetadataChecks::repeating(2),
     create_on_update: true,
     ..Strategy::PLAIN
 };

@@ -52,28 +52,38 @@ pub struct User {
     pub extra: Vec<(String, Vec<String>)>,
 }
 
-/// What upstream checks of the metadata for a kind by itself, beside what it checks for all kinds.
+/// The metadata validation that upstream runs for one kind, in addition to that of all kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MetadataChecks {
-    /// Whether a create checks them. Where it does not, a name only has to fit into a path, which is said when
-    /// everything else is right.
+    /// Whether a create validates the metadata. Otherwise the name only has to be a path segment, which is reported if
+    /// there is no other error.
     pub create: bool,
-    /// How often an update checks them as those of a new object: some of upstream's checks of an update begin with the
-    /// one of a create, and what is wrong is told each time.
+    /// The released name of [`MetadataChecks::repeats`].
     pub anew: usize,
-    /// Whether an update checks what changed.
+    /// Whether an update validates the changes.
     pub update: bool,
-    /// Whether an update through `/status` checks what changed.
+    /// Whether an update through `/status` validates the changes.
     pub status: bool,
 }
 
 impl MetadataChecks {
-    /// Each write once, as most kinds have it.
+    /// Each write is validated once, as for most kinds.
     pub const ONCE: MetadataChecks = MetadataChecks { create: true, anew: 0, update: true, status: true };
-    /// An update also repeats the checks of a create.
-    pub(crate) const REPEATED: MetadataChecks = MetadataChecks { anew: 1, ..Self::ONCE };
-    /// Only the checks that all kinds share.
-    pub(crate) const GENERIC: MetadataChecks = MetadataChecks { create: false, anew: 0, update: false, status: false };
+    /// An update also repeats the validation of a create.
+    pub(crate) const REPEATED: MetadataChecks = Self::repeating(1);
+    /// Only the validation that all kinds share.
+    pub(crate) const GENERIC: MetadataChecks =
+        MetadataChecks { create: false, update: false, status: false, ..Self::ONCE };
+
+    /// Returns [`MetadataChecks::ONCE`] with this number of [repeats](MetadataChecks::repeats).
+    pub(crate) const fn repeating(repeats: usize) -> Self {
+        MetadataChecks { anew: repeats, ..Self::ONCE }
+    }
+
+    /// Returns how often an update repeats the validation of a create. Each repeat reports its errors again.
+    pub const fn repeats(self) -> usize {
+        self.anew
+    }
 }
 
 /// Parts of an object, each as the names on the way to it.

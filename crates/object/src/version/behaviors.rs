@@ -103,6 +103,8 @@ behaviors! {
     RoleUpdatesValidatedOnce = 35,
     /// Dynamic Resource Allocation has the limits and the errors of declarative validation.
     RevisedDeviceValidation = 35,
+    /// A status write of a ResourceClaim owns no metadata, and drops disabled fields before it compares allocations.
+    RevisedClaimStatusWrites = 35,
     /// An init container with restart rules needs a `restartPolicy`.
     InitRestartRulesNeedPolicy = 35,
     /// Tolerations know the operators `Lt` and `Gt`, and their errors in a RuntimeClass have the right path.
@@ -129,9 +131,11 @@ behaviors! {
     StaticAdmissionNames = 36,
     /// A CSIDriver has `preventPodSchedulingIfMissing`, which its older gate defaults.
     CsiDriverSchedulingField = 36,
+    /// A status write of a ServiceCIDR owns neither `spec` nor metadata.
+    ServiceCidrStatusOwnership = 36,
     /// Tables mark the default IngressClass and show a Node's architecture.
     DetailedNodeAndClassTables = 36,
-    /// `http` of an IngressRule has a description, so OpenAPI v3 wraps its reference in `allOf`.
+    /// `http` of an IngressRule has a description.
     DescribedIngressRuleValue = 37,
 }
 

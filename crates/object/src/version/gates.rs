@@ -54,6 +54,20 @@ pub struct GateSpec {
     pub default: bool,
     /// Whether the default is the only position.
     pub locked: bool,
+    /// The names of the gates that this one needs, separated by `+`.
+    dependencies: &'static str,
+}
+
+impl GateSpec {
+    /// Returns the state of a gate that is disabled, can be switched and needs no other gate.
+    pub const fn disabled(stage: Stage) -> Self {
+        GateSpec { stage, default: false, locked: false, dependencies: "" }
+    }
+
+    /// Returns the gates that must be enabled if this one is.
+    pub fn dependencies(&self) -> impl Iterator<Item = &'static str> + use<> {
+        self.dependencies.split_terminator('+')
+    }
 }
 
 /// A feature gate.
@@ -109,6 +123,7 @@ impl FeatureGate {
         let mut gate =
             FeatureGate { name: words.next()?, specs: [None; Version::COUNT], position: AtomicU8::new(UNSET) };
         for change in words {
+            let (change, dependencies) = change.split_once('+').unwrap_or((change, ""));
             let mut parts = change.split(':');
             let version: Version = parts.next()?.parse().ok()?;
             let stage = match parts.next()? {
@@ -120,7 +135,8 @@ impl FeatureGate {
                 _ => return None,
             };
             let (default, locked) = (parts.next() == Some("on"), parts.next() == Some("locked"));
-            gate.specs.get_mut(version.index()..)?.fill(stage.map(|stage| GateSpec { stage, default, locked }));
+            let spec = stage.map(|stage| GateSpec { stage, default, locked, dependencies });
+            gate.specs.get_mut(version.index()..)?.fill(spec);
         }
         Some(gate)
     }
@@ -138,11 +154,14 @@ mod tests {
 
     #[test]
     fn a_feature_is_off_before_its_gate_and_stays_on_after_it() {
-        let gate = FeatureGate::parse("A 1.34:beta:off 1.35:ga:on:locked 1.36:removed").unwrap();
+        let gate = FeatureGate::parse("A 1.34:beta:off 1.35:ga:on:locked+B+C 1.36:removed").unwrap();
         let defaults: Vec<bool> = Version::all().take(4).map(|version| gate.default_in(version)).collect();
         assert_eq!(defaults, [false, false, true, true]);
         assert_eq!(gate.span().to_string(), "1.34 to 1.35");
-        assert_eq!(gate.spec(Version(35)), Some(GateSpec { stage: Stage::Stable, default: true, locked: true }));
+        assert_eq!(gate.spec(Version(34)), Some(GateSpec::disabled(Stage::Beta)));
+        let stable = gate.spec(Version(35)).unwrap();
+        assert_eq!((stable.stage, stable.locked), (Stage::Stable, true));
+        assert!(stable.dependencies().eq(["B", "C"]));
         assert_eq!(gate.spec(Version(36)), None);
     }
 }

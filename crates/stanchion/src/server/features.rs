@@ -1,10 +1,10 @@
-//! What is served only where it is asked for: `--feature-gates` and `--runtime-config`, in upstream's form.
+//! `--feature-gates` and `--runtime-config`: the features and API versions that are disabled by default.
 
 use super::gates::{Gates, MUTATING_POLICIES};
 use clap::Args as ClapArgs;
 use object::internal::version;
 
-/// Flags about what is off by default.
+/// Flags for features and API versions.
 #[derive(ClapArgs, Debug)]
 #[group(skip)]
 pub struct Args {
@@ -17,25 +17,27 @@ pub struct Args {
     pub(super) runtime_config: Vec<String>,
 }
 
-/// What is on.
+/// The enabled features.
 #[derive(Clone, Debug)]
 pub struct Features {
-    /// MutatingAdmissionPolicies: the feature is on and its version is served.
+    /// Whether MutatingAdmissionPolicies are enforced: their gate is enabled, and a version of them is served.
     pub mutating_policies: bool,
-    /// All features.
+    /// All gates.
     pub gates: Gates,
+    /// The alpha and beta versions of MutatingAdmissionPolicies that are served.
+    optional: Vec<&'static str>,
 }
 
-/// The versions that [`Args::runtime_config`] can switch; the last one that names them counts.
-const ALPHA: [&str; 3] = ["admissionregistration.k8s.io/v1alpha1", "api/alpha", "api/all"];
+const ADMISSION: &str = "admissionregistration.k8s.io";
+/// The optional versions of that group, each with the `--runtime-config` key of its stage.
+const OPTIONAL: [(&str, &str); 2] = [("v1beta1", "api/beta"), ("v1alpha1", "api/alpha")];
 
 impl Args {
     /// Parses the flags and applies the feature gates to this process. Logs a warning for each gate that has no effect.
     ///
     /// # Errors
-    /// A value is not a boolean, or a gate is unknown or locked.
+    /// A value is not a boolean, or a gate is unknown, is locked or needs a disabled gate.
     pub fn read(&self) -> Result<Features, String> {
-        let mut alpha = [None; ALPHA.len()];
         // Upstream's components have gates of their own; there is one here.
         let named = switches(&self.feature_gates)?.into_iter();
         let named: Vec<_> = named.map(|(name, on)| (name.strip_prefix("kube:").unwrap_or(name), on)).collect();
@@ -44,23 +46,37 @@ impl Args {
             tracing::warn!(feature = name, enabled, "ignoring unsupported feature gate");
         }
         gates.install();
-        for (name, on) in switches(&self.runtime_config)? {
-            if let Some(place) = ALPHA.iter().position(|known| *known == name) {
-                alpha[place] = Some(on);
-            }
+        let mut optional = enabled_versions(&switches(&self.runtime_config)?);
+        let has_gate = gates.is_on(MUTATING_POLICIES);
+        if !has_gate && !optional.is_empty() {
+            let versions = optional.join(",");
+            tracing::warn!(versions, "not serving MutatingAdmissionPolicies: their feature gate is disabled");
+            optional.clear();
         }
-        // What names the version itself goes before what names many.
-        let is_stable = kinds::optional().is_empty();
-        let served = is_stable || alpha.into_iter().flatten().next().unwrap_or(false);
-        Ok(Features { mutating_policies: gates.is_on(MUTATING_POLICIES) && served, gates })
+        let mutating_policies = has_gate && (has_policies("v1") || !optional.is_empty());
+        Ok(Features { mutating_policies, gates, optional })
     }
 }
 
 impl Features {
-    /// The built-in resources that are served beside those that always are.
+    /// Returns the names of the optional resources to serve.
     pub fn optional(&self) -> Vec<&'static str> {
-        if self.mutating_policies { kinds::optional().iter().map(|r| r.plural).collect() } else { Vec::new() }
+        self.optional.clone()
     }
+}
+
+/// Returns the optional versions that `--runtime-config` enables. The last entry of the most specific key applies.
+fn enabled_versions(entries: &[(&str, bool)]) -> Vec<&'static str> {
+    let value = |key: &str| entries.iter().rev().find(|(name, _)| *name == key).map(|(_, on)| *on);
+    let is_enabled = |(version, stage): &(&str, &str)| {
+        let keys = [&format!("{ADMISSION}/{version}"), *stage, "api/all"];
+        keys.into_iter().find_map(value) == Some(true) && has_policies(version)
+    };
+    OPTIONAL.into_iter().filter(is_enabled).map(|(version, _)| version).collect()
+}
+
+fn has_policies(version: &str) -> bool {
+    kinds::find(ADMISSION, version, "mutatingadmissionpolicies").is_some()
 }
 
 fn switches(texts: &[String]) -> Result<Vec<(&str, bool)>, String> {

@@ -37,9 +37,9 @@ impl Gates {
     /// Returns the gates of `version` with the switches applied in order. A named gate takes precedence over its stage.
     ///
     /// # Errors
-    /// Upstream's message for an unknown or locked gate.
+    /// Upstream's message for an unknown or locked gate, or for an enabled gate that needs a disabled one.
     pub fn with(version: Version, switches: &[(&str, bool)]) -> Result<Self, String> {
-        let groups = GROUPS.map(|(name, stage)| (name, GateSpec { stage, default: false, locked: false }));
+        let groups = GROUPS.map(|(name, stage)| (name, GateSpec::disabled(stage)));
         let specs = version::gates().iter().filter_map(|gate| Some((gate.name(), gate.spec(version)?)));
         let mut gates: BTreeMap<_, _> = specs.chain(groups).map(|(name, spec)| (name, (spec, spec.default))).collect();
         for (group, stage) in GROUPS {
@@ -59,7 +59,21 @@ impl Gates {
             }
             *is = *on;
         }
-        Ok(Gates(gates))
+        let gates = Gates(gates);
+        gates.check_dependencies()?;
+        Ok(gates)
+    }
+
+    fn check_dependencies(&self) -> Result<(), String> {
+        let mut errors = Vec::new();
+        for (name, (spec, _)) in self.0.iter().filter(|(_, (_, on))| *on) {
+            let disabled: Vec<_> = spec.dependencies().filter(|other| !self.is_on(other)).collect();
+            if !disabled.is_empty() {
+                let disabled = disabled.join(" ");
+                errors.push(format!("{name} is enabled, but depends on features that are disabled: [{disabled}]"));
+            }
+        }
+        if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
     }
 
     /// Returns whether a gate of this version is enabled.
@@ -149,6 +163,28 @@ mod tests {
         assert!(with(&[("SidecarContainers", true)]).is_ok());
         let removed = Gates::with(Version::NEWEST, &[("SidecarContainers", true)]).unwrap_err();
         assert!(removed.contains("exists in Kubernetes 1.33 to 1.36"), "{removed}");
+    }
+
+    #[test]
+    fn an_enabled_gate_needs_its_dependencies_from_1_35() {
+        let off = [("UserNamespacesSupport", false)];
+        for version in Version::all() {
+            assert!(Gates::with(version, &[]).is_ok(), "{version}");
+            assert!(Gates::with(version, &[("AllAlpha", true), ("AllBeta", true)]).is_ok(), "{version}");
+        }
+        let [before, since] = [34, 35].map(|minor| Version::from_minor(minor).unwrap());
+        assert!(Gates::with(before, &off).is_ok());
+        assert_eq!(
+            Gates::with(since, &off).unwrap_err(),
+            "ProcMountType is enabled, but depends on features that are disabled: [UserNamespacesSupport]"
+        );
+        assert!(Gates::with(since, &[off[0], ("ProcMountType", false)]).is_ok());
+    }
+
+    #[test]
+    fn gates_of_client_go_are_accepted_and_reported_as_unsupported() {
+        let gates = with(&[("WatchListClient", true), ("InOrderInformers", true)]).unwrap();
+        assert!(gates.unsupported().eq([("WatchListClient", true)]));
     }
 
     #[test]

@@ -19,12 +19,10 @@ pub fn parse(entries: &[String]) -> Result<RuntimeConfig, FlagError> {
             _ => key.trim().to_owned(),
         };
         if matches!(key.as_str(), "api/all" | "api/beta" | "api/alpha") {
-            if enabled && kinds::optional().is_empty() {
-                tracing::warn!(key, "--runtime-config: no alpha or beta API is served in this Kubernetes version");
-            } else if enabled {
+            if enabled {
                 tracing::warn!(
                     key,
-                    "--runtime-config: the only alpha or beta API is admissionregistration.k8s.io/v1alpha1"
+                    "--runtime-config: the only alpha or beta APIs are those of MutatingAdmissionPolicy"
                 );
             }
         } else if let Some(span) = other_versions_of(&key) {

@@ -51,7 +51,11 @@
 
 # Binding, status and resize
 - {send: POST /api/v1/nodes, body: {metadata: {name: node, labels: {topology.kubernetes.io/zone: west}}}, v33: "201"}
-- {send: PATCH /api/v1/nodes/node/status, body: {status: {declaredFeatures: [B, A]}}, v33: "200", v36: "422 list must be sorted"}
+- {send: PATCH /api/v1/nodes/node/status, body: {status: {declaredFeatures: [B, A]}}, v33: "200", v35: "422 list must be sorted"}
+- send: POST /api/v1/nodes?dryRun=All
+  body: {metadata: *name, status: {declaredFeatures: [A]}}
+  v35: "201 without declaredFeatures:["
+  v36: "201 declaredFeatures:[A]"
 - send: POST /api/v1/namespaces/default/pods
   body: {metadata: *name, spec: {resources: {limits: {cpu: "1"}, requests: {cpu: 500m}}, containers: *containers}}
   v33: "201"
@@ -190,6 +194,26 @@
 - {send: *status, as: alice, body: {status: {devices: [{driver: a.example.com, pool: p, device: d}]}}, v34: "200"}
 - {send: *status, as: alice, body: {status: {devices: [{driver: b.example.com, pool: p, device: d}]}}, v34: "200", v36: "422 resourceclaims/driver"}
 - {send: *status, body: {status: {allocation: null}}, v34: "200 status:{}"}
+- send: &status_of_claim PATCH /apis/resource.k8s.io/v1/namespaces/default/resourceclaims/a/status?dryRun=All
+  body: {status: {allocation: {allocationTimestamp: "2001-02-03T04:05:06Z"}}}
+  v34: "200 without 2001-02-03"
+  v35: "200 allocationTimestamp:2001-02-03"
+- {send: *status_of_claim, body: {metadata: {labels: {x: z}}}, v34: "200 f:labels", v35: "200 without f:labels"}
+- send: &dry_claims POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All
+  body: {metadata: {name: b}, spec: {devices: {requests: [{name: r, exactly: {deviceClassName: gpu, tolerations: [{key: hot}]}}]}}}
+  v34: "201 key:hot"
+  v35: "201 without key:hot"
+  v36: "201 key:hot"
+- send: *dry_claims
+  body: {metadata: {name: b}, spec: {devices: {constraints: [{distinctAttribute: example.com/a}]}}}
+  v34: "201 distinctAttribute:example.com/a"
+  v35: "422 matchAttribute: Required value"
+  v36: "201 distinctAttribute:example.com/a"
+- {send: POST /apis/resource.k8s.io/v1/deviceclasses, body: {metadata: *name, spec: {}}, v34: "201"}
+- send: PATCH /apis/resource.k8s.io/v1/deviceclasses/a
+  body: {spec: {extendedResourceName: example.com/gpu}}
+  v34: "200 generation:1"
+  v36: "200 generation:2"
 - send: POST /apis/resource.k8s.io/v1/resourceslices?dryRun=All
   body:
     metadata: *name
@@ -246,3 +270,9 @@
   v37: "201"
 - {send: PATCH /apis/storagemigration.k8s.io/v1/storageversionmigrations/a, body: {spec: {resource: {group: b}}}, v37: "422 field is immutable"}
 - {send: PATCH /apis/storagemigration.k8s.io/v1/storageversionmigrations/a/status, body: {status: {resourceVersion: x}}, v37: "422 not well formed"}
+
+# Reviews
+- send: POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews
+  body: {metadata: {name: a, labels: {b: c}}, spec: {nonResourceAttributes: {path: /, verb: get}}}
+  v33: "422 v1.ObjectMeta{Name:a,"
+  v34: "422 Invalid value: {name:a,labels:{b:c},managedFields:[{manager:"

@@ -1,11 +1,10 @@
 //! OpenAPI v2: a single document, converted from the v3 paths.
 
 use super::{paths, v3};
-use crate::registry::catalogue::{Catalogue, Resource};
+use crate::registry::catalogue::Catalogue;
 use crate::registry::schemas;
-use kinds::definitions::{Dialect, definitions};
+use kinds::definitions::{Definition, Dialect, definitions};
 use object::{Map, Value, map};
-use std::sync::Arc;
 
 /// The order of media types; those of patches are apart.
 const TYPES: [&str; 10] = [
@@ -25,9 +24,10 @@ const TYPES: [&str; 10] = [
 pub(super) fn document(catalogue: &Catalogue, pages: impl Iterator<Item = &'static str>) -> Value {
     let mut all = Map::new();
     let texts = descriptions::read();
-    let is_optional = |r: &Arc<Resource>| kinds::optional().iter().any(|o| o.group == r.group && o.plural == r.plural);
-    let optional = catalogue.resources().any(is_optional);
-    let described = definitions().iter().filter(|d| optional || !d.is_optional()).map(|d| {
+    let is_served = |r: &&kinds::Resource| catalogue.resource(r.group, r.versions[0].name, r.plural).is_some();
+    let served: Vec<_> = kinds::optional().iter().filter(is_served).map(|r| r.versions[0].name).collect();
+    let is_published = |d: &&Definition| !d.is_optional() || d.name.split('.').any(|part| served.contains(&part));
+    let described = definitions().iter().filter(is_published).map(|d| {
         let mut schema = d.to_openapi(Dialect::V2);
         texts.describe(d.name, &mut schema);
         (d.name, schema)

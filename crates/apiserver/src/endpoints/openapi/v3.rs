@@ -5,12 +5,10 @@ use crate::registry::catalogue::{Group, Version};
 use crate::registry::schemas::{self, schema_name};
 use descriptions::Descriptions;
 use kinds::definitions::{Dialect, definitions};
-use object::internal::version::Behavior;
 use object::{Map, Value, map};
 use std::collections::BTreeSet;
 
 const WATCH_EVENT: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.WatchEvent";
-const INGRESS_RULE: &str = "io.k8s.api.networking.v1.IngressRule";
 const ABOUT_EVENTS: &str =
     "The new state of the object. For a deletion, its last state. For an error, a Status that describes the failure.";
 const REFERENCE: &str = "#/components/schemas/";
@@ -122,12 +120,6 @@ fn finish(paths: Map, mut schemas: Map, texts: &Descriptions) -> Value {
             if name == WATCH_EVENT {
                 // No client library describes this field.
                 schema.set_at(&["properties", "object", "description"], ABOUT_EVENTS.into());
-            }
-            if name == INGRESS_RULE
-                && !Behavior::DescribedIngressRuleValue.is_active()
-                && let Some(Value::Object(http)) = schema.get_mut("properties").and_then(|all| all.get_mut("http"))
-            {
-                http.remove("description");
             }
             bare_references(&mut schema);
             schemas.insert(name, schema);

@@ -10,7 +10,7 @@ use fields::schema::{Atom, Field, ListKind, ListType, MapType, Scalar, SchemaBui
 use fields::set::{FieldFilter, FieldSet, Pattern};
 use kinds::definitions::{self, Definition, Type};
 use object::Value;
-use object::internal::version::Behavior;
+use object::internal::version::{Behavior, gate_enabled};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
@@ -23,7 +23,7 @@ pub(super) fn schema(definition: &'static str) -> SharedSchema {
     schemas.entry(definition).or_insert_with(|| Arc::new(convert(definition))).clone()
 }
 
-/// The manager of a part of a kind in one version.
+/// Returns the field manager for a part of a kind in one version.
 pub(super) fn manager(
     resource: &'static kinds::Resource,
     version: &'static kinds::Version,
@@ -35,12 +35,22 @@ pub(super) fn manager(
         version: version.name.to_owned(),
         kind: resource.kind.to_owned(),
     };
-    let schemas = resource.versions.iter().map(|v| (name(v), schema(v.definition)));
-    let excluding = |parts: kinds::Parts| {
-        let paths: Vec<FieldPath> = parts.iter().map(|p| FieldPath::fields(p)).collect();
-        FieldFilter::Exclude(FieldSet::of(&paths))
-    };
-    let filter = match part {
+    let converter = Converter::of(resource);
+    let schemas: Vec<_> = converter.versions.iter().map(|v| (name(v), schema(v.definition))).collect();
+    let filter = ownable_fields(resource, part);
+    let filters: Vec<(String, FieldFilter)> = converter.versions.iter().map(|v| (name(v), filter.clone())).collect();
+    let mut empty = Value::Object(version.definition().map(Definition::zero).unwrap_or_default());
+    empty.set_at(&["apiVersion"], Value::from(name(version)));
+    empty.set_at(&["kind"], Value::from(resource.kind));
+    FieldManager::new(kind, schemas, Arc::new(converter)).with_filters(filters).with_empty_object(empty)
+}
+
+/// Returns the fields that a write of `part` can own.
+fn ownable_fields(resource: &kinds::Resource, part: Part) -> FieldFilter {
+    match part {
+        Part::Main if resource.plural == "servicecidrs" && gate_enabled("ServiceCIDRStatusFieldWiping") => {
+            excluding(&[&["status"]])
+        }
         Part::Main => excluding(resource.strategy.reset),
         Part::Finalize => excluding(&[&["status"]]),
         Part::Other("ephemeralcontainers") => including(&[&["spec", "ephemeralContainers"]]),
@@ -51,17 +61,26 @@ pub(super) fn manager(
             &["spec", "initContainers", "*", "resizePolicy"],
         ]),
         Part::Other("approval") => excluding(kinds::approval::RESET_BY_APPROVAL),
-        _ if resource.plural == "certificatesigningrequests" => excluding(kinds::approval::RESET_BY_STATUS),
-        _ if resource.plural == "customresourcedefinitions" && Behavior::StatusMetadataOwnership.is_active() => {
-            excluding(&[&["spec"]])
-        }
-        _ => excluding(resource.strategy.reset_status),
-    };
-    let filters: Vec<(String, FieldFilter)> = resource.versions.iter().map(|v| (name(v), filter.clone())).collect();
-    let mut empty = Value::Object(version.definition().map(Definition::zero).unwrap_or_default());
-    empty.set_at(&["apiVersion"], Value::from(name(version)));
-    empty.set_at(&["kind"], Value::from(resource.kind));
-    FieldManager::new(kind, schemas, Arc::new(Converter { resource })).with_filters(filters).with_empty_object(empty)
+        _ => excluding(not_owned_by_status(resource)),
+    }
+}
+
+/// Returns the parts that a status write cannot own. For most kinds, these are the parts that it cannot change.
+fn not_owned_by_status(resource: &kinds::Resource) -> kinds::Parts {
+    const SPEC: kinds::Parts = &[&["spec"]];
+    match resource.plural {
+        "certificatesigningrequests" => kinds::approval::RESET_BY_STATUS,
+        "customresourcedefinitions" if Behavior::StatusMetadataOwnership.is_active() => SPEC,
+        "podcertificaterequests" => SPEC,
+        "resourceclaims" if !Behavior::RevisedClaimStatusWrites.is_active() => SPEC,
+        "servicecidrs" if Behavior::ServiceCidrStatusOwnership.is_active() => &[&["spec"], &["metadata"]],
+        _ => resource.strategy.reset_status,
+    }
+}
+
+fn excluding(parts: kinds::Parts) -> FieldFilter {
+    let paths: Vec<FieldPath> = parts.iter().map(|p| FieldPath::fields(p)).collect();
+    FieldFilter::Exclude(FieldSet::of(&paths))
 }
 
 /// Only the fields at these paths; `*` is any item of a list.
@@ -75,13 +94,27 @@ fn including(paths: &[&[&str]]) -> FieldFilter {
 
 /// Conversion between the versions of a built-in kind, by way of the stored one.
 struct Converter {
-    resource: &'static kinds::Resource,
+    group: &'static str,
+    versions: Vec<&'static kinds::Version>,
+}
+
+impl Converter {
+    /// Returns the converter for all versions of a resource, including optional ones, which stored managers may use.
+    fn of(resource: &'static kinds::Resource) -> Self {
+        let is_other_version = |other: &&kinds::Resource| {
+            (other.group, other.plural) == (resource.group, resource.plural)
+                && other.versions.iter().all(|version| resource.version(version.name).is_none())
+        };
+        let others = kinds::in_group(resource.group).iter().chain(kinds::optional()).filter(is_other_version);
+        let versions = resource.versions.iter().chain(others.flat_map(|other| other.versions));
+        Converter { group: resource.group, versions: versions.collect() }
+    }
 }
 
 impl VersionConverter for Converter {
     fn convert(&self, object: &Value, wanted: &str) -> Result<Value, ConvertError> {
         let version = |name: &str| {
-            let found = self.resource.versions.iter().find(|v| api_version(self.resource.group, v.name) == name);
+            let found = self.versions.iter().find(|v| api_version(self.group, v.name) == name);
             found.ok_or(ConvertError::MissingVersion)
         };
         let from = version(object.str_at(&["apiVersion"]).unwrap_or_default())?;

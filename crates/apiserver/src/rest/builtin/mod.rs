@@ -16,9 +16,10 @@ use object::internal::version;
 use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 
-/// Returns the catalogue without CRDs. `optional` names additional resources to serve.
+/// Returns the catalogue without CRDs. `optional` names additional resources to serve, by plural or by version.
 pub(crate) fn catalogue(optional: &[&str]) -> Catalogue {
-    let chosen: Vec<_> = kinds::optional().iter().filter(|r| optional.contains(&r.plural)).collect();
+    let is_named = |r: &&kinds::Resource| optional.iter().any(|name| *name == r.plural || r.version(name).is_some());
+    let chosen: Vec<_> = kinds::optional().iter().filter(is_named).collect();
     Catalogue::new(kinds::groups().map(|name| group(name, &chosen)))
 }
 
@@ -186,5 +187,6 @@ mod tests {
         assert_eq!(served(&[]), ["v1 4"]);
         let optional = ["mutatingadmissionpolicies", "mutatingadmissionpolicybindings"];
         assert_eq!(served(&optional), ["v1 4", "v1alpha1 2"]);
+        assert_eq!(served(&["v1alpha1"]), ["v1 4", "v1alpha1 2"]);
     }
 }

@@ -53,7 +53,8 @@ pub(super) fn invalid(kind: &str, object: &Value) -> Vec<FieldError> {
     }
     if meta.iter().any(|(key, value)| key != "managedFields" && !value.is_null()) {
         let why = if local { "must be empty except for namespace" } else { "must be empty" };
-        let shown = Shown::go_or_json(|| object_meta(object), object.get("metadata").unwrap_or(&Value::Null));
+        let shown =
+            kinds::internal::shown_metadata(object.get("metadata").unwrap_or(&Value::Null), || object_meta(object));
         errors.push(FieldError::invalid(&root.child("metadata"), shown, why));
     }
     if local && let Some(resource) = resource {

@@ -17,13 +17,10 @@ use object::Value;
 use object::field::{FieldError, Path};
 use object::internal::version::{Behavior, gate_enabled};
 
-pub(crate) use mutating::{MUTATING_BINDINGS, MUTATING_POLICIES};
+pub(crate) use mutating::{MUTATING_BINDINGS, MUTATING_POLICIES, optional};
 
 pub(crate) const RESOURCES: &[Resource] =
     &[webhook::MUTATING, policy::POLICIES, binding::BINDINGS, webhook::VALIDATING];
-
-/// The alpha resources, which are served only if they are enabled.
-pub(crate) const OPTIONAL: &[Resource] = &[mutating::POLICIES, mutating::BINDINGS];
 
 const STATIC_SUFFIX: &str = ".static.k8s.io";
 const RESERVED: &str = "names ending with \".static.k8s.io\" are reserved for static manifest-based configurations and \

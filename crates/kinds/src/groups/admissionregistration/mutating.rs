@@ -1,4 +1,5 @@
-//! MutatingAdmissionPolicies and their bindings: `v1` from Kubernetes 1.36, and an optional `v1alpha1` before that.
+//! MutatingAdmissionPolicies and their bindings: `v1` from Kubernetes 1.36, an optional `v1alpha1` before that, and an
+//! optional `v1beta1` from 1.34. Objects are stored as `v1` where it exists, and otherwise as `v1alpha1`.
 
 use super::binding;
 use super::expressions::Checker;
@@ -6,11 +7,11 @@ use super::policy::{self, GROUP, METADATA};
 use crate::check::{self, Errors};
 use crate::expressions::{Compiler, Purpose};
 use crate::read::{Read, default_to, object_mut};
-use crate::resource::{Column, Generation, Resource, Strategy, Version};
+use crate::resource::{Column, Conversion, Generation, Resource, Strategy, Version};
 use object::Value;
 use object::field::{FieldError, Path};
 
-pub(super) const POLICIES: Resource = Resource {
+const POLICIES: Resource = Resource {
     categories: &["api-extensions"],
     namespaced: false,
     columns: &[Column::NAME, Column::new("Mutations", "integer"), Column::new("ParamKind", "string"), Column::AGE],
@@ -25,7 +26,7 @@ pub(super) const POLICIES: Resource = Resource {
     )
 };
 
-pub(super) const BINDINGS: Resource = Resource {
+const BINDINGS: Resource = Resource {
     categories: &["api-extensions"],
     namespaced: false,
     columns: &[Column::NAME, Column::new("PolicyName", "string"), Column::new("ParamRef", "string"), Column::AGE],
@@ -51,6 +52,40 @@ pub(crate) const MUTATING_BINDINGS: Resource = stable(
     &[Version::stored("v1", "io.k8s.api.admissionregistration.v1.MutatingAdmissionPolicyBinding")
         .with_default(binding::default)],
 );
+
+const BETA_POLICY: &[Version] =
+    &[beta("io.k8s.api.admissionregistration.v1beta1.MutatingAdmissionPolicy").with_default(policy::default)];
+const BETA_BINDING: &[Version] =
+    &[beta("io.k8s.api.admissionregistration.v1beta1.MutatingAdmissionPolicyBinding").with_default(binding::default)];
+
+/// Returns the resources that are served only if they are enabled, one for each version. The preferred version is first.
+pub(crate) fn optional() -> Vec<Resource> {
+    let [policies, bindings] = if is_stable() { [MUTATING_POLICIES, MUTATING_BINDINGS] } else { [POLICIES, BINDINGS] };
+    let mut resources =
+        vec![Resource { versions: BETA_POLICY, ..policies }, Resource { versions: BETA_BINDING, ..bindings }];
+    if !is_stable() {
+        resources.extend([POLICIES, BINDINGS]);
+    }
+    resources.retain(|resource| resource.versions.iter().all(|version| version.definition().is_some()));
+    resources
+}
+
+fn is_stable() -> bool {
+    MUTATING_POLICIES.stored_definition().is_some()
+}
+
+/// Returns `v1beta1` of a kind. All versions have the same fields.
+const fn beta(definition: &'static str) -> Version {
+    let conversion = Conversion {
+        to_stored: |object| set_version(object, if is_stable() { "v1" } else { "v1alpha1" }),
+        from_stored: |object| set_version(object, "v1beta1"),
+    };
+    Version { convert: Some(conversion), ..Version::stored("v1beta1", definition) }
+}
+
+fn set_version(object: &mut Value, version: &str) {
+    object.set_at(&["apiVersion"], format!("{GROUP}/{version}").into());
+}
 
 /// Returns an alpha resource in other versions. It keeps its place in the store.
 const fn stable(alpha: Resource, versions: &'static [Version]) -> Resource {

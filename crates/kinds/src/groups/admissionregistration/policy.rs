@@ -17,8 +17,7 @@ use std::collections::HashSet;
 pub(super) const GROUP: &str = "admissionregistration.k8s.io";
 
 /// An update is checked as if the object were new.
-pub(super) const METADATA: MetadataChecks =
-    MetadataChecks { anew: 1, update: false, status: false, ..MetadataChecks::ONCE };
+pub(super) const METADATA: MetadataChecks = MetadataChecks { update: false, status: false, ..MetadataChecks::REPEATED };
 
 pub(super) const POLICIES: Resource = Resource {
     categories: &["api-extensions"],

@@ -10,7 +10,7 @@ use crate::resource::{Column, Generation, MetadataChecks, Resource, SelectableFi
 use crate::table;
 use jiff::Timestamp;
 use object::field::{FieldError, Path, Shown};
-use object::internal::version::Behavior;
+use object::internal::version::{Behavior, gate_enabled};
 use object::{Value, names};
 use std::collections::HashSet;
 
@@ -141,9 +141,12 @@ fn warnings(object: &Value, _: Option<&Value>) -> Vec<String> {
     out
 }
 
-/// Drops where a kubelet's configuration was once taken from, and what a new node says of it.
+/// Drops the fields of disabled features, and those of dynamic kubelet configuration. A status write keeps the former.
 fn drop_disabled(object: &mut Value, old: &Value) {
     Gate::SupplementalGroupsPolicy.drop_field(object, old, &["status", "features"]);
+    if !gate_enabled("NodeDeclaredFeatures") && !old.sub("status").has("declaredFeatures") {
+        object.remove_at(&["status", "declaredFeatures"]);
+    }
     if object.sub("spec").has("configSource") {
         object.remove_at(&["spec", "configSource"]);
     }

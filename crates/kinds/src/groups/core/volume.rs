@@ -46,7 +46,7 @@ pub(super) const PERSISTENT_VOLUMES: Resource = Resource {
     selectable: &[],
     strategy: Strategy {
         generation: Generation::None,
-        metadata: MetadataChecks { anew: 2, update: false, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks { update: false, ..MetadataChecks::repeating(2) },
         returns_deleted: true,
         drop_disabled: drop_attributes_class,
         prepare_create: |object, context| {

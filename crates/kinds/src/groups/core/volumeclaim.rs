@@ -34,7 +34,7 @@ pub(super) const PERSISTENT_VOLUME_CLAIMS: Resource = Resource {
     cells: claim_cells,
     strategy: Strategy {
         generation: Generation::None,
-        metadata: MetadataChecks { anew: 2, ..MetadataChecks::ONCE },
+        metadata: MetadataChecks::repeating(2),
         returns_deleted: true,
         drop_disabled: |object, old| {
             drop_attributes_class(object, old);

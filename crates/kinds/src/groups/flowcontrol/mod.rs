@@ -30,7 +30,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         strategy: Strategy {
             validate: schema_rules::validate,
             validate_update: |new, _| schema_rules::validate(new),
-            metadata: MetadataChecks { anew: 1, update: false, status: false, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks { update: false, status: false, ..MetadataChecks::REPEATED },
             reset_status: &[&["spec"], &["metadata"]],
             validate_status: schema_rules::validate_status,
             ..Strategy::WITH_STATUS
@@ -58,7 +58,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         strategy: Strategy {
             validate: level_rules::validate,
             validate_update: |new, _| level_rules::validate(new),
-            metadata: MetadataChecks { anew: 1, update: false, status: false, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks { update: false, status: false, ..MetadataChecks::REPEATED },
             reset_status: &[&["spec"], &["metadata"]],
             validate_status: schema_rules::validate_status,
             ..Strategy::WITH_STATUS

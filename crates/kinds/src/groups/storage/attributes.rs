@@ -15,12 +15,7 @@ pub(crate) const VOLUME_ATTRIBUTES_CLASSES: Resource = Resource {
     namespaced: false,
     columns: &[Column::NAME, Column::new("DriverName", "string"), Column::AGE],
     cells: |object, now| vec![object.name().into(), object.text("driverName").into(), table::age(object, now)],
-    strategy: Strategy {
-        metadata: MetadataChecks { anew: 2, ..MetadataChecks::ONCE },
-        validate,
-        validate_update,
-        ..super::STRATEGY
-    },
+    strategy: Strategy { metadata: MetadataChecks::repeating(2), validate, validate_update, ..super::STRATEGY },
     ..Resource::new(
         super::GROUP,
         KIND,

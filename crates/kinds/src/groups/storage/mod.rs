@@ -36,16 +36,6 @@ pub(crate) const RESOURCES: &[Resource] = &[
         strategy: Strategy {
             unconditional_update: false,
             generation: Generation::Later(&[&["spec"]]),
-            drop_disabled: |object, old| {
-                const PERIOD: &str = "nodeAllocatableUpdatePeriodSeconds";
-                Gate::SELinuxMountReadWriteOncePod.drop_field(object, old, &["spec", "seLinuxMount"]);
-                if object.sub("spec").has(PERIOD)
-                    && !old.sub("spec").has(PERIOD)
-                    && !gate_enabled("MutableCSINodeAllocatableCount")
-                {
-                    object.remove_at(&["spec", PERIOD]);
-                }
-            },
             validate: csi::validate_driver,
             validate_update: csi::validate_driver_update,
             warnings: csi::driver_warnings,
@@ -67,7 +57,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
         },
         strategy: Strategy {
             unconditional_update: false,
-            metadata: MetadataChecks { anew: 2, update: false, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks { update: false, ..MetadataChecks::repeating(2) },
             validate: csi::validate_node,
             validate_update: csi::validate_node_update,
             ..STRATEGY
@@ -149,7 +139,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
             generation: Generation::None,
             reset_status: &[&["spec"], &["metadata"]],
             prepare_status: attachment::prepare_status,
-            metadata: MetadataChecks { anew: 2, update: false, status: false, ..MetadataChecks::ONCE },
+            metadata: MetadataChecks { update: false, status: false, ..MetadataChecks::repeating(2) },
             validate: attachment::validate,
             validate_update: attachment::validate_update,
             validate_status: attachment::validate_status,

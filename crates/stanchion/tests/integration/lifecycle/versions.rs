@@ -189,6 +189,40 @@ fn mutating_policies_are_enforced_from_1_36_and_alpha_ones_are_upgraded() {
 }
 
 #[test]
+fn beta_mutating_policies_are_served_on_request_and_share_their_objects() {
+    const GATE: &str = "--feature-gates=MutatingAdmissionPolicy=true";
+    const BETA: &str = "--runtime-config=admissionregistration.k8s.io/v1beta1=true";
+    let versions = |cluster: &Cluster| {
+        let group = cluster.get(ADMISSION);
+        group.list("versions").iter().map(|version| version.text("version")).collect::<Vec<_>>().join(" ")
+    };
+    let mut cluster = start(34, &[GATE, BETA]);
+    assert_eq!(versions(&cluster), "v1 v1beta1");
+    add_policy(&cluster, "v1beta1");
+    assert!(is_policy_enforced(&cluster));
+    for (minor, apis, served) in [
+        (35, "--runtime-config=api/all=true", "v1 v1beta1 v1alpha1"),
+        (36, BETA, "v1 v1beta1"),
+        (37, "--runtime-config=api/beta=true", "v1 v1beta1"),
+    ] {
+        cluster.server.restart_with(&[&flag(minor), GATE, apis]).unwrap();
+        assert_eq!(versions(&cluster), served);
+        assert!(is_policy_enforced(&cluster));
+        for version in served.split(' ').filter(|version| minor >= 36 || *version != "v1") {
+            let path = format!("{ADMISSION}/{version}/mutatingadmissionpolicies/label");
+            cluster.ok("PATCH", &path, &format!(r#"{{"metadata":{{"labels":{{"{version}":"{minor}"}}}}}}"#));
+            let policy = cluster.get(&path);
+            assert_eq!(policy.text("apiVersion"), format!("admissionregistration.k8s.io/{version}"));
+            let managers = policy.sub("metadata").list("managedFields");
+            assert!(managers.iter().any(|manager| manager.sub("fieldsV1").has("f:spec")), "{minor} {version}");
+        }
+    }
+    for (minor, flags) in [(33, &[GATE, BETA][..]), (34, &[BETA]), (34, &[GATE]), (36, &[])] {
+        assert_eq!(versions(&start(minor, flags)), "v1", "{minor} {flags:?}");
+    }
+}
+
+#[test]
 fn an_upgrade_restarts_no_workload() {
     let simulated = ["--workloads=simulated", "--simulated-nodes=1", "--simulated-pod-start=0s"];
     let mut cluster = start(33, &simulated);
