@@ -47,6 +47,11 @@ pub mod internal {
         pub use crate::tracker::held::Hold;
     }
 
+    /// Rendering with the properties that have no effect.
+    pub mod review {
+        pub use crate::ops::review::{Review, UnknownProperty};
+    }
+
     pub use crate::admission::confinement::Author;
     pub use crate::api::roles::apply as apply_roles;
     pub use crate::multicluster::boundary::{ALLOWED_CLUSTERS, Boundary, Limits, Tenant};

@@ -1,6 +1,7 @@
 //! Component, trait, policy and workflow step definitions: lookup, revisions and the built-in library.
 
 pub mod catalog;
+pub(crate) mod declared;
 pub mod file;
 pub(crate) mod kind;
 pub mod library;

@@ -18,10 +18,13 @@ pub use crate::version::preview::{Omission, Preview};
 ///
 /// The reason for which admission would reject the Application.
 pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Error> {
+    render_with(&Catalogue::offline(files), application).await
+}
+
+pub(super) async fn render_with(catalogue: &Catalogue, application: &Value) -> Result<Preview, Error> {
     check_structure(application)?;
-    let catalogue = Catalogue::offline(files);
-    let mut version = Version::resolve(&catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
-    version.load_definitions(&catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
+    let mut version = Version::resolve(catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
+    version.load_definitions(catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
     let context = version.context(&format!("{}-v1", application.name()));
     let mut preview = version.preview(&context, &AnyCluster).map_err(Error::Rejected)?;
     preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();

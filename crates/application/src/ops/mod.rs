@@ -10,6 +10,7 @@ pub(crate) mod forecast;
 pub(crate) mod held;
 mod namespaced;
 pub mod resources;
+pub(crate) mod review;
 pub mod rollback;
 pub mod workflow;
 

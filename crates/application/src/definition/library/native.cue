@@ -61,7 +61,7 @@ parameter: WorkflowStepDefinition: {
 	// Waits until another Application is running
 	"depends-on-app": {name: string, namespace?: string}
 	// Applies the components according to policies
-	deploy: {policies?: [...string], auto: *true | bool, parallelism: *5 | int}
+	deploy: {policies?: [...string], auto: *true | bool, parallelism: *5 | int, inlinePolicies?: [...{...}], ignoreTerraformComponent: *true | bool}
 	// Writes data to a ConfigMap
 	export2config: {configName: string, data: {...}, namespace?: string, cluster?: string}
 	// Writes data to a Secret
