@@ -69,6 +69,18 @@ impl Finding {
         let (excerpt, kind, name, field) = Default::default();
         Finding { severity, file, line, excerpt, manifest: None, kind, name, field, message }
     }
+
+    /// Returns whether this is the server's warning about a field that the object's type lacks.
+    pub(crate) fn is_unknown_field(&self) -> bool {
+        let is_of_other_version = self.message.starts_with("field ") && self.message.contains(" exists in Kubernetes ");
+        self.severity == Severity::Warning && (self.message.starts_with("unknown field ") || is_of_other_version)
+    }
+
+    /// Returns whether this is the parser's warning about a repeated key.
+    pub(crate) fn is_duplicate_field(&self) -> bool {
+        let is_repeated = self.message.ends_with("already set in map") || self.message.contains("duplicate field \"");
+        self.severity == Severity::Warning && self.field.is_empty() && is_repeated
+    }
 }
 
 /// All findings of a check.

@@ -3,15 +3,22 @@
 //! [`input::read`] turns files into manifests, [`validate`] sends each one to an API server in this process, and
 //! [`report`] formats the findings. The crate has no validation rules for objects of its own, and opens no socket.
 
+mod applications;
 mod assumptions;
 mod breaking;
+mod decoding;
+mod field;
 mod finding;
 pub mod input;
 mod node_ports;
 mod parallel;
+mod pipeline;
 mod platform;
 pub mod report;
 mod sandbox;
+mod schemas;
+mod settings;
+mod summary;
 mod unserved;
 mod upgrade;
 mod validate;
@@ -25,7 +32,11 @@ pub use validate::{Options, validate};
 /// Items for the command line. They are not part of the released API.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::validate::validate_for_requested_version;
+    pub use crate::applications::validate_applications;
+    pub use crate::parallel::STACK;
+    pub use crate::settings::{FieldValidation, Settings};
+    pub use crate::summary::{advice, summarize};
+    pub use crate::validate::run;
     pub use crate::versions::{Comparison, compare};
     pub use crate::worker::{WorkerError, serve};
 }

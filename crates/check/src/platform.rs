@@ -1,8 +1,10 @@
 //! Tenants, permits and Applications, whose templates a schema cannot validate.
 
+use crate::applications;
 use crate::finding::{Diagnostic, Severity};
 use crate::input::{is_crd, type_of};
 use crate::sandbox::Sandbox;
+use application::internal::review::Review;
 use object::Value;
 use std::collections::HashSet;
 use tenancy::permit::template::PermitTemplate;
@@ -31,7 +33,7 @@ pub(crate) struct Rendering {
 }
 
 /// Returns a rendering for each object; it is empty for other kinds.
-pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], namespace: &str) -> Vec<Rendering> {
+pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], namespace: &str) -> Vec<Rendering> {
     let placed = |object: &Value| {
         let mut object = object.clone();
         if object.namespace().is_empty() {
@@ -40,7 +42,8 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], namespace: &str) -> 
         object
     };
     let is_definition = |object: &&&Value| matches!(type_of(object), (KUBEVELA, _, kind) if kind != "Application");
-    let definitions: Vec<Value> = objects.iter().filter(is_definition).map(|object| placed(object)).collect();
+    let definitions: Vec<Value> =
+        context.iter().chain(objects).filter(is_definition).map(|object| placed(object)).collect();
     crate::parallel::map(objects, |object| {
         let compiled = match type_of(object) {
             (KUBEVELA, _, "Application") => return application(sandbox, &placed(object), &definitions),
@@ -56,13 +59,7 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], namespace: &str) -> 
 }
 
 fn application(sandbox: &Sandbox, object: &Value, definitions: &[Value]) -> Rendering {
-    match sandbox.block_on(application::ops::dry_run::render(object, definitions)) {
-        Ok(preview) => {
-            let notes = preview.omissions.into_iter().map(|part| Diagnostic::new(Severity::Note, "spec", part.message));
-            Rendering { diagnostics: notes.collect(), objects: preview.objects }
-        }
-        Err(error) => failure(&error.to_string()),
-    }
+    applications::rendering(object, &sandbox.block_on(Review::offline(object, definitions)))
 }
 
 fn failure(cause: &str) -> Rendering {

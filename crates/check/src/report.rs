@@ -1,6 +1,8 @@
 //! Machine-readable reports. Each format escapes file names and messages by its own rules.
 
+use crate::decoding::with_field;
 use crate::input::Input;
+use crate::summary::summarize;
 use crate::{Finding, Outcome, Severity};
 use object::{Map, json, map};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -8,10 +10,11 @@ use std::collections::HashMap;
 
 /// Returns a finding's message, preceded by the kind and name of its object.
 pub fn describe(finding: &Finding) -> String {
+    let message = with_field(&finding.field, &finding.message);
     match (finding.kind.as_str(), finding.name.as_str()) {
-        ("", _) => finding.message.clone(),
-        (kind, "") => format!("{kind}: {}", finding.message),
-        (kind, name) => format!("{kind} {name}: {}", finding.message),
+        ("", _) => message,
+        (kind, "") => format!("{kind}: {message}"),
+        (kind, name) => format!("{kind} {name}: {message}"),
     }
 }
 
@@ -48,7 +51,8 @@ pub(crate) fn json_with(outcome: &Outcome, extend: impl Fn(usize, &mut Map)) -> 
 /// Returns a SARIF 2.1.0 log.
 pub fn sarif(outcome: &Outcome) -> String {
     const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');
-    let results = outcome.findings.iter().map(|finding| {
+    let findings = summarize(&outcome.findings);
+    let results = findings.iter().map(|finding| {
         let scheme = if finding.file.starts_with('/') { "file://" } else { "" };
         let uri = format!("{scheme}{}", utf8_percent_encode(finding.file.trim_start_matches("./"), PATH));
         let location = map! {
@@ -65,8 +69,7 @@ pub fn sarif(outcome: &Outcome) -> String {
         map! {
             "ruleId" => rule,
             "level" => level(outcome, finding),
-            // `[text](target)` is a link in a SARIF message.
-            "message" => map! { "text" => describe(finding).replace("](", "] (") },
+            "message" => map! { "text" => without_links(describe(finding)) },
             "locations" => vec![map! { "physicalLocation" => location }],
         }
     });
@@ -76,15 +79,22 @@ pub fn sarif(outcome: &Outcome) -> String {
     json::to_string(&map! { "$schema" => schema, "version" => "2.1.0", "runs" => vec![run] }.into()) + "\n"
 }
 
-/// Returns one GitHub Actions workflow command per finding.
+/// Escapes the brackets of a SARIF message in which `[text](target)` would be read as a link.
+fn without_links(text: String) -> String {
+    if text.contains("](") { text.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]") } else { text }
+}
+
+/// Returns one GitHub Actions workflow command per finding, and per kind without a schema.
 pub fn github(outcome: &Outcome) -> String {
     let data = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
     let command = |finding: &Finding| {
         let level = level(outcome, finding).replace("note", "notice");
-        let file = data(finding.file.trim_start_matches("./")).replace(':', "%3A").replace(',', "%2C");
-        format!("::{level} file={file},line={}::{}\n", finding.line.max(1), data(&describe(finding)))
+        let (file, line) = (data(finding.file.trim_start_matches("./")), finding.line.max(1));
+        let property = file.replace(':', "%3A").replace(',', "%2C");
+        // GitHub annotates only the first ten findings of a level, and its log shows no properties.
+        format!("::{level} file={property},line={line}::{file}:{line}: {}\n", data(&describe(finding)))
     };
-    outcome.findings.iter().map(command).collect()
+    summarize(&outcome.findings).iter().map(command).collect()
 }
 
 /// Returns JUnit XML with a test case for each object and for each finding about a file.
@@ -99,7 +109,9 @@ pub fn junit(input: &Input, outcome: &Outcome) -> String {
     });
     let (mut cases, mut tests, mut failures, mut skipped) = (String::new(), 0, 0, 0);
     for (file, name, findings) in files.chain(objects) {
-        let line = |f: &&Finding| xml(&format!("{}:{}: {}: {}\n", f.file, f.line, f.severity.name(), f.message));
+        let line = |f: &&Finding| {
+            xml(&format!("{}:{}: {}: {}\n", f.file, f.line, f.severity.name(), with_field(&f.field, &f.message)))
+        };
         let details: String = findings.iter().map(line).collect();
         let body = if let Some(failure) = findings.iter().find(|finding| outcome.fails(finding)) {
             failures += 1;
@@ -146,10 +158,16 @@ mod tests {
     fn user_text_cannot_break_out_of_a_format() {
         let finding = Finding::in_file(Severity::Warning, "a, b:.yaml", 3, "5%\n::error::<\"\x1b");
         let outcome = Outcome { findings: vec![finding], failing: vec![Severity::Warning], ..Outcome::default() };
-        assert_eq!(github(&outcome), "::error file=a%2C b%3A.yaml,line=3::5%25%0A::error::<\"\x1b\n");
+        assert_eq!(github(&outcome), "::error file=a%2C b%3A.yaml,line=3::a, b:.yaml:3: 5%25%0A::error::<\"\x1b\n");
         let report = junit(&Input::default(), &outcome);
         assert!(report.contains(r#"<failure message="5%&#10;::error::&#60;&#34;\u{1b}">"#), "{report}");
         assert!(report.contains(r#"tests="1" failures="1""#), "{report}");
         assert!(sarif(&outcome).contains(r#"{"uri":"a%2C%20b%3A.yaml"},"region":{"startLine":3}"#));
+    }
+
+    #[test]
+    fn a_pattern_in_a_sarif_message_is_not_a_link() {
+        assert_eq!(without_links(r"'[a-z](\.x)?'".to_owned()), r"'\[a-z\](\\.x)?'");
+        assert_eq!(without_links("ports[0]".to_owned()), "ports[0]");
     }
 }

@@ -190,9 +190,7 @@ fn errors(status: &Value, code: http::StatusCode) -> Vec<Diagnostic> {
     let causes = status.at(&["details", "causes"]).and_then(Value::as_array).unwrap_or_default();
     if causes.is_empty() {
         let message = status.str_at(&["message"]).map_or_else(|| code.to_string(), str::to_owned);
-        let field =
-            message.split_once("Go struct field ").and_then(|(_, rest)| rest.split(' ').next()?.split_once('.'));
-        return vec![Diagnostic::new(Severity::Error, field.map_or("", |(_, path)| path), &message)];
+        return vec![Diagnostic::new(Severity::Error, "", message)];
     }
     let error = |cause: &Value| match ["field", "message"].map(|key| cause.str_at(&[key]).unwrap_or_default()) {
         ["", message] => Diagnostic::new(Severity::Error, "", message),

@@ -2,11 +2,15 @@
 
 use crate::finding::{Diagnostic, Severity};
 use crate::input::type_of;
-use crate::validate::Target;
+use crate::pipeline::Target;
 use apiserver::catalogue::{Catalogue, Resource};
 use kinds::internal::other_versions;
 use object::Value;
+use object::internal::spelling::distance;
 use object::internal::version::selected;
+
+/// How the message about an unserved type starts.
+pub(crate) const NO_MATCHES: &str = "no matches for kind";
 
 /// Returns an error that names the replacement or the Kubernetes versions with the API, or reports that the object's CRD is missing.
 pub(crate) fn explain(
@@ -25,17 +29,12 @@ pub(crate) fn explain(
         return Diagnostic::new(Severity::Error, "", format!("Object '{missing}' is missing"));
     }
     let report = |severity, field, advice: &str| {
-        Diagnostic::new(
-            severity,
-            field,
-            format!("no matches for kind \"{kind}\" in version \"{api_version}\": {advice}"),
-        )
+        Diagnostic::new(severity, field, format!("{NO_MATCHES} \"{kind}\" in version \"{api_version}\": {advice}"))
     };
-    // The group of a CRD contains a dot.
-    let is_built_in = !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom);
+    let is_built_in = is_built_in(catalogue, group);
     let is_related = |r: &Resource| r.group == group || !r.is_custom() && (is_built_in || is_typo(&r.group, group));
     let mut related: Vec<_> = catalogue.resources().filter(|resource| is_related(resource)).collect();
-    related.sort_by_cached_key(|resource| (strsim::osa_distance(&resource.kind, kind), resource.group != group));
+    related.sort_by_cached_key(|resource| (distance(&resource.kind, kind), resource.group != group));
     if let Some(span) = other_versions::of_kind(group, version, kind) {
         // Unless the user names a version, the cluster may well have the API.
         let may_exist = target == Target::Assumed && (ignore_missing_schemas || !is_built_in);
@@ -66,7 +65,20 @@ pub(crate) fn explain(
     }
 }
 
+/// Returns whether an object is a custom resource whose kind no CRD defines, in any version.
+pub(crate) fn lacks_crd(catalogue: &Catalogue, object: &Value) -> bool {
+    let (group, version, kind) = type_of(object);
+    !is_built_in(catalogue, group)
+        && other_versions::of_kind(group, version, kind).is_none()
+        && !catalogue.resources().any(|resource| resource.group == group && resource.kind == kind)
+}
+
+fn is_built_in(catalogue: &Catalogue, group: &str) -> bool {
+    // The group of a CRD contains a dot.
+    !group.contains('.') || catalogue.group(group).is_some_and(|group| !group.custom)
+}
+
 /// Allows one edit only: TCPRoute and TLSRoute, or `k8s.io` and `x-k8s.io`, are two apart.
 fn is_typo(known: &str, written: &str) -> bool {
-    strsim::osa_distance(&known.to_lowercase(), &written.to_lowercase()) <= 1
+    distance(known, written) <= 1
 }

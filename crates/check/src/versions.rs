@@ -1,7 +1,8 @@
 //! Checks manifests against several Kubernetes versions, and reports each finding once.
 
 use crate::input::Input;
-use crate::validate::{self, Options};
+use crate::settings::Settings;
+use crate::validate::Check;
 use crate::worker::{self, WorkerError};
 use crate::{Finding, Outcome, report};
 use object::internal::version::Version;
@@ -39,17 +40,18 @@ fn names(versions: &[Version]) -> Vec<String> {
     versions.iter().map(Version::to_string).collect()
 }
 
-/// Validates the input on each of `versions`, which are in ascending order. `worker` returns a command that selects a
-/// version and calls [`worker::serve`].
+/// Validates the input on each version of the settings. `worker` returns a command that selects a version and calls
+/// [`worker::serve`].
 pub fn compare(
     input: &Input,
     previous: Option<&Input>,
-    options: &Options,
-    versions: &[Version],
+    settings: &Settings,
     worker: impl Fn(Version) -> Command,
 ) -> Result<Comparison, WorkerError> {
-    let request = worker::request(&validate::values(Some(input)), &validate::values(previous), options);
-    let (request, count) = (request.as_str(), input.manifests.len());
+    let (check, versions) = (Check::new(input, previous, settings), &settings.versions);
+    let job = check.job();
+    let request = worker::request(&job);
+    let (request, count) = (request.as_str(), job.objects.len() + job.context.len());
     let replies: Vec<_> = std::thread::scope(|scope| {
         let commands = versions.iter().map(|version| worker(*version));
         let calls: Vec<_> =
@@ -58,7 +60,7 @@ pub fn compare(
     });
     let (mut outcome, mut merged) = (Outcome::default(), Merged::default());
     for (version, reply) in versions.iter().zip(replies) {
-        outcome = validate::outcome(input, previous, options, reply?);
+        outcome = check.outcome(reply?);
         merged.add(*version, std::mem::take(&mut outcome.findings));
     }
     merged.findings.sort_by_key(|(finding, _)| finding.manifest);

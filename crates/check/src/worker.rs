@@ -1,11 +1,12 @@
 //! Validates objects in another process, because a process has only one Kubernetes version.
 //!
 //! The parent reads the files, since a pipe can be read only once. Both directions carry one JSON value per line: the
-//! options, the objects and their previous versions; and in reply, the diagnostics of each object.
+//! options, the objects, their context and their previous versions; and in reply, the diagnostics of each object.
 
 use crate::finding::{Diagnostic, Severity};
+use crate::pipeline::{self, Job, Target};
 use crate::sandbox::StartError;
-use crate::validate::{self, Options, Target};
+use crate::validate::Options;
 use object::{Value, json, map};
 use std::io::{self, Read, Write};
 use std::process::{Command, ExitStatus, Stdio};
@@ -31,13 +32,15 @@ pub enum WorkerError {
 }
 
 /// Encodes the request that every worker of a check receives.
-pub(crate) fn request(objects: &[&Value], old: &[&Value], options: &Options) -> String {
+pub(crate) fn request(Job { objects, context, old, templates, options, .. }: &Job) -> String {
     let header = Value::Object(map! {
         "namespace" => options.namespace.as_str(),
         "ignoreMissingSchemas" => options.ignore_missing_schemas,
+        "templates" => templates.to_vec(),
         "objects" => objects.len() as i64,
+        "context" => context.len() as i64,
     });
-    [&header].iter().chain(objects).chain(old).map(|value| json::to_string(value) + "\n").collect()
+    [&header].iter().chain(objects).chain(context).chain(old).map(|value| json::to_string(value) + "\n").collect()
 }
 
 /// Runs a command that calls [`serve`], and returns its diagnostics for each of `count` objects.
@@ -61,9 +64,12 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     input.read_to_end(&mut request)?;
     let values = lines(&request)?;
     let (header, values) = values.split_first().ok_or(WorkerError::Malformed)?;
-    let values: Vec<&Value> = values.iter().collect();
-    let count = header.get("objects").and_then(Value::as_int).and_then(|count| usize::try_from(count).ok());
-    let (objects, old) = count.and_then(|count| values.split_at_checked(count)).ok_or(WorkerError::Malformed)?;
+    let count = |key| usize::try_from(header.get(key)?.as_int()?).ok();
+    let (objects, rest) = count("objects").and_then(|n| values.split_at_checked(n)).ok_or(WorkerError::Malformed)?;
+    let (context, old) = count("context").and_then(|n| rest.split_at_checked(n)).ok_or(WorkerError::Malformed)?;
+    let [objects, context, old] = [objects, context, old].map(|values| values.iter().collect());
+    let templates = header.get("templates").and_then(Value::as_array).ok_or(WorkerError::Malformed)?;
+    let templates: Vec<String> = templates.iter().filter_map(Value::as_str).map(str::to_owned).collect();
     let options = Options {
         namespace: header.str_at(&["namespace"]).ok_or(WorkerError::Malformed)?.to_owned(),
         ignore_missing_schemas: header.get("ignoreMissingSchemas") == Some(&Value::Bool(true)),
@@ -71,7 +77,8 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     };
     let line =
         |diagnostics: &Vec<Diagnostic>| json::to_string(&Value::Array(diagnostics.iter().map(encode).collect())) + "\n";
-    let reply: String = validate::diagnose(objects, old, &options, Target::Requested)?.iter().map(line).collect();
+    let job = Job { objects, context, old, templates: &templates, options: &options, target: Target::Requested };
+    let reply: String = pipeline::diagnose(&job)?.iter().map(line).collect();
     output.write_all(reply.as_bytes())?;
     Ok(output.flush()?)
 }

@@ -134,6 +134,12 @@ pub fn validate_at(schema: Option<&Value>, params: &Value, path: &str) -> Result
     if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
 }
 
+/// Returns every problem of the value at `path`, each starting with its path.
+#[doc(hidden)]
+pub fn errors(schema: &Value, value: &Value, path: &str) -> Vec<String> {
+    validate::errors(schema, value, path)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 //! `stanchion check`: flags and terminal output.
 
 mod cost;
+mod schemas;
 
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, print_error};
@@ -37,6 +38,9 @@ pub struct Args {
     /// Allow objects whose CRD is not among the files
     #[arg(long)]
     ignore_missing_schemas: bool,
+
+    #[command(flatten)]
+    schemas: schemas::SchemaArgs,
 
     /// Validate objects as updates of this file or directory, and report breaking CRD changes; can be repeated
     #[arg(long, value_name = "OLD")]
@@ -99,9 +103,10 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     let previous = (!args.previous.is_empty()).then(|| input::read(&args.previous, &args.exclude));
     let Args { namespace, strict, ignore_missing_schemas, .. } = args;
     let options = Options { namespace, strict, ignore_missing_schemas };
-    let (mut outcome, json) = match versions[..] {
-        [] => (::check::validate(&input, previous.as_ref(), &options)?, None),
-        [_] => (internal::validate_for_requested_version(&input, previous.as_ref(), &options)?, None),
+    let (schemas, validation) = (args.schemas.schemas, args.schemas.validate.unwrap_or_default());
+    let settings = internal::Settings { options, schemas, validation, versions };
+    let (mut outcome, json) = match settings.versions[..] {
+        [] | [_] => (internal::run(&input, previous.as_ref(), &settings)?, None),
         _ => {
             let program = std::env::current_exe()?;
             let worker = |version: Version| {
@@ -109,7 +114,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
                 command.args(["check", "--worker", "--kubernetes-version", &version.to_string(), "-"]);
                 command
             };
-            let comparison = internal::compare(&input, previous.as_ref(), &options, &versions, worker)?;
+            let comparison = internal::compare(&input, previous.as_ref(), &settings, worker)?;
             let json = (args.output == Output::Json).then(|| comparison.json());
             (comparison.into_outcome(), json)
         }
@@ -123,13 +128,14 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
             cost::print(valid.map(|(_, manifest)| manifest), args.output == Output::Json);
             print_error(&text(&outcome.findings, false));
         }
-        Output::Text => print(&text(&outcome.findings, std::io::stdout().is_terminal())),
+        Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
         Output::Json => print(&json.unwrap_or_else(|| report::json(&outcome))),
         Output::Junit => print(&report::junit(&input, &outcome)),
         Output::Sarif => print(&report::sarif(&outcome)),
         Output::Github => print(&report::github(&outcome)),
     }
     if !args.cost && args.output != Output::Json {
+        internal::advice(&outcome).iter().for_each(|advice| note!("{advice}"));
         note!("{}", summary(&outcome));
     }
     // The process is about to exit; freeing every object would only delay it.

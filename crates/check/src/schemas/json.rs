@@ -1,0 +1,118 @@
+//! Validates custom resources against JSON schemas.
+
+use super::{layout, structural};
+use crate::finding::{Diagnostic, Severity};
+use crate::input::type_of;
+use object::{Value, json, yaml};
+use runtime::json_schema;
+use std::collections::HashMap;
+use std::error::Error;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+type Type<'a> = (&'a str, &'a str, &'a str);
+/// The schema of a type if there is one, or why its file is unusable.
+type Lookup = Result<Option<Schema>, String>;
+
+/// The JSON schemas in a set of locations, each read on first use.
+pub(crate) struct JsonSchemas<'a> {
+    templates: &'a [String],
+    known: Mutex<HashMap<[String; 3], Arc<Lookup>>>,
+}
+
+enum Schema {
+    /// It is equivalent to a version of a CRD.
+    Structural {
+        version: Box<schema::Version>,
+        requires_status: bool,
+    },
+    General(Value),
+}
+
+impl<'a> JsonSchemas<'a> {
+    pub fn new(templates: &'a [String]) -> Self {
+        JsonSchemas { templates, known: Mutex::default() }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.templates.is_empty()
+    }
+
+    /// Returns the diagnostics of an object, or `None` if its type has no schema.
+    pub fn validate(&self, object: &Value) -> Option<Vec<Diagnostic>> {
+        match &*self.lookup(type_of(object)) {
+            Ok(None) => None,
+            Ok(Some(Schema::Structural { version, requires_status })) => {
+                Some(validate_structural(version, *requires_status, object.clone()))
+            }
+            Ok(Some(Schema::General(schema))) => Some(validate_general(schema, object)),
+            Err(cause) => Some(vec![Diagnostic::new(Severity::Unreadable, "", cause)]),
+        }
+    }
+
+    fn lookup(&self, (group, version, kind): Type) -> Arc<Lookup> {
+        let find = || {
+            let files = self.templates.iter().flat_map(|template| layout::files(template, (group, version, kind)));
+            let mut schemas = files.map(|file| {
+                read(&file, (group, version, kind))
+                    .map_err(|cause| format!("failed to read the schema {}: {cause}", file.display()))
+            });
+            Arc::new(schemas.find_map(Result::transpose).transpose())
+        };
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        known.entry([group, version, kind].map(str::to_owned)).or_insert_with(find).clone()
+    }
+}
+
+/// Returns `None` if the file describes a kind of another group. Most file names have only a part of the group.
+fn read(file: &Path, (group, version, kind): Type) -> Result<Option<Schema>, Box<dyn Error>> {
+    let schema = json::parse(yaml::decode(&std::fs::read(file)?)?.as_bytes()).map_err(|error| error.to_string())?;
+    let types = schema.get("x-kubernetes-group-version-kind").and_then(Value::as_array).unwrap_or_default();
+    if !types.is_empty() && types.iter().all(|named| named.str_at(&["group"]) != Some(group)) {
+        return Ok(None);
+    }
+    let Some(recovered) = structural::recover(&schema) else {
+        json_schema::check_schema_at(&schema, "schema")?;
+        return Ok(Some(Schema::General(schema)));
+    };
+    let schema = schema::Structural::new(&recovered)?;
+    let requires_status = schema.root().required().iter().any(|name| name == "status");
+    let [group, version, kind] = [group, version, kind].map(str::to_owned);
+    let version = schema::Version { group, version, kind, schema, ..schema::Version::default() };
+    Ok(Some(Schema::Structural { version: Box::new(version), requires_status }))
+}
+
+/// Validates a create. A JSON schema has no scope and no subresources, so neither can cause an error.
+fn validate_structural(version: &schema::Version, requires_status: bool, mut object: Value) -> Vec<Diagnostic> {
+    let unknown = match version.receive(&mut object, true) {
+        Ok(unknown) => unknown,
+        Err(error) => return vec![Diagnostic::new(Severity::Error, "metadata", error.to_string())],
+    };
+    object.remove_at(&["metadata", "namespace"]);
+    if !requires_status {
+        object.remove_at(&["status"]);
+    }
+    if object.name().is_empty() && !object.meta_str("generateName").is_empty() {
+        object.set_at(&["metadata", "name"], "generated".into());
+    }
+    let errors = version.validate(&object).errors.into_iter().map(|error| error.to_string()).map(|message| {
+        let field = message.split_once(": ").map_or("", |(field, _)| field);
+        Diagnostic::new(Severity::Error, field, &message)
+    });
+    unknown.iter().map(|field| unknown_field(field)).chain(errors).collect()
+}
+
+fn validate_general(schema: &Value, object: &Value) -> Vec<Diagnostic> {
+    let diagnostic = |error: String| {
+        let message = error.trim_start_matches(['.', ':', ' ']);
+        match message.split_once(": ").filter(|_| error.starts_with('.')) {
+            Some((field, "not allowed")) => unknown_field(field),
+            located => Diagnostic::new(Severity::Error, located.map_or("", |(field, _)| field), message),
+        }
+    };
+    json_schema::errors(schema, object, "").into_iter().map(diagnostic).collect()
+}
+
+fn unknown_field(field: &str) -> Diagnostic {
+    Diagnostic::new(Severity::Warning, field, format!("unknown field {}", object::go::quote(field)))
+}

@@ -1,0 +1,44 @@
+//! The settings of the command line that the released [`Options`] lack.
+
+use crate::Options;
+use object::internal::version::Version;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+/// All settings of a check.
+#[derive(Clone, Debug, Default)]
+pub struct Settings {
+    /// The released settings.
+    pub options: Options,
+    /// Directories, files and path templates with CRDs, admission policies and JSON schemas.
+    pub schemas: Vec<PathBuf>,
+    /// How unknown and duplicate fields are reported.
+    pub validation: FieldValidation,
+    /// The Kubernetes versions that the user named, in ascending order.
+    pub versions: Vec<Version>,
+}
+
+/// The modes of kubectl's `--validate`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum FieldValidation {
+    /// An unknown or duplicate field is an error.
+    Strict,
+    /// It is a warning.
+    #[default]
+    Warn,
+    /// It is not reported.
+    Ignore,
+}
+
+impl FromStr for FieldValidation {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text {
+            "strict" | "true" => Ok(FieldValidation::Strict),
+            "warn" => Ok(FieldValidation::Warn),
+            "ignore" | "false" => Ok(FieldValidation::Ignore),
+            _ => Err("must be strict, warn or ignore".to_owned()),
+        }
+    }
+}
