@@ -14,6 +14,7 @@ mod manager;
 mod ownership;
 mod permit;
 mod process;
+mod schemas;
 mod server;
 mod storage;
 mod terminal;
@@ -50,6 +51,8 @@ enum Command {
     Manager(Box<manager::Args>),
     /// Validate manifests offline, as the API server would
     Check(check::Args),
+    /// Save the CRDs and admission policies of a cluster for check
+    Schemas(schemas::Args),
     /// Deploy and inspect Applications
     App(app::Args),
     /// List, inspect, validate and apply definitions of components, traits, policies and workflow steps
@@ -108,6 +111,7 @@ fn main() -> ExitCode {
         Command::Server(args) => server::run(*args).map(|()| ExitCode::SUCCESS),
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
+        Command::Schemas(args) => schemas::run(args).map(|()| ExitCode::SUCCESS),
         Command::App(args) => app::run(args),
         Command::Def(args) => def::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
