@@ -50,8 +50,15 @@ impl Session {
     }
 
     /// Applies a file. Its Applications are applied last, because admission needs the definitions they use.
-    pub async fn up(&self, file: &Path, publish_version: Option<&str>, wait: Wait) -> Result<(), Failure> {
+    pub async fn up(
+        &self,
+        file: &Path,
+        publish_version: Option<&str>,
+        skip_check: bool,
+        wait: Wait,
+    ) -> Result<(), Failure> {
         let mut objects = files::read(file, publish_version)?;
+        let unchecked = if skip_check { Vec::new() } else { self.validate(&objects).await? };
         objects.sort_by_key(ops::is_application);
         let mut applications = Vec::new();
         for object in objects {
@@ -65,6 +72,7 @@ impl Session {
                 applications.push(applied);
             }
         }
+        unchecked.iter().for_each(|warning| note!("warning: {warning}"));
         for application in applications.iter().filter(|_| wait.wait) {
             self.until_running(application, wait).await?;
         }

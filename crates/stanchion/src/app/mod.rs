@@ -5,6 +5,7 @@ mod definitions;
 mod files;
 mod preview;
 mod prune;
+mod validation;
 mod view;
 mod wait;
 
@@ -43,6 +44,9 @@ enum Command {
         /// Print the values of Secrets instead of masking them
         #[arg(long)]
         show_secrets: bool,
+        /// Do not validate the rendered objects and the names of properties
+        #[arg(long)]
+        skip_check: bool,
         /// Output format [default: yaml]
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
@@ -68,6 +72,9 @@ enum Action {
         /// Version to publish the Applications under
         #[arg(short = 'v', long, value_name = "VERSION")]
         publish_version: Option<String>,
+        /// Do not validate the rendered objects and the names of properties
+        #[arg(long)]
+        skip_check: bool,
         #[command(flatten)]
         wait: Wait,
     },
@@ -260,15 +267,19 @@ async fn execute(args: Args) -> Result<ExitCode, Failure> {
         Command::Definitions { name, form } => {
             return definitions::show(name.as_deref(), form.output).map(|()| ExitCode::SUCCESS);
         }
-        Command::DryRun { file, show_secrets, output } => {
+        Command::DryRun { file, show_secrets, skip_check, output } => {
             let namespace = args.cluster.namespace.as_deref().unwrap_or("default");
-            return preview::dry_run(&file, namespace, show_secrets, output).await.map(|()| ExitCode::SUCCESS);
+            let rendered = preview::render(&file, namespace, skip_check).await?;
+            preview::print_objects(rendered, show_secrets, output);
+            return Ok(ExitCode::SUCCESS);
         }
     };
     let (client, namespace) = args.cluster.session()?;
     let session = commands::Session { client, namespace, cluster_namespace: args.cluster_namespace };
     match action {
-        Action::Up { file, publish_version, wait } => session.up(&file, publish_version.as_deref(), wait).await?,
+        Action::Up { file, publish_version, skip_check, wait } => {
+            session.up(&file, publish_version.as_deref(), skip_check, wait).await?;
+        }
         Action::List { all_namespaces, selector, form } => session.list(all_namespaces, &selector, form.output).await?,
         Action::Status { name, tree, detail, endpoint, form } => {
             session

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use application::internal::review::Review;
 use application::internal::{Forecast, forecast};
 use application::ops::diff::Action;
 use application::ops::{self, dry_run, resources};
 use object::Value;
 
 use super::commands::Session;
-use super::files;
+use super::{files, validation};
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Document, Output, Style, note, print, say};
 
@@ -28,22 +29,30 @@ fn about(application: &Value) -> impl Fn(ops::Error) -> String {
     move |error| format!("application {:?}: {error}", application.name())
 }
 
-/// Prints the objects that the Applications in the files render.
-pub async fn dry_run(
-    paths: &[PathBuf],
-    namespace: &str,
-    show_secrets: bool,
-    output: Option<Output>,
-) -> Result<(), Failure> {
-    let objects = read(paths, None, namespace)?;
-    let mut rendered = Vec::new();
-    for application in objects.iter().filter(|object| ops::is_application(object)) {
-        let preview = dry_run::render(application, &objects).await.map_err(about(application))?;
-        for omission in preview.omissions {
-            note!("warning: not rendered: {}", omission.message);
+/// Returns the objects that the Applications in the files render.
+pub async fn render(paths: &[PathBuf], namespace: &str, skip_check: bool) -> Result<Vec<Value>, Failure> {
+    let (applications, files): (Vec<_>, Vec<_>) =
+        read(paths, None, namespace)?.into_iter().partition(ops::is_application);
+    let mut reviewed = Vec::new();
+    for application in &applications {
+        let review = Review::offline(application, &files).await;
+        match review.preview {
+            Ok(ref preview) => preview.omissions.iter().for_each(|it| note!("warning: not rendered: {}", it.message)),
+            Err(error) => {
+                validation::warn_of_unknown(application, &review.unknown);
+                return Err(about(application)(error).into());
+            }
         }
-        rendered.extend(preview.objects);
+        reviewed.push((application, review));
     }
+    if !skip_check {
+        validation::offline(&reviewed, &files, namespace)?;
+    }
+    Ok(reviewed.into_iter().flat_map(|(_, review)| review.preview).flat_map(|preview| preview.objects).collect())
+}
+
+/// Prints rendered objects.
+pub fn print_objects(mut rendered: Vec<Value>, show_secrets: bool, output: Option<Output>) {
     if !show_secrets {
         rendered.iter_mut().for_each(|object| dry_run::mask_secrets(object, None, ""));
     }
@@ -53,7 +62,6 @@ pub async fn dry_run(
         }
         Some(document) => print(&document.list(rendered)),
     }
-    Ok(())
 }
 
 impl Session {
