@@ -307,18 +307,7 @@ impl Watching {
                         self.count(batch.events.len());
                         return Some(bytes);
                     }
-                    let mut frames: Vec<Bytes> = Vec::with_capacity(batch.events.len());
-                    for event in batch.events.iter() {
-                        if let Some(why) = self.unreadable(event) {
-                            // 410 makes every client list again, which fails for as long as the object is unreadable.
-                            let frame = value_frame(self.form.encoding, "ERROR", &Status::expired(why).to_value());
-                            (self.watch, self.last) = (None, Some(frame.into()));
-                            break;
-                        }
-                        if let Some(frame) = self.event(event).await {
-                            frames.push(frame);
-                        }
-                    }
+                    let mut frames = self.frames(&batch).await;
                     self.count(frames.len());
                     match frames.len() {
                         0 => {}
@@ -330,11 +319,27 @@ impl Watching {
         }
     }
 
-    /// Returns why an event that may concern this watch cannot be read, if that is so.
-    fn unreadable(&self, event: &Event) -> Option<String> {
-        let previous = event.previous.as_ref().filter(|_| event.value.is_none() || !self.selection.is_all());
-        let value = event.value.iter().chain(previous).find(|value| Stored::read((*value).clone()).is_none())?;
-        self.selection.may_match_key(&self.resource, &event.key).then(|| registry::why_unreadable(&event.key, value))
+    /// Encodes the events of a batch. An event that cannot be served ends the watch with an error, so that the client
+    /// neither misses it nor takes it as a deletion.
+    async fn frames(&mut self, batch: &Batch) -> Vec<Bytes> {
+        let mut frames = Vec::with_capacity(batch.events.len());
+        for event in batch.events.iter() {
+            match self.event(event).await {
+                Ok(frame) => frames.extend(frame),
+                Err(failure) => {
+                    self.fail(failure);
+                    break;
+                }
+            }
+        }
+        frames
+    }
+
+    /// Ends the watch with an error event.
+    fn fail(&mut self, failure: Failure) {
+        self.initial.clear();
+        self.watch = None;
+        self.last = Some(failure_frame(self.form.encoding, failure));
     }
 
     fn count(&self, events: usize) {
@@ -350,9 +355,7 @@ impl Watching {
         while out.len() < PIECE {
             let Some(entry) = self.initial.pop() else { break };
             if let Err(failure) = self.write_initial(&entry, &mut out).await {
-                self.initial.clear();
-                self.watch = None;
-                self.last = Some(failure_frame(self.form.encoding, failure));
+                self.fail(failure);
             }
         }
         if self.initial.is_empty() {
@@ -371,30 +374,19 @@ impl Watching {
         if is_unverified && !self.selection.matches(&self.resource, &entry.key, &stored) {
             return Ok(());
         }
-        let frame = self.frame(Type::Added, &Versioned { stored, version: entry.mod_revision }).await;
-        out.extend_from_slice(&frame.ok_or_else(|| registry::unreadable(&entry.key))?);
+        out.extend(self.frame(Type::Added, &Versioned { stored, version: entry.mod_revision }).await?);
         self.count(1);
         Ok(())
     }
 
-    /// An event as this watch sees it.
-    async fn event(&mut self, event: &Event) -> Option<Bytes> {
-        let new = match &event.value {
-            Some(value) => converted(&self.registry, &self.resource, &event.key, event.revision, value.clone())
-                .await
-                .and_then(Stored::read),
-            None => None,
-        };
-        let old = match &event.previous {
-            Some(value) if event.value.is_none() || !self.selection.is_all() => {
-                // The previous state has its own key in the conversion cache.
-                let place = format!("{}\0", event.key);
-                converted(&self.registry, &self.resource, &place, event.revision, value.clone())
-                    .await
-                    .and_then(Stored::read)
-            }
-            _ => None,
-        };
+    /// Returns the frame of an event, or `None` if the watch does not select it.
+    async fn event(&mut self, event: &Event) -> Outcome<Option<Bytes>> {
+        if !self.selection.may_match_key(&self.resource, &event.key) {
+            return Ok(None);
+        }
+        let new = self.state(event, Side::After).await?;
+        let needs_old = event.value.is_none() || !self.selection.is_all();
+        let old = if needs_old { self.state(event, Side::Before).await? } else { None };
         let fields = &self.registry.routers.fields;
         let matches = |side, stored: &Option<Stored>| {
             let Some(stored) = stored else { return false };
@@ -402,17 +394,39 @@ impl Watching {
         };
         let was = if self.selection.is_all() { event.previous.is_some() } else { matches(Side::Before, &old) };
         let (ty, stored) = match (was, matches(Side::After, &new)) {
-            (false, true) => (Type::Added, new?),
-            (true, true) => (Type::Modified, new?),
-            (true, false) => (Type::Deleted, old?),
-            (false, false) => return None,
+            (false, true) => (Type::Added, new),
+            (true, true) => (Type::Modified, new),
+            (true, false) => (Type::Deleted, old),
+            (false, false) => return Ok(None),
         };
+        let Some(stored) = stored else { return Ok(None) };
         let versioned = Versioned { stored, version: event.revision };
         if self.form.shape == Shape::Table || !registry::is_current(&self.resource, &versioned.stored) {
-            return self.frame(ty, &versioned).await.map(Bytes::from);
+            return Ok(Some(self.frame(ty, &versioned).await?.into()));
         }
         let key = (self.frame_key(event, ty as u8), self.epoch, event.key.clone());
-        Some(self.registry.frames.get(key, || self.current_frame(ty, &versioned)))
+        Ok(Some(self.registry.frames.get(key, || self.current_frame(ty, &versioned))))
+    }
+
+    /// Returns the object before or after an event, in the resource's version. `None` if it did not exist.
+    async fn state(&mut self, event: &Event, side: Side) -> Outcome<Option<Stored>> {
+        let (value, suffix) = match side {
+            // The previous state has its own key in the conversion cache.
+            Side::Before => (&event.previous, "\0"),
+            Side::After => (&event.value, ""),
+        };
+        let Some(value) = value else { return Ok(None) };
+        // 410 makes every client list again, which fails for as long as the object is unreadable.
+        let read = |value: &Bytes| {
+            Stored::read(value.clone()).ok_or_else(|| Status::expired(registry::why_unreadable(&event.key, value)))
+        };
+        let stored = read(value)?;
+        if !self.resource.definition.as_ref().is_some_and(|definition| definition.converts) {
+            return Ok(Some(stored));
+        }
+        let key = format!("{}{suffix}", event.key);
+        let converted = self.registry.converted_value(&self.resource, &key, event.revision, value.clone()).await?;
+        Ok(Some(read(&converted)?))
     }
 
     /// Returns the cache key of an event's frame, for the type `ty` if it is given.
@@ -470,13 +484,13 @@ impl Watching {
         out.extend_from_slice(b"}\n");
     }
 
-    /// Returns the frame of an object, or `None` if it cannot be encoded.
-    async fn frame(&mut self, ty: Type, versioned: &Versioned) -> Option<Vec<u8>> {
+    /// Returns the frame of an object.
+    async fn frame(&mut self, ty: Type, versioned: &Versioned) -> Outcome<Vec<u8>> {
         if self.form.shape != Shape::Table && registry::is_current(&self.resource, &versioned.stored) {
-            return Some(self.current_frame(ty, versioned));
+            return Ok(self.current_frame(ty, versioned));
         }
         let strategy = &*self.resource.strategy;
-        let worked = self.registry.load(&self.resource, &versioned.stored, versioned.version).await.ok()?;
+        let worked = self.registry.load(&self.resource, &versioned.stored, versioned.version).await?;
         let mut sent = worked.clone();
         strategy.present(&mut sent);
         let object = match self.form.shape {
@@ -490,7 +504,7 @@ impl Watching {
                 table::table(columns.as_deref(), vec![row], meta, self.form.version)
             }
         };
-        Some(value_frame(self.form.encoding, ty.name(), &object))
+        Ok(value_frame(self.form.encoding, ty.name(), &object))
     }
 
     fn bookmark_frame(&self, revision: Revision) -> Bytes {
@@ -554,17 +568,6 @@ impl Watching {
     }
 }
 
-/// Returns a stored object in the resource's version, or `None` if the conversion fails.
-async fn converted(
-    registry: &Registry,
-    resource: &Arc<Resource>,
-    key: &str,
-    revision: Revision,
-    value: Bytes,
-) -> Option<Bytes> {
-    registry.converted_value(resource, key, revision, value).await.ok()
-}
-
 fn open(out: &mut Vec<u8>, ty: &str) {
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(ty.as_bytes());
@@ -588,10 +591,10 @@ fn unencodable_frame() -> Vec<u8> {
 }
 
 /// Returns the error event for a failure.
-fn failure_frame(encoding: Encoding, failure: Failure) -> Bytes {
+pub(crate) fn failure_frame(encoding: Encoding, failure: Failure) -> Bytes {
     let status = match failure {
         Failure::Status(status) => *status,
-        _ => Status::internal("failed to read the initial objects"),
+        _ => Status::internal("failed to read a watched object"),
     };
     value_frame(encoding, "ERROR", &status.to_value()).into()
 }

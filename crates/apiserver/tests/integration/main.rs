@@ -4,6 +4,7 @@
 
 mod authorization_cost;
 mod certificates;
+mod conversion_failures;
 mod first_objects;
 mod layers;
 mod limits;
