@@ -35,3 +35,14 @@ pub use released::{
     ownership, rbac, request, settings, strategy, table, webhooks,
 };
 pub use server::{MoreMetrics, Options, Server, StartError};
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    /// The labels and annotations of simulated workloads.
+    pub mod simulated {
+        pub use crate::api::simulated::{DOMAIN, LOG, NODE_LABEL, PREVIOUS_LOG, is_simulated};
+    }
+    pub use crate::api::tracer::{IsEncrypted, Tracer};
+    pub use crate::filters::faults::{Faults, InvalidFaults};
+}

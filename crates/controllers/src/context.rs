@@ -3,7 +3,7 @@
 use crate::caches::Caches;
 use crate::certificates::Authority;
 use crate::in_process::InProcess;
-use crate::simulated::Simulated;
+use crate::simulated::{KubeletMode, Simulated};
 use apiserver::{Clock, Server};
 use client::cache::Selection;
 use client::events::Recorder;
@@ -19,7 +19,7 @@ pub struct Settings {
     pub root_ca: String,
     /// The authority that signs what CertificateSigningRequests ask for; without one nothing is signed.
     pub authority: Option<Arc<Authority>>,
-    /// What is pretended where workloads are simulated.
+    /// The settings of simulated workloads.
     pub simulated: Simulated,
     /// Where the controllers' queues are measured.
     pub queues: Queues,
@@ -45,6 +45,7 @@ pub struct Context {
     client: Client,
     caches: Arc<Caches>,
     settings: Arc<Settings>,
+    kubelet_mode: KubeletMode,
 }
 
 impl std::fmt::Debug for Context {
@@ -58,7 +59,28 @@ impl Context {
     pub fn new(server: Arc<Server>, settings: Settings) -> Self {
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
         let client = client.with_user_agent("kube-controller-manager");
-        Context { server, client, caches: Arc::default(), settings: Arc::new(settings) }
+        Context {
+            server,
+            client,
+            caches: Arc::default(),
+            settings: Arc::new(settings),
+            kubelet_mode: KubeletMode::default(),
+        }
+    }
+
+    /// Returns the context with another mode of the simulated kubelet.
+    #[doc(hidden)]
+    pub fn with_kubelet_mode(self, kubelet_mode: KubeletMode) -> Self {
+        Context { kubelet_mode, ..self }
+    }
+
+    pub(crate) fn kubelet_mode(&self) -> KubeletMode {
+        self.kubelet_mode
+    }
+
+    /// Returns the context of one controller. Its user agent has its name, so that traces and audit logs show it.
+    pub(crate) fn for_controller(&self, name: &str) -> Context {
+        Context { client: self.client.with_user_agent(&format!("kube-controller-manager/{name}")), ..self.clone() }
     }
 
     /// The server, for controllers that follow its store or its catalogue.
@@ -91,7 +113,7 @@ impl Context {
 
     /// The cache of a selection of a resource; everybody gets the same. It may not be filled yet.
     pub fn cache_of(&self, resource: &Resource, selection: Selection) -> Arc<Cache> {
-        self.caches.get(&self.client, resource, selection)
+        self.caches.get(&self.client.with_user_agent("kube-controller-manager/shared-informers"), resource, selection)
     }
 
     /// A recorder of events from this component, for example `job-controller`.

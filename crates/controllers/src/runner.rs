@@ -23,7 +23,7 @@ impl Running {
 /// Starts the controllers whose names are wanted. Must be called inside a runtime.
 pub fn start(context: &Context, wanted: impl Fn(&str) -> bool) -> Vec<Running> {
     let chosen = REGISTRY.iter().filter(|entry| wanted(entry.name));
-    chosen.filter_map(|entry| entry.start.map(|start| start(context))).collect()
+    chosen.filter_map(|entry| entry.start.map(|start| start(&context.for_controller(entry.name)))).collect()
 }
 
 /// Runs one controller whose work is divided by keys.

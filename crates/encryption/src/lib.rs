@@ -39,6 +39,12 @@ impl Encryption {
         Encryption { config: RwLock::new(config), layout }
     }
 
+    /// Returns whether the value of a storage key is written encrypted.
+    #[doc(hidden)]
+    pub fn encrypts(&self, key: &str) -> bool {
+        matches!(self.config.read().providers((self.layout.resource_of)(key)).first(), Some(Provider::Key { .. }))
+    }
+
     /// Uses `config` from now on, and returns the previous configuration.
     pub fn replace(&self, config: Config) -> Config {
         std::mem::replace(&mut self.config.write(), config)

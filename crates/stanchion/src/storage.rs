@@ -135,7 +135,7 @@ impl ServerArgs {
         data_dir: &Path,
         in_memory: bool,
         scratch: Option<&Path>,
-    ) -> Result<Arc<dyn Store>, Error> {
+    ) -> Result<(Arc<dyn Store>, apiserver::internal::IsEncrypted), Error> {
         let (keys, options) = (self.common.keys()?, store::Options::default());
         let store: Arc<dyn Store> = match self.common.backend_with(data_dir, keys.transformer())? {
             _ if let Some(dir) = scratch => Arc::new(Embedded::open_unsynced(dir, options, keys.transformer())?),
@@ -155,8 +155,9 @@ impl ServerArgs {
                 Arc::new(store)
             }
         };
+        let is_encrypted = keys.is_encrypted();
         keys.watch(&store, self.encryption_provider_config_automatic_reload)?;
-        Ok(store)
+        Ok((store, is_encrypted))
     }
 
     /// Returns whether other servers may use the same store.

@@ -1,14 +1,19 @@
 //! Request traces: what each client requested, and what that changed.
 //!
 //! A trace is a directory of JSON Lines files, which `docs/trace-format.md` specifies. The API server appends
-//! [records](record) with a [`Writer`], and tools stream them with a [`Reader`].
+//! [records](record) with a [`Writer`], and tools stream them with a [`Reader`] into an [`analysis`].
 //!
 //! This crate is internal. Its Rust items can change in any release; the file format is versioned.
 
+pub mod analysis;
+mod diff;
+mod mask;
 mod reader;
 pub mod record;
 mod segment;
 mod writer;
 
+pub use diff::{Changes, Differ};
+pub use mask::{Exposure, mentions_secret};
 pub use reader::{Entry, ReadError, Reader};
 pub use writer::{WriteError, Writer};

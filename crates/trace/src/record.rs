@@ -89,7 +89,7 @@ pub struct Request {
     /// The type of a patch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub patch: Option<PatchType>,
-    /// The HTTP status that the client received.
+    /// The HTTP status that the client received, or 499 if it stopped waiting.
     pub code: u16,
     /// The `reason` of an error, such as `Conflict` or `AlreadyExists`.
     #[serde(skip_serializing_if = "String::is_empty")]

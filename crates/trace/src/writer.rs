@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 
 /// The size limit is divided among this many segments, so rotation drops only a small part of a run.
 const SEGMENTS: u64 = 8;
+/// The capacity of the line buffer that is retained after a large record.
+const RETAINED_BUFFER: usize = 64 << 10;
 
 /// Writes one run. When the run exceeds its size limit, its oldest segment is deleted.
 ///
@@ -37,6 +39,15 @@ pub struct WriteError {
 }
 
 impl Writer {
+    /// Creates a trace directory if necessary, and checks that it is writable.
+    pub fn prepare(directory: &Path) -> Result<(), WriteError> {
+        let probe = directory.join(format!(".probe-{}", std::process::id()));
+        let written = create_directory(directory).and_then(|()| fs::write(&probe, ""));
+        written
+            .and_then(|()| fs::remove_file(&probe))
+            .map_err(|source| WriteError { path: directory.to_owned(), source })
+    }
+
     /// Starts a run of at most `max_bytes` in `directory`, which is created if necessary.
     pub fn create(directory: &Path, run: Run, max_bytes: u64) -> Result<Writer, WriteError> {
         let mut writer = Writer {
@@ -63,6 +74,7 @@ impl Writer {
 
     fn write(&mut self, request: &Request) -> io::Result<()> {
         self.line.clear();
+        self.line.shrink_to(RETAINED_BUFFER);
         serde_json::to_writer(&mut self.line, request)?;
         self.line.push(b'\n');
         let length = self.line.len() as u64;
@@ -82,7 +94,7 @@ impl Writer {
 
     fn start_segment(&mut self) -> io::Result<File> {
         self.make_room()?;
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.directory)?;
+        create_directory(&self.directory)?;
         let path = self.directory.join(segment::file_name(&self.run.id, self.next_segment));
         let mut header = serde_json::to_vec(&Header { version: VERSION, run: self.run.clone() })?;
         header.push(b'\n');
@@ -112,5 +124,86 @@ impl Writer {
 
     fn error(&self, source: io::Error) -> WriteError {
         WriteError { path: self.directory.clone(), source }
+    }
+}
+
+fn create_directory(directory: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(|error| match error.kind() {
+        io::ErrorKind::AlreadyExists => io::ErrorKind::NotADirectory.into(),
+        _ => error,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Entry, ReadError, Reader};
+    use std::os::unix::fs::PermissionsExt;
+
+    fn start(directory: &Path, id: &str, max_bytes: u64) -> Writer {
+        Writer::create(directory, Run { id: id.to_owned(), ..Run::default() }, max_bytes).unwrap()
+    }
+
+    fn append(writer: &mut Writer) -> Result<(), WriteError> {
+        writer.append(&mut Request { verb: "get".to_owned(), ..Request::default() })
+    }
+
+    fn outline(directory: &Path) -> Vec<String> {
+        let describe = |entry: Result<Entry, ReadError>| match entry.unwrap() {
+            Entry::Run(run) => run.id,
+            Entry::Dropped(count) => format!("-{count}"),
+            Entry::Request(request) => request.seq.to_string(),
+        };
+        Reader::open(directory).unwrap().map(describe).collect()
+    }
+
+    #[test]
+    fn runs_that_share_a_directory_are_read_one_after_another() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut second, mut first) = (start(directory.path(), "b", 1 << 20), start(directory.path(), "a", 1 << 20));
+        for _ in 0..2 {
+            append(&mut second).unwrap();
+            append(&mut first).unwrap();
+        }
+        assert_eq!(outline(directory.path()), ["a", "1", "2", "b", "1", "2"]);
+    }
+
+    #[test]
+    fn the_oldest_requests_are_dropped_and_counted() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = start(directory.path(), "a", 16_000);
+        (0..1000).for_each(|_| append(&mut writer).unwrap());
+        let files: Vec<_> = fs::read_dir(&directory).unwrap().map(|file| file.unwrap().metadata().unwrap()).collect();
+        assert!((12_000..=16_000).contains(&files.iter().map(fs::Metadata::len).sum::<u64>()));
+        assert!(files.iter().all(|file| file.permissions().mode() & 0o077 == 0));
+        let entries = outline(directory.path());
+        assert_eq!(entries[1], format!("-{}", 1000 - (entries.len() - 2)));
+        assert_eq!(entries.last().unwrap(), "1000");
+    }
+
+    #[test]
+    fn writing_resumes_after_a_failure_and_the_loss_is_reported() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = start(directory.path(), "a", 1 << 20);
+        append(&mut writer).unwrap();
+        writer.file.as_mut().unwrap().write_all(br#"{"seq":2,"ti"#).unwrap();
+        writer.file = Some(File::open(&writer.segments[0].0).unwrap());
+        assert!(append(&mut writer).is_err());
+        append(&mut writer).unwrap();
+        assert_eq!(outline(directory.path()), ["a", "1", "-1", "3"]);
+    }
+
+    #[test]
+    fn damage_and_other_versions_are_errors() {
+        let header = r#"{"stanchionTrace":1,"run":{}}"#;
+        for (text, expected) in [
+            (r#"{"stanchionTrace":2,"run":7}"#.to_owned(), "has trace format 2"),
+            (format!("{header}\n{{\"seq\":"), "a.000001.trace.jsonl:2: invalid trace record"),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            fs::write(directory.path().join(segment::file_name("a", 1)), text + "\n").unwrap();
+            let error = Reader::open(directory.path()).unwrap().last().unwrap().unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 }

@@ -9,7 +9,7 @@ pub mod webhooks;
 
 pub(crate) mod matching;
 mod nodes;
-mod owners;
+pub(crate) mod owners;
 pub mod plugins;
 pub mod policies;
 mod rounds;

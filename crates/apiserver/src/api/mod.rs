@@ -9,7 +9,9 @@ pub(crate) mod request;
 pub(crate) mod response;
 mod scan;
 pub(crate) mod shutdown;
+pub(crate) mod simulated;
 pub(crate) mod table;
+pub(crate) mod tracer;
 pub(crate) mod webhooks;
 
 /// `GROUP/VERSION`, or the version alone in the core group.

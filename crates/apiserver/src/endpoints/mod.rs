@@ -16,7 +16,7 @@ mod quote;
 mod scale;
 mod strategic;
 mod update;
-mod watch;
+pub(crate) mod watch;
 
 use crate::admission::Dispatcher;
 use crate::api::request::{Offer, Query, RequestInfo, Shape, Verb, deadline, negotiate, negotiate_among};

@@ -1,23 +1,29 @@
-//! The stages before the endpoints: audit, impersonation, flow control, authorization and routing.
+//! The stages before the endpoints: audit, tracing, impersonation, flow control, authorization, faults and routing.
 
 pub(crate) mod audit;
 mod authorization;
+pub(crate) mod faults;
 pub(crate) mod flow_control;
+mod recording;
 mod routing;
 
 use crate::admission::Dispatcher;
 use crate::api::metrics::{self, Metrics};
 use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Failure, Outcome, Response, Warnings};
+use crate::api::tracer;
 use crate::auth::authorize::Authorizer;
 use crate::auth::{UserInfo, impersonation};
 use crate::endpoints;
+use crate::registry::Registry;
 use bytes::Bytes;
+use faults::Faults;
 use flow_control::{FlowControl, Seat};
 use http::Request;
+use http::header::HeaderName;
 use http::request::Parts;
 use parking_lot::Mutex;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 /// What the pipeline needs from the server that runs it.
@@ -29,9 +35,20 @@ pub(crate) trait Host: Dispatcher {
 /// The request pipeline after authentication.
 pub(crate) struct Filters {
     pub audit: Option<Arc<audit::Log>>,
+    pub faults: OnceLock<Arc<Faults>>,
     pub flow_control: FlowControl,
     pub authorizer: Arc<dyn Authorizer>,
     pub endpoints: endpoints::Context,
+}
+
+/// Where a request comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    Network,
+    /// A client in this process.
+    Controller,
+    /// The server itself.
+    Loopback,
 }
 
 /// The parsed head of a request.
@@ -40,15 +57,24 @@ struct Head<'a> {
     parts: &'a Parts,
     query: &'a Query,
     info: &'a RequestInfo,
+    origin: Origin,
+}
+
+impl<'a> Head<'a> {
+    /// Returns a header, or an empty string.
+    fn header(self, name: HeaderName) -> &'a str {
+        self.parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    }
 }
 
 impl Filters {
-    /// Handles a request, and records it in the audit log and the metrics.
-    pub async fn handle(&self, host: &dyn Host, request: Request<Bytes>, user: UserInfo) -> Response {
+    /// Handles a request, and records it in the audit log, the trace and the metrics.
+    pub async fn handle(&self, host: &dyn Host, request: Request<Bytes>, user: UserInfo, origin: Origin) -> Response {
         let (parts, body) = request.into_parts();
         let query = Query::of_request(&parts);
         let info = RequestInfo::new(&parts.method, parts.uri.path(), &query);
-        let head = Head { parts: &parts, query: &query, info: &info };
+        let head = Head { parts: &parts, query: &query, info: &info, origin };
+        recording::request(head, &user);
         let (began, _in_flight) = (Instant::now(), self.metrics().begin(&info));
         let entry = match &self.audit {
             // Boxed to keep the future of unaudited requests small.
@@ -68,7 +94,8 @@ impl Filters {
                 response
             }
         };
-        let is_served = self.endpoints.rest.registry.catalogue().serves(&info);
+        tracer::amend(|record| record.code = response.status().as_u16());
+        let is_served = self.registry().catalogue().serves(&info);
         let observed = metrics::ObservedRequest { info: &info, query: &query, headers: &parts.headers };
         self.metrics().record_response(observed, is_served, &mut response, began.elapsed());
         response
@@ -83,10 +110,18 @@ impl Filters {
         sender: UserInfo,
         impersonated: Option<&Mutex<Option<UserInfo>>>,
     ) -> Response {
-        let (result, warnings) = match self.enter(head, sender, impersonated).await {
-            Ok((user, seat)) => routing::route(&self.endpoints, host, head, body, &user, seat).await,
-            Err(failure) => (Err(failure), Warnings::default()),
+        let traced_body = tracer::is_recording().then(|| body.clone());
+        let (result, warnings) = match (self.enter(head, sender, impersonated).await, self.faults.get()) {
+            (Ok((user, seat)), None) => routing::route(&self.endpoints, host, head, body, &user, seat).await,
+            (Ok((user, seat)), Some(faults)) => {
+                let route = Box::pin(routing::route(&self.endpoints, host, head, body.clone(), &user, seat));
+                Box::pin(faults.around(self.registry(), head, body, &user, route)).await
+            }
+            (Err(failure), _) => (Err(failure), Warnings::default()),
         };
+        if let (Some(body), Err(failure)) = (traced_body, &result) {
+            recording::failure(self.registry(), head, &body, failure);
+        }
         let mut response = result.unwrap_or_else(|failure| endpoints::error_response(failure, head.parts, head.query));
         warnings.write_to(&mut response);
         response
@@ -107,12 +142,17 @@ impl Filters {
         {
             *impersonated.lock() = Some(user.clone());
         }
+        recording::effective_user(&user);
         let seat = self.flow_control.enter(info, &user).await.ok_or(Failure::Busy)?;
         authorization::authorize(&*self.authorizer, self.metrics(), info, &user).await?;
         Ok((user, seat))
     }
 
+    fn registry(&self) -> &Arc<Registry> {
+        &self.endpoints.rest.registry
+    }
+
     fn metrics(&self) -> &Metrics {
-        &self.endpoints.rest.registry.metrics
+        &self.registry().metrics
     }
 }

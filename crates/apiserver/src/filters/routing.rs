@@ -18,7 +18,7 @@ pub(super) async fn route(
     user: &UserInfo,
     seat: Seat,
 ) -> (Outcome<Response>, Warnings) {
-    let (Head { parts, query, info }, rest) = (head, &*context.rest);
+    let (Head { parts, query, info, .. }, rest) = (head, &*context.rest);
     let result = if let Some(backend) = rest.backends.route(&info.path) {
         // The backend calls back to authorize the request, which needs a seat too.
         drop(seat);
@@ -34,7 +34,7 @@ pub(super) async fn route(
 }
 
 fn non_resource(context: &Context, host: &dyn Host, head: Head<'_>, body: &Bytes) -> Outcome<Response> {
-    let Head { parts, query, info } = head;
+    let Head { parts, query, info, .. } = head;
     deadline::timeout(info, query)?;
     if !parts.method.is_safe() && matches!(info.path.trim_end_matches('/'), "/version" | "/api/v1") {
         return Err(Failure::no_such_method());

@@ -10,6 +10,7 @@ pub(crate) mod conversion_webhook;
 mod crd_changes;
 pub(crate) mod definition;
 pub(crate) mod discovery_cache;
+mod effects;
 mod encodings;
 mod event_fields;
 mod frames;
@@ -25,6 +26,7 @@ pub(crate) mod strategy;
 
 pub use crate::api::codec::{self, Stored};
 pub use continuation::Continuation;
+pub(crate) use effects::{Previous, Written};
 pub(crate) use encodings::{Encodings, Variant};
 pub(crate) use event_fields::Side;
 pub use frames::{BatchKey, FrameKey, Frames};
@@ -206,7 +208,12 @@ impl Registry {
     }
 
     /// Converts an object from the working form to the stored form.
-    pub(crate) async fn save(&self, resource: &Resource, mut object: Value) -> Outcome<Stored> {
+    pub(crate) async fn save(&self, resource: &Resource, object: Value) -> Outcome<Stored> {
+        Ok(self.save_with_value(resource, object).await?.0)
+    }
+
+    /// Like [`Registry::save`], and also returns the value that was encoded.
+    pub(crate) async fn save_with_value(&self, resource: &Resource, mut object: Value) -> Outcome<(Stored, Value)> {
         let definition = resource.definition.as_ref();
         if definition.is_some_and(|d| d.converts) && resource.storage.version != resource.version {
             let wanted = crate::api::api_version(&resource.group, &resource.storage.version);
@@ -222,7 +229,7 @@ impl Registry {
             ))
             .into());
         }
-        Ok(Stored::new(&object, fingerprint))
+        Ok((Stored::new(&object, fingerprint), object))
     }
 
     /// Converts a custom resource to another version without pruning it.

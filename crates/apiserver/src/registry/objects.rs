@@ -1,11 +1,11 @@
 //! Direct writes by the server itself, which bypass admission and validation.
 
 use super::catalogue::Resource;
-use super::{Registry, Stored};
+use super::{Previous, Registry, Stored, Written};
 use crate::api::generated::{time, uid};
 use crate::api::response::Outcome;
 use crate::registry;
-use object::{Map, Value};
+use object::Value;
 use store::{Expect, Write, WriteError};
 
 impl Registry {
@@ -48,7 +48,14 @@ impl Registry {
             let stored = Stored::new(&new, stored.fingerprint());
             let write = Write::put(entry.key.clone(), Expect::Revision(entry.mod_revision), stored.raw().clone());
             match self.store.write(write).await {
-                Ok(version) => return Ok(Some((new, version))),
+                Ok(version) => {
+                    self.trace_direct(
+                        key,
+                        Written::Updated(Previous { entry: &entry, object: &object }, &new),
+                        version,
+                    );
+                    return Ok(Some((new, version)));
+                }
                 Err(WriteError::Conflict { .. }) => {}
                 Err(error) => return Err(registry::write_failure(&error)),
             }
@@ -66,16 +73,21 @@ impl Registry {
             if holds && meta.get("deletionTimestamp").is_some_and(|t| !t.is_null()) {
                 return Ok(false);
             }
-            let expect = Expect::Revision(entry.mod_revision);
-            let write = if holds {
-                let mut object = stored.value(0);
-                mark_terminating(object.metadata_mut(), time((self.clock)()));
-                Write::put(entry.key.clone(), expect, Stored::new(&object, stored.fingerprint()).raw().clone())
-            } else {
-                Write::delete(entry.key.clone(), expect)
+            let (object, expect) = (stored.value(0), Expect::Revision(entry.mod_revision));
+            let marked = holds.then(|| terminating(object.clone(), time((self.clock)())));
+            let previous = Previous { entry: &entry, object: &object };
+            let (write, written) = match &marked {
+                Some(marked) => {
+                    let value = Stored::new(marked, stored.fingerprint()).raw().clone();
+                    (Write::put(entry.key.clone(), expect, value), Written::Updated(previous, marked))
+                }
+                None => (Write::delete(entry.key.clone(), expect), Written::Deleted(previous, None)),
             };
             match self.store.write(write).await {
-                Ok(_) => return Ok(!holds),
+                Ok(version) => {
+                    self.trace_direct(key, written, version);
+                    return Ok(!holds);
+                }
                 Err(WriteError::Conflict { .. }) => {}
                 Err(error) => return Err(registry::write_failure(&error)),
             }
@@ -83,10 +95,12 @@ impl Registry {
     }
 }
 
-fn mark_terminating(meta: &mut Map, time: String) {
+fn terminating(mut object: Value, time: String) -> Value {
+    let meta = object.metadata_mut();
     meta.insert("deletionTimestamp", time);
     meta.insert("deletionGracePeriodSeconds", 0);
     if let Some(generation) = meta.get("generation").and_then(Value::as_int).filter(|g| *g > 0) {
         meta.insert("generation", generation + 1);
     }
+    object
 }

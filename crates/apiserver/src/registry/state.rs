@@ -9,8 +9,9 @@ use crate::api::generated::Clock;
 use crate::api::metrics::Metrics;
 use crate::api::response::Outcome;
 use crate::api::shutdown::Shutdown;
+use crate::api::tracer::Tracer;
 use arc_swap::ArcSwap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use store::{Revision, Store};
 
@@ -36,6 +37,7 @@ pub(crate) struct Registry {
     /// Overrides the lifetime of objects that expire. Zero retains them indefinitely.
     pub event_ttl: Option<Duration>,
     pub metrics: Metrics,
+    pub tracer: OnceLock<Arc<Tracer>>,
     pub shutdown: Shutdown,
     /// Keyed by the replica's epoch and the object's key as well, because neither is implied by a revision.
     pub frames: Frames<(FrameKey, u64, store::Key)>,
@@ -59,6 +61,7 @@ impl Registry {
             shared,
             event_ttl,
             metrics: Metrics::default(),
+            tracer: OnceLock::new(),
             shutdown: Shutdown::default(),
             frames: Frames::new(256),
             batches: Frames::new(16),

@@ -6,7 +6,7 @@ use crate::admission::Pipeline;
 use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Body, Response};
 use crate::auth::UserInfo;
-use crate::filters::Host;
+use crate::filters::{Host, Origin};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::Request;
@@ -16,19 +16,23 @@ use std::sync::Arc;
 impl Server {
     /// Handles a request whose body has been read.
     pub async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
-        self.handle_erased(request, user).await
+        self.handle_erased(request, user, Origin::Controller).await
     }
 
     /// Erases the pipeline's type. Otherwise an optimized build compiles it again in every crate that awaits it.
     #[inline(never)]
-    fn handle_erased(&self, request: Request<Bytes>, user: UserInfo) -> BoxFuture<'_, Response> {
-        Box::pin(self.filters.handle(self, request, user))
+    fn handle_erased(&self, request: Request<Bytes>, user: UserInfo, origin: Origin) -> BoxFuture<'_, Response> {
+        let handling = Box::pin(self.filters.handle(self, request, user, origin));
+        match self.registry.tracer.get() {
+            None => handling,
+            Some(tracer) => Box::pin(tracer.record(handling)),
+        }
     }
 }
 
 impl Pipeline for Server {
     fn handle_loopback(&self, request: Request<Bytes>) -> BoxFuture<'_, Response> {
-        self.handle_erased(request, UserInfo::server())
+        self.handle_erased(request, UserInfo::server(), Origin::Loopback)
     }
 }
 
@@ -45,7 +49,7 @@ impl Handler for Server {
 
     async fn handle(self: &Arc<Self>, request: Request<Bytes>, user: UserInfo) -> http::Response<Body> {
         self.registry.metrics.identity.authenticated(&user.name);
-        Server::handle(self, request, user).await
+        self.handle_erased(request, user, Origin::Network).await
     }
 
     fn certified(&self, end: i64) {

@@ -12,6 +12,7 @@ mod options;
 mod process;
 pub(crate) mod settings;
 mod startup;
+mod testing;
 
 pub use options::{MoreMetrics, Options};
 pub use startup::StartError;

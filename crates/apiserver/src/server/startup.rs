@@ -10,7 +10,7 @@ use crate::filters::flow_control::FlowControl;
 use crate::registry::{Registry, RegistryOptions};
 use crate::rest::{Rest, RestOptions, builtin, crd};
 use futures_util::future::BoxFuture;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use store::Store;
 
 /// Why a server cannot start.
@@ -93,6 +93,7 @@ impl Server {
         let external_address = settings.external_address.unwrap_or_else(|| options.advertised.clone());
         let filters = Filters {
             audit: options.audit.clone(),
+            faults: OnceLock::new(),
             flow_control: FlowControl::new(options.limits),
             authorizer: options.authorizer.clone(),
             endpoints: endpoints::Context { rest: rest.clone(), external_address },

@@ -17,9 +17,11 @@ mod manager;
 mod network;
 mod oidc;
 pub mod pki;
+mod registration;
 mod reload;
 mod runtime_config;
 mod service_accounts;
+mod testing;
 mod work;
 
 use self::ending::Ending;
@@ -126,6 +128,10 @@ pub struct Args {
     #[arg(long, value_name = "MODE", value_enum, default_value = "off", env = "STANCHION_WORKLOADS")]
     workloads: controllers::Workloads,
 
+    /// What happens to a simulated pod that would fail in a cluster, for example because its Secret is missing
+    #[arg(long, value_name = "MODE", value_enum, default_value = "lenient", env = "STANCHION_SIMULATED_KUBELET")]
+    simulated_kubelet: controllers::Kubelet,
+
     /// Number of nodes with --workloads simulated
     #[arg(long, value_name = "NUMBER", default_value_t = 3, env = "STANCHION_SIMULATED_NODES")]
     simulated_nodes: usize,
@@ -157,6 +163,9 @@ pub struct Args {
 
     #[command(flatten)]
     audit: audit::Args,
+
+    #[command(flatten)]
+    testing: testing::Args,
 
     /// Run the tenant, permit and Application controllers
     #[arg(long, env = "STANCHION_MANAGER")]
@@ -236,6 +245,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let mut ending = Ending::catch()?;
     let hangup = signal(SignalKind::hangup())?;
     let features = args.features.read()?;
+    let testing = args.testing.read(args.in_memory)?;
     // Before anything is written, too: of two servers at one address the second one leaves no traces.
     let socket =
         TcpListener::bind(args.listen).await.map_err(|e| format!("failed to listen on {}: {e}", args.listen))?;
@@ -247,7 +257,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let _lock = storage::lock(&folder.path)?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
-    let store = args.storage.open(&folder.path, args.in_memory, args.scratch_store.as_deref()).await?;
+    let (store, is_encrypted) = args.storage.open(&folder.path, args.in_memory, args.scratch_store.as_deref()).await?;
     let files = tls_files(&args, &pki);
     let tls = Arc::new(Tls::new(server_config(&files)?));
     let webhooks = Arc::new(WebhookClient::new(store.clone()));
@@ -258,7 +268,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
-    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?;
+    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?.with_kubelet(args.simulated_kubelet)?;
     let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
     let unmanaged = manager::Unmanaged::default();
@@ -292,6 +302,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     } else {
         unmanaged.open(&server).await;
     }
+    testing.start(&server, is_encrypted).await?;
     let managed = args.manager.then(|| {
         let applications = args.applications.options();
         manager::Setup { admission: managed, metrics: measured, applications }
@@ -303,7 +314,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
 
     let url = url(address);
     let kubeconfig = folder.path.join("admin.kubeconfig");
-    kubeconfig::write_admin(&kubeconfig, &url, &pki)?;
+    kubeconfig::write_admin(&kubeconfig, &url, &pki, &files.certificate)?;
+    let _registration = args.in_memory.then(|| registration::register(&url, &kubeconfig, testing.trace_directory()));
     let reload = Reload {
         names: names(&args),
         pki,
@@ -333,6 +345,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     if !finished {
         tracing::warn!("some requests were interrupted by the shutdown");
     }
+    testing.report_unused_rules();
     if let Some(audit) = audit {
         audit.finish(END).await;
     }

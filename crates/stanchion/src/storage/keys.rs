@@ -1,6 +1,7 @@
 //! Loading and reloading `--encryption-provider-config`.
 
 use super::{Error, ROOT};
+use apiserver::internal::IsEncrypted;
 use apiserver::registry::Stored;
 use encryption::{Config, Encryption, GroupResource, Layout};
 use std::collections::HashMap;
@@ -41,6 +42,12 @@ impl Keys {
 
     pub fn transformer(&self) -> Arc<dyn Transformer> {
         self.encryption.clone()
+    }
+
+    /// Returns a test for encrypted keys that follows reloads.
+    pub fn is_encrypted(&self) -> IsEncrypted {
+        let encryption = self.encryption.clone();
+        Box::new(move |key| encryption.encrypts(key))
     }
 
     /// Applies changes to the file on SIGHUP and, if `periodic`, every minute.

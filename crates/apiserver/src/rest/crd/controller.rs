@@ -358,7 +358,11 @@ async fn remove_instances(controller: &Arc<Controller>, name: &str) -> Result<()
     if last {
         let write = store::Write::delete(key.as_str(), store::Expect::Any);
         match controller.registry.store.write(write).await {
-            Ok(_) | Err(store::WriteError::Conflict { .. }) => {}
+            Ok(version) => {
+                let previous = registry::Previous { entry: &entry, object: &definition };
+                controller.registry.trace_direct(&key, registry::Written::Deleted(previous, None), version);
+            }
+            Err(store::WriteError::Conflict { .. }) => {}
             Err(error) => return Err(registry::write_failure(&error)),
         }
     }

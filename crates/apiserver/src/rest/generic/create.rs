@@ -9,7 +9,7 @@ use crate::api::request::{VerdictOnly, deadline};
 use crate::api::response::Outcome;
 use crate::registry::ownership::restore_invalid_entries;
 use crate::registry::strategy::{Part, Writer};
-use crate::registry::{self, Stored};
+use crate::registry::{self, Stored, Written};
 use crate::rest::Request;
 use crate::rest::hooks::Reservation;
 use futures_util::future::OptionFuture;
@@ -164,9 +164,9 @@ async fn store_named(
         let begin = hooks.begin_create();
         let is_needed_still = generates || begin.is_some();
         let saved = if is_needed_still { object.clone() } else { std::mem::take(&mut object) };
-        let stored = match is_verdict_only(request, options) {
-            true => Stored::new(&Value::Null, 0),
-            false => registry.save(&resource, saved).await?,
+        let (stored, saved) = match is_verdict_only(request, options) {
+            true => (Stored::new(&Value::Null, 0), saved),
+            false => registry.save_with_value(&resource, saved).await?,
         };
         if options.dry_run {
             let there = registry.store.get(&key, None).await.map_err(registry::read_failure)?;
@@ -188,6 +188,7 @@ async fn store_named(
         let put = write::put(request, key.as_str().into(), Expect::Absent, kept);
         match registry.store.write_claimed(put, reservation.claim.clone()).await {
             Ok(version) => {
+                registry.trace(&resource, Written::Created(&saved), version);
                 match transaction {
                     Some(transaction) => transaction.commit(key).await,
                     None => request.committed(&resource, &key).await,

@@ -8,7 +8,7 @@ use crate::api::request::delete::{DeleteOptions, Propagation};
 use crate::api::request::{Verb, deadline};
 use crate::api::response::{Failure, Outcome};
 use crate::registry::strategy::normalize_grace;
-use crate::registry::{self, place};
+use crate::registry::{self, Previous, Written, place};
 use crate::rest::Request;
 use crate::rest::hooks::Precondition;
 use object::{Status, Value};
@@ -47,11 +47,17 @@ pub(crate) async fn remove(
         if let Some(warnings) = warnings.as_deref_mut() {
             deadline::bound(admit(request, &live, &name, options, warnings)).await?;
         }
+        let previous = Previous { entry: &entry, object: &live };
         let result = match mark(request, &live, options) {
-            Deletion::Later(marked) if marked != live => change(request, &entry, marked, options).await,
-            Deletion::Later(_) => Ok(Deleted::Pending(Versioned { stored, version: entry.mod_revision })),
-            Deletion::Now(last) if last != live => delete_immediately(request, &entry, last, options).await,
-            Deletion::Now(last) => drop_entry(request, &entry, options).await.map(|()| Deleted::Removed(last)),
+            Deletion::Later(marked) if marked != live => change(request, previous, marked, options).await,
+            Deletion::Later(_) => {
+                if !options.dry_run {
+                    registry.trace(&resource, Written::Unchanged(previous), entry.mod_revision);
+                }
+                Ok(Deleted::Pending(Versioned { stored, version: entry.mod_revision }))
+            }
+            Deletion::Now(last) if last != live => delete_immediately(request, previous, last, options).await,
+            Deletion::Now(last) => drop_entry(request, previous, options).await.map(|()| Deleted::Removed(last)),
         };
         match result {
             Err(None) => continue,
@@ -218,17 +224,18 @@ pub(crate) fn finalizers(request: &Request<'_>, live: &Value, options: &DeleteOp
 /// Stores the object that is marked for deletion. `Err(None)` means retry.
 async fn change(
     request: &Request<'_>,
-    entry: &Entry,
+    previous: Previous<'_>,
     object: Value,
     options: &DeleteOptions,
 ) -> Result<Deleted, Option<Failure>> {
-    let registry = request.registry;
-    let stored = registry.save(&request.resource, object).await.map_err(Some)?;
+    let (registry, entry) = (request.registry, previous.entry);
+    let (stored, object) = registry.save_with_value(&request.resource, object).await.map_err(Some)?;
     if options.dry_run {
         return Ok(Deleted::Pending(Versioned { stored, version: entry.mod_revision }));
     }
     let write = write::put(request, entry.key.clone(), Expect::Revision(entry.mod_revision), &stored);
     let version = write_entry(request, write).await?;
+    registry.trace(&request.resource, Written::Updated(previous, &object), version);
     request.committed(&request.resource, &entry.key).await;
     Ok(Deleted::Pending(Versioned { stored, version }))
 }
@@ -237,14 +244,15 @@ async fn change(
 /// retry.
 async fn delete_immediately(
     request: &Request<'_>,
-    entry: &Entry,
+    previous: Previous<'_>,
     last: Value,
     options: &DeleteOptions,
 ) -> Result<Deleted, Option<Failure>> {
-    match change(request, entry, last.clone(), options).await? {
+    let entry = previous.entry;
+    match change(request, previous, last.clone(), options).await? {
         Deleted::Pending(Versioned { version, .. }) if !options.dry_run => {
             let marked = Entry { mod_revision: version, ..entry.clone() };
-            match drop_entry(request, &marked, options).await {
+            match drop_entry(request, Previous { entry: &marked, object: &last }, options).await {
                 // Another client, such as a kubelet, may see the mark and delete the object first.
                 Err(None) => {
                     let left = request.registry.store.get(&entry.key, None).await;
@@ -259,10 +267,16 @@ async fn delete_immediately(
 }
 
 /// Removes the object from the store. `Err(None)` means retry.
-async fn drop_entry(request: &Request<'_>, entry: &Entry, options: &DeleteOptions) -> Result<(), Option<Failure>> {
+async fn drop_entry(
+    request: &Request<'_>,
+    previous: Previous<'_>,
+    options: &DeleteOptions,
+) -> Result<(), Option<Failure>> {
     if !options.dry_run {
+        let entry = previous.entry;
         let write = store::Write::delete(entry.key.clone(), Expect::Revision(entry.mod_revision));
-        write_entry(request, write).await?;
+        let version = write_entry(request, write).await?;
+        request.registry.trace(&request.resource, Written::Deleted(previous, None), version);
         request.removed(&entry.key).await;
     }
     Ok(())

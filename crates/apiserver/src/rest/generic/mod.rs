@@ -5,6 +5,7 @@ pub(crate) mod decode;
 pub(crate) mod delete;
 pub(crate) mod encode;
 pub(crate) mod indent;
+mod permissions;
 pub(crate) mod read;
 pub(super) mod request;
 mod size;

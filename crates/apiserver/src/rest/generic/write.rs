@@ -1,7 +1,7 @@
 //! The steps that all writes share: metadata handling, admission, validation and storage.
 
 use super::encode::Versioned;
-use super::size;
+use super::{permissions, size};
 use crate::admission::plugins::{self, RequestAttributes};
 use crate::admission::{self, Attributes};
 use crate::api::request::deadline;
@@ -9,7 +9,7 @@ use crate::api::request::options::{WriteOptions, parse_unsigned};
 use crate::api::response::{Failure, Outcome, Warnings};
 use crate::registry::ownership::{keep_times_of_noop, restore_invalid_entries};
 use crate::registry::strategy::{Checked, Part, Writer};
-use crate::registry::{self, Stored};
+use crate::registry::{self, Previous, Stored, Written};
 use crate::rest::Request;
 use crate::rest::hooks::Reservation;
 use object::field::{FieldError, Path, Shown as ShownValue};
@@ -188,6 +188,7 @@ where
                 return Err(request.not_found());
             }
             let object = make(request, None)?;
+            permissions::record_create(request);
             request.authorize_create().await?;
             let created = crate::rest::generic::create::store_new(request, object, change.options, change.owns).await;
             match created {
@@ -266,6 +267,7 @@ pub(crate) async fn check_references(
 
 /// Checks that the user may write this content.
 pub(crate) async fn authorize_content(request: &Request<'_>, old: Option<&Value>, new: &Value) -> Outcome<()> {
+    permissions::record_owners(request, old, new);
     match request.hooks.authorize_write(request, old, new) {
         Some(check) => check.await,
         None => Ok(()),
@@ -496,22 +498,24 @@ async fn store_update(
     let registry = request.registry;
     let resource = request.resource.clone();
     let stays = !object.meta_list("finalizers").is_empty() || resource.strategy.holds(&object);
-    let saved = registry.save(&resource, object).await;
+    let saved = registry.save_with_value(&resource, object).await;
     if saved.is_err() {
         // Upstream converts before it validates, so a failed conversion has no warnings.
         request.warnings = Warnings::default();
     }
-    let stored = saved?;
+    let (stored, object) = saved?;
     deadline::check()?;
     let is_terminating = !live.meta_str("deletionTimestamp").is_empty();
     let grace = live.at(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_int).unwrap_or(0);
-    if is_terminating && grace == 0 && !stays {
-        return remove(request, change, entry, stored).await;
-    }
-    if stored.json() == current.json() {
+    if change.options.dry_run {
         return Ok(Versioned { stored, version: entry.mod_revision });
     }
-    if change.options.dry_run {
+    let previous = Previous { entry, object: live };
+    if is_terminating && grace == 0 && !stays {
+        return remove(request, previous, &object).await.map(|()| Versioned { stored, version: entry.mod_revision });
+    }
+    if stored.json() == current.json() {
+        registry.trace(&resource, Written::Unchanged(previous), entry.mod_revision);
         return Ok(Versioned { stored, version: entry.mod_revision });
     }
     // An object that was stored before the limit applied stays updatable.
@@ -519,6 +523,7 @@ async fn store_update(
     let write = put(request, entry.key.clone(), Expect::Revision(entry.mod_revision), &stored);
     match registry.store.write_claimed(write, claim).await {
         Ok(version) => {
+            registry.trace(&resource, Written::Updated(previous, &object), version);
             request.committed(&resource, &entry.key).await;
             Ok(Versioned { stored, version })
         }
@@ -545,21 +550,14 @@ pub(crate) fn put(request: &Request<'_>, key: store::Key, expect: Expect, stored
 }
 
 /// Removes a terminating object whose last finalizer was removed.
-async fn remove(
-    request: &Request<'_>,
-    change: &Change<'_>,
-    entry: &Entry,
-    stored: Stored,
-) -> Result<Versioned, Replace> {
-    if change.options.dry_run {
-        return Ok(Versioned { stored, version: entry.mod_revision });
-    }
-    let registry = request.registry;
+async fn remove(request: &Request<'_>, previous: Previous<'_>, last: &Value) -> Result<(), Replace> {
+    let (registry, entry) = (request.registry, previous.entry);
     let write = store::Write::delete(entry.key.clone(), Expect::Revision(entry.mod_revision));
     match registry.store.write(write).await {
-        Ok(_) => {
+        Ok(version) => {
+            registry.trace(&request.resource, Written::Deleted(previous, Some(last)), version);
             request.removed(&entry.key).await;
-            Ok(Versioned { stored, version: entry.mod_revision })
+            Ok(())
         }
         Err(WriteError::Conflict { .. }) => Err(Replace::Conflict),
         Err(error) => Err(registry::write_failure(&error).into()),

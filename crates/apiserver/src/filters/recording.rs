@@ -1,0 +1,94 @@
+//! Adds the head and the result of a request to the trace. Bodies are never recorded.
+
+use super::{Head, Origin};
+use crate::api::request::Verb;
+use crate::api::response::Failure;
+use crate::api::tracer;
+use crate::auth::UserInfo;
+use crate::registry::Registry;
+use http::header::{CONTENT_TYPE, USER_AGENT};
+use trace::Exposure;
+use trace::record::PatchType;
+
+/// The length in bytes at which a text from a client or an error message is cut.
+const MAX_TEXT: usize = 512;
+
+/// Records what the client requested.
+pub(super) fn request(head: Head<'_>, sender: &UserInfo) {
+    let Head { info, query, .. } = head;
+    tracer::amend(|record| {
+        record.user = cut(&sender.name);
+        record.agent = cut(head.header(USER_AGENT));
+        record.builtin = head.origin != Origin::Network;
+        if !info.is_resource {
+            (record.verb, record.path) = (cut(&info.method.as_str().to_ascii_lowercase()), cut(&info.path));
+            return;
+        }
+        record.verb = info.verb.name().to_owned();
+        (record.group, record.version) = (cut(&info.group), cut(&info.version));
+        (record.resource, record.subresource) = (cut(&info.resource), cut(&info.subresource));
+        (record.namespace, record.name) = (cut(&info.namespace), cut(&info.name));
+        record.manager = cut(query.get("fieldManager").unwrap_or_default());
+        record.dry_run = query.get("dryRun").is_some();
+        record.patch = patch_type(head.header(CONTENT_TYPE)).filter(|_| info.verb == Verb::Patch);
+    });
+}
+
+/// Records the user that the request acts as.
+pub(super) fn effective_user(user: &UserInfo) {
+    tracer::amend(|record| {
+        if record.user != user.name {
+            record.impersonator = std::mem::replace(&mut record.user, cut(&user.name));
+        }
+    });
+}
+
+/// Records why a request failed.
+pub(super) fn failure(registry: &Registry, head: Head<'_>, body: &[u8], failure: &Failure) {
+    let (reason, message, name) = match failure {
+        Failure::Status(status) => {
+            (status.reason, status.message.as_str(), status.details.as_ref().map(|details| details.name.as_str()))
+        }
+        Failure::Object(_, status) => {
+            let text = |key| status.str_at(&[key]).unwrap_or_default();
+            (text("reason"), text("message"), status.str_at(&["details", "name"]))
+        }
+        Failure::Text(_, text) => ("", text.trim_end(), None),
+        Failure::Busy => ("TooManyRequests", "", None),
+    };
+    let is_safe = !concerns_secrets(registry, head) && ![body, message.as_bytes()].into_iter().any(embeds_secret);
+    // A missing namespace is reported with its own name.
+    let names_object = head.info.verb == Verb::Create && head.info.name.is_empty() && failure.code() != 404;
+    tracer::amend(|record| {
+        record.reason = cut(reason);
+        record.message = if is_safe { cut(message) } else { String::new() };
+        record.body_name = cut(name.filter(|_| names_object).unwrap_or_default());
+    });
+}
+
+/// Returns whether a request may send or load confidential values, which an error could quote.
+fn concerns_secrets(registry: &Registry, Head { info, .. }: Head<'_>) -> bool {
+    let (Some(tracer), catalogue) = (registry.tracer.get(), registry.catalogue()) else { return false };
+    let is_masked = catalogue
+        .resource(&info.group, &info.version, &info.resource)
+        .is_some_and(|resource| tracer.exposure(&resource.storage.prefix) != Exposure::Visible);
+    is_masked || info.resource == "tokenreviews" || info.subresource == "token"
+}
+
+fn embeds_secret(text: &[u8]) -> bool {
+    trace::mentions_secret(text) || memchr::memmem::find(text, b"stringData").is_some()
+}
+
+fn patch_type(content_type: &str) -> Option<PatchType> {
+    match content_type.strip_prefix("application/")?.split_once('+')?.0 {
+        "json-patch" => Some(PatchType::Json),
+        "merge-patch" => Some(PatchType::Merge),
+        "strategic-merge-patch" => Some(PatchType::Strategic),
+        "apply-patch" => Some(PatchType::Apply),
+        _ => None,
+    }
+}
+
+fn cut(text: &str) -> String {
+    text[..text.floor_char_boundary(MAX_TEXT)].to_owned()
+}
