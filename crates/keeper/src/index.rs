@@ -83,7 +83,8 @@ struct Watched {
 /// Everything the keeper knows.
 #[derive(Debug, Default)]
 pub(crate) struct Index {
-    objects: HashMap<Arc<ObjectKey>, Entry>,
+    /// The entries are boxed, because up to half of the table is empty.
+    objects: HashMap<Arc<ObjectKey>, Box<Entry>>,
     parents: HashMap<Arc<str>, HashSet<Arc<ObjectKey>>>,
     kinds: BTreeMap<(CompactString, CompactString), Watched>,
     drifted: BTreeMap<Arc<str>, BTreeSet<ObjectKey>>,
@@ -516,7 +517,7 @@ impl Index {
         }
     }
 
-    fn of_kind<'a>(&'a mut self, kind: &'a Kind) -> impl Iterator<Item = (&'a Arc<ObjectKey>, &'a mut Entry)> {
+    fn of_kind<'a>(&'a mut self, kind: &'a Kind) -> impl Iterator<Item = (&'a Arc<ObjectKey>, &'a mut Box<Entry>)> {
         self.objects.iter_mut().filter(|(key, _)| key.group == kind.group && key.kind == kind.kind)
     }
 

@@ -1,5 +1,6 @@
-//! The controller of Applications: who is looked at, when.
+//! The Application controller: its caches, and what triggers a reconciliation.
 
+mod cached;
 mod clusters;
 mod confinement;
 mod decision;
@@ -27,7 +28,7 @@ use client::cache::Selection;
 use client::events::{EventType, Recorder};
 use client::{Cache, Change, Client, Clock, Error, Queue};
 use jiff::Timestamp;
-use object::{Value, json, map};
+use object::{Value, json};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
@@ -44,6 +45,7 @@ use crate::policy::placement;
 use crate::tracker::compression::Compression;
 use crate::tracker::{Trackers, parts};
 use crate::workflow::{backoff, duration};
+use cached::{pack_application, reduce_revision, reduce_tracker, unpack_application};
 use definition_history::Revisions;
 use recent::RecentTrackers;
 use restart::Restart;
@@ -107,6 +109,7 @@ pub struct Controller {
     pub(crate) options: Options,
     recorder: Recorder,
     pub(crate) catalogue: Catalogue,
+    /// Parts of each status are packed. [`Controller::cached_application`] restores them.
     applications: Arc<Cache>,
     trackers: Arc<Cache>,
     revisions: Arc<Cache>,
@@ -122,7 +125,7 @@ struct Memory {
     /// What each application was when it was written last: a cache that is behind it is not believed.
     written: HashMap<String, Written>,
     /// Trackers that were made, until the cache has them.
-    made: HashMap<String, BTreeSet<String>>,
+    made: HashMap<String, Box<[String]>>,
     /// How often each application was waited for, in its generation.
     waits: HashMap<String, (i64, u32)>,
     /// What was seen of each application and its objects when nothing was left to do.
@@ -174,7 +177,7 @@ impl Controller {
             fleet,
             catalogue: Catalogue::open(&client),
             recorder: Recorder::new(&client, "Application", options.clock.clone()),
-            applications: Cache::open(client.api(&APPLICATIONS), Selection::default()),
+            applications: Cache::open_reduced(client.api(&APPLICATIONS), Selection::default(), pack_application),
             trackers,
             revisions,
             memory: Mutex::default(),
@@ -280,7 +283,7 @@ impl Controller {
             }
             memory.unverified.insert(key.clone(), None);
         }
-        self.expect_objects(&key, application);
+        self.expect_objects(&key, &unpack_application(application));
         true
     }
 
@@ -325,14 +328,18 @@ impl Controller {
         keys.filter(|key| !self.is_unverified(key)).for_each(|key| queue.add(key));
     }
 
-    /// All applications, as far as they are known.
+    /// Returns the cached Applications, for reading their specs.
     pub(crate) fn declared_applications(&self) -> Vec<Arc<Value>> {
         self.applications.list()
     }
 
-    /// The application, as new as what was written last.
+    fn cached_application(&self, key: &str) -> Option<Value> {
+        self.applications.get_key(key).map(|cached| unpack_application(&cached))
+    }
+
+    /// Returns an Application, from the server if the cache is behind the controller's last write.
     async fn application(&self, key: &str) -> Result<Option<Arc<Value>>, Error> {
-        let cached = self.applications.get_key(key);
+        let cached = self.cached_application(key).map(Arc::new);
         let written = self.memory.lock().written.get(key).copied().unwrap_or_default().version;
         if written == 0 || cached.as_deref().is_some_and(|object| version(object) >= written) {
             return Ok(cached);
@@ -357,7 +364,7 @@ impl Controller {
 
     /// Whether a tracker of an application was noted by [`Controller::remember`].
     fn has_made(&self, key: &str, name: &str) -> bool {
-        self.memory.lock().made.get(key).is_some_and(|names| names.contains(name))
+        self.memory.lock().made.get(key).is_some_and(|names| names.iter().any(|made| made == name))
     }
 
     pub(crate) fn tracker_names(&self, key: &str) -> BTreeSet<String> {
@@ -399,7 +406,7 @@ impl Controller {
         for tracker in &trackers {
             (tracker.name(), tracker.meta_str("resourceVersion")).hash(&mut hasher);
         }
-        let made = self.memory.lock().made.get(key).map(BTreeSet::len).unwrap_or_default();
+        let made = self.memory.lock().made.get(key).map(|names| names.len()).unwrap_or_default();
         (made == trackers.len()).then(|| hasher.finish())
     }
 
@@ -537,29 +544,6 @@ impl Controller {
 fn is_ignored(application: &Value) -> bool {
     application.label(names::PAUSE) == Some("true")
         || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
-}
-
-/// Reduces a cached tracker to its name, version, owner and parts.
-fn reduce_tracker(tracker: &mut Value) {
-    parts::reduce_annotations(tracker);
-    reduce(tracker, &[names::APP_NAME, names::APP_NAMESPACE]);
-}
-
-/// Reduces a cached revision to what identifies it.
-fn reduce_revision(revision: &mut Value) {
-    reduce(revision, &[names::APP_NAME, names::APP_NAMESPACE, names::REVISION_HASH]);
-}
-
-fn reduce(object: &mut Value, labels: &[&str]) {
-    const FIELDS: [&str; 7] =
-        ["name", "namespace", "uid", "resourceVersion", "deletionTimestamp", "labels", "annotations"];
-    let mut metadata = object.metadata().cloned().unwrap_or_default();
-    metadata.retain(|key, value| FIELDS.contains(&key) && !value.as_object().is_some_and(object::Map::is_empty));
-    if let Some(all) = metadata.get_mut("labels").and_then(Value::as_object_mut) {
-        all.retain(|key, _| labels.contains(&key));
-    }
-    // A clone has no spare capacity.
-    *object = Value::from(map! { "metadata" => metadata }).clone();
 }
 
 /// Whether an application is to be looked at when definitions change.

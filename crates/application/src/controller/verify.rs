@@ -57,7 +57,7 @@ impl Controller {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         let keys: Vec<String> = self.memory.lock().unverified.keys().cloned().collect();
-        let size = |key: &str| self.applications.get_key(key).map_or(0, |it| applied(&it).len());
+        let size = |key: &str| self.cached_application(key).map_or(0, |it| applied(&it).len());
         let mut lister = Lister { controller: &self, pages: HashMap::new(), failed: HashSet::new(), bytes: 0 };
         for batch in batches(&keys, size) {
             let mut listed = Priority::Background.scope(lister.list(batch)).await;
@@ -169,7 +169,7 @@ impl Lister<'_> {
         let mut wanted: BTreeMap<(CompactString, Kind), HashMap<Identity, &str>> = BTreeMap::new();
         for key in batch.iter().filter(|key| controller.is_unverified(key)) {
             all.insert(key.clone(), Listed { clusters: fleet.generation(), ..Listed::default() });
-            let Some(application) = controller.applications.get_key(key) else { continue };
+            let Some(application) = controller.cached_application(key) else { continue };
             for (cluster, id) in controller.expected(&application) {
                 // A copy is only safe to use if the watches record every change after the list.
                 if fleet.site(&cluster).is_ok_and(|site| site.keeper.is_expected(&id)) {

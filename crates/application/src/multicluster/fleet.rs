@@ -81,7 +81,7 @@ struct State {
     members: BTreeMap<String, Member>,
     /// The names of now, by former ones.
     renamed: BTreeMap<String, String>,
-    /// The clusters that concern each application.
+    /// The member clusters of each Application. The local cluster is implied.
     placed: HashMap<String, BTreeSet<CompactString>>,
     /// Counts the changes of the members.
     generation: u64,
@@ -273,7 +273,7 @@ impl Fleet {
             let State { placed, .. } = &mut *state;
             let clusters = placed.entry(owner.to_owned()).or_default();
             for (cluster, object) in objects {
-                if !clusters.contains(cluster) {
+                if !cluster.is_empty() && !clusters.contains(cluster) {
                     clusters.insert(cluster.into());
                 }
                 by_cluster.entry(cluster.into()).or_default().push(object);
@@ -290,9 +290,10 @@ impl Fleet {
         }
     }
 
-    /// Notes which clusters concern an application: there is work for it when they come back.
+    /// Records the clusters of an Application, so that it is reconciled when one of them reconnects.
     pub fn place(&self, owner: &str, clusters: BTreeSet<CompactString>) {
-        self.state.lock().placed.insert(owner.to_owned(), clusters);
+        let members = clusters.into_iter().filter(|cluster| !cluster.is_empty()).collect();
+        self.state.lock().placed.insert(owner.to_owned(), members);
     }
 
     /// Counts the changes of what clusters there are.
