@@ -18,6 +18,8 @@ mod schemas;
 mod server;
 mod storage;
 mod terminal;
+mod test_servers;
+mod trace;
 mod transfer;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -73,6 +75,8 @@ enum Command {
     Store(Box<transfer::StoreArgs>),
     /// Stand in for kube-apiserver and etcd in test environments such as controller-runtime's envtest
     Envtest(envtest::Args),
+    /// Explain what clients did during a test: object histories, loops and missing permissions
+    Trace(trace::Args),
     /// Print the version
     Version,
     /// Print a shell completion script
@@ -122,6 +126,7 @@ fn main() -> ExitCode {
         Command::Import(args) => transfer::import(&args).map(|()| ExitCode::SUCCESS),
         Command::Store(args) => transfer::store(&args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Trace(args) => Ok(trace::run(args)),
         Command::Man { directory } => std::fs::create_dir_all(&directory)
             .and_then(|()| clap_mangen::generate_to(Cli::command(), &directory))
             .map(|()| ExitCode::SUCCESS)

@@ -1,0 +1,77 @@
+//! `stanchion trace report`.
+
+use super::{Common, Output, Selection, counted, joined, print_json, warn_if_incomplete};
+use crate::cluster::Failure;
+use crate::terminal::{Colour, Style, escape, note, print, say};
+use ::trace::Reader;
+use ::trace::analysis::report::{self, DEFAULT_THRESHOLD, Finding, Ignore, Kind, Options, Report};
+
+/// The number of objects that the text lists for a finding.
+const MAX_OBJECTS: usize = 5;
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "The exit code is 0 without findings, 1 with findings, and 2 if the trace cannot be analyzed.")]
+pub(super) struct Args {
+    #[command(flatten)]
+    common: Common,
+
+    #[command(flatten)]
+    selection: Selection,
+
+    /// Ignore a known finding: KIND, KIND:RESOURCE or KIND:OBJECT, as the report prints them; * is a wildcard; can be repeated
+    #[arg(long, value_name = "FINDING")]
+    ignore: Vec<Ignore>,
+
+    /// Number of repetitions that makes a finding
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_THRESHOLD, value_parser = clap::value_parser!(u32).range(2..))]
+    threshold: u32,
+}
+
+/// Prints the report, and returns whether it has no findings.
+pub(super) fn run(args: Args) -> Result<bool, Failure> {
+    let options = Options { clients: args.selection.into(), ignore: args.ignore, threshold: args.threshold };
+    let report = report::report(Reader::open(&args.common.directory)?, &options)?;
+    warn_if_incomplete(report.coverage);
+    for pattern in &report.unused_ignores {
+        note!("warning: --ignore {pattern} matches no finding");
+    }
+    if args.common.output == Output::Json {
+        print_json(&report)?;
+    } else {
+        report.findings.iter().for_each(|finding| print(&text(finding, Style::of_stdout())));
+        say!("{}", summary(&report));
+    }
+    Ok(report.findings.is_empty())
+}
+
+fn text(finding: &Finding, style: Style) -> String {
+    let kind = style.paint(Colour::Red, finding.kind.name());
+    let mut out = format!("{kind}: {}\n", escape(&joined(&finding.clients, " and ")));
+    for affected in finding.objects.iter().take(MAX_OBJECTS) {
+        let count = match finding.kind {
+            Kind::DuplicateCreate => String::new(),
+            Kind::ContestedField => format!(", {}", counted(affected.count, "revert")),
+            Kind::UpdateLoop | Kind::NoOpWrite => format!(", {}", counted(affected.count, "write")),
+            Kind::RepeatedCreate | Kind::RepeatedConflict => format!(", {}", counted(affected.count, "attempt")),
+        };
+        out += &format!("  object: {}{count}\n", escape(&affected.object.to_string()));
+    }
+    if finding.objects.len() > MAX_OBJECTS {
+        out += &format!("  and {}\n", counted((finding.objects.len() - MAX_OBJECTS) as u64, "other object"));
+    }
+    for field in &finding.fields {
+        out += &format!("  field: {}\n", escape(field));
+    }
+    out + &format!("  {}\n\n", finding.advice)
+}
+
+fn summary(report: &Report) -> String {
+    let ignored = if report.ignored > 0 { format!(", {} ignored", report.ignored) } else { String::new() };
+    format!(
+        "{}, {} ({} without effect): {}{ignored}",
+        counted(report.coverage.requests, "request"),
+        counted(report.writes, "write"),
+        report.no_op_writes,
+        counted(report.findings.len() as u64, "finding"),
+    )
+}

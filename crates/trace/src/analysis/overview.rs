@@ -1,0 +1,161 @@
+//! A summary of a trace: its clients, its most written objects, its failed requests and its injected faults.
+
+use super::client::{Clients, Identity};
+use super::object::qualified;
+use super::{Client, ClientFilter, Coverage, Entries, ObjectRef, Visitor, visit};
+use crate::ReadError;
+use crate::record::{Action, FaultKind, Request, Run};
+use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, HashMap};
+
+/// The summary of a trace. Lists are in descending order of their counts.
+#[derive(Debug, Serialize)]
+pub struct Overview {
+    /// The extent of the trace.
+    #[serde(flatten)]
+    pub coverage: Coverage,
+    /// The clients.
+    pub clients: Vec<ClientActivity>,
+    /// The objects that were written.
+    pub objects: Vec<ObjectActivity>,
+    /// The requests that failed, except for injected faults and reads of missing objects.
+    pub failures: Vec<Failure>,
+    /// The rules of the faults file, in its order.
+    pub faults: Vec<FaultActivity>,
+}
+
+/// The requests of one client.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientActivity {
+    /// The client.
+    pub client: Client,
+    /// The number of requests.
+    pub requests: u64,
+    /// The number of writes that created, changed or deleted an object.
+    pub changes: u64,
+    /// The number of writes that changed nothing.
+    pub no_op_writes: u64,
+    /// The number of requests among [`Overview::failures`].
+    pub failures: u64,
+}
+
+/// The writes to one object.
+#[derive(Debug, Serialize)]
+pub struct ObjectActivity {
+    /// The object.
+    pub object: ObjectRef,
+    /// The number of writes, including those that changed nothing.
+    pub writes: u64,
+}
+
+/// Requests of one client that failed in the same way.
+#[derive(Debug, Serialize)]
+pub struct Failure {
+    /// The client.
+    pub client: Client,
+    /// The verb.
+    pub verb: String,
+    /// `RESOURCE[.GROUP][/SUBRESOURCE]`, or the path of a non-resource request.
+    pub resource: String,
+    /// The HTTP status.
+    pub code: u16,
+    /// The last error message.
+    pub message: String,
+    /// The number of requests.
+    pub count: u64,
+}
+
+/// The faults that one rule injected.
+#[derive(Debug, Serialize)]
+pub struct FaultActivity {
+    /// The rule's line in the faults file.
+    pub line: u32,
+    /// The fault.
+    pub kind: FaultKind,
+    /// The number of requests that it affected.
+    pub count: u64,
+}
+
+/// Summarizes a trace.
+pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
+    let everyone = ClientFilter::default();
+    let mut counter = Counter {
+        clients: Clients::new(&everyone),
+        activity: BTreeMap::new(),
+        objects: HashMap::new(),
+        failures: BTreeMap::new(),
+        faults: BTreeMap::new(),
+    };
+    let coverage = visit(entries, &mut counter)?;
+    let mut clients: Vec<_> = counter.activity.into_values().collect();
+    clients.sort_by_key(|client| Reverse(client.requests));
+    let objects = counter.objects.into_iter().map(|(object, writes)| ObjectActivity { object, writes });
+    let mut objects: Vec<_> = objects.collect();
+    objects.sort_by(|a, b| b.writes.cmp(&a.writes).then_with(|| a.object.cmp(&b.object)));
+    let mut failures: Vec<_> = counter.failures.into_values().collect();
+    failures.sort_by_key(|failure| Reverse(failure.count));
+    Ok(Overview { coverage, clients, objects, failures, faults: counter.faults.into_values().collect() })
+}
+
+struct Counter<'a> {
+    clients: Clients<'a>,
+    activity: BTreeMap<Identity, ClientActivity>,
+    objects: HashMap<ObjectRef, u64>,
+    failures: BTreeMap<(Identity, String, String, u16), Failure>,
+    faults: BTreeMap<(u32, &'static str), FaultActivity>,
+}
+
+impl Visitor for Counter<'_> {
+    fn start_run(&mut self, run: &Run) {
+        for rule in &run.fault_rules {
+            let activity = FaultActivity { line: rule.line, kind: rule.kind, count: 0 };
+            self.faults.entry((rule.rule, rule.kind.name())).or_insert(activity);
+        }
+    }
+
+    fn request(&mut self, request: &Request) {
+        let client = self.clients.intern(request);
+        let identity = self.clients.identity(client);
+        let new = || ClientActivity { client: self.clients.describe(identity), ..ClientActivity::default() };
+        let activity = self.activity.entry(identity).or_insert_with(new);
+        activity.requests += 1;
+        for effect in &request.effects {
+            *self.objects.entry(ObjectRef::of(effect)).or_default() += 1;
+            match effect.action {
+                Action::Unchanged => activity.no_op_writes += 1,
+                _ => activity.changes += 1,
+            }
+        }
+        if let Some(rule) = request.fault.and_then(|fault| self.faults.get_mut(&(fault.rule, fault.kind.name()))) {
+            rule.count += 1;
+        }
+        let is_injected = request.fault.is_some_and(|fault| fault.kind != FaultKind::Delay);
+        if request.code >= 400 && !is_injected && !(request.code == 404 && request.verb == "get") {
+            activity.failures += 1;
+            self.count_failure(identity, request);
+        }
+    }
+}
+
+impl Counter<'_> {
+    fn count_failure(&mut self, identity: Identity, request: &Request) {
+        let resource = match (qualified(&request.resource, &request.group), request.subresource.as_str()) {
+            _ if request.resource.is_empty() => request.path.clone(),
+            (resource, "") => resource,
+            (resource, subresource) => format!("{resource}/{subresource}"),
+        };
+        let key = (identity, request.verb.clone(), resource.clone(), request.code);
+        let failure = self.failures.entry(key).or_insert_with(|| Failure {
+            client: self.clients.describe(identity),
+            verb: request.verb.clone(),
+            resource,
+            code: request.code,
+            message: String::new(),
+            count: 0,
+        });
+        failure.count += 1;
+        failure.message.clone_from(if request.message.is_empty() { &request.reason } else { &request.message });
+    }
+}

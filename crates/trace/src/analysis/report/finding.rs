@@ -1,0 +1,191 @@
+//! Findings, which group the symptoms of one bug across objects, and the patterns that ignore them.
+
+use crate::analysis::client::{ClientId, Clients};
+use crate::analysis::{Client, ObjectRef, Pattern};
+use serde::{Serialize, Serializer};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
+
+/// The kinds of finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// A client keeps changing an object, and nothing else prompts it.
+    UpdateLoop,
+    /// Two writers keep restoring their own value of a field.
+    ContestedField,
+    /// A client created an object again after it lost the response.
+    DuplicateCreate,
+    /// A client keeps creating an object that exists.
+    RepeatedCreate,
+    /// A client's writes keep failing with a conflict.
+    RepeatedConflict,
+    /// A client keeps writing what is already stored.
+    NoOpWrite,
+}
+
+impl Kind {
+    const ALL: [Kind; 6] = [
+        Kind::UpdateLoop,
+        Kind::ContestedField,
+        Kind::DuplicateCreate,
+        Kind::RepeatedCreate,
+        Kind::RepeatedConflict,
+        Kind::NoOpWrite,
+    ];
+
+    /// Returns the name that reports and [`Ignore`] use.
+    pub fn name(self) -> &'static str {
+        match self {
+            Kind::UpdateLoop => "update-loop",
+            Kind::ContestedField => "contested-field",
+            Kind::DuplicateCreate => "duplicate-create",
+            Kind::RepeatedCreate => "repeated-create",
+            Kind::RepeatedConflict => "repeated-conflict",
+            Kind::NoOpWrite => "no-op-write",
+        }
+    }
+
+    /// Returns the usual remedy.
+    pub fn advice(self) -> &'static str {
+        match self {
+            Kind::UpdateLoop => "Each write triggers the next. Change these fields only when the state changes.",
+            Kind::ContestedField => "Two writers restore their own value in turn. Let only one of them set the field.",
+            Kind::DuplicateCreate => {
+                "A create was repeated after its response was lost. Derive the name from the owner."
+            }
+            Kind::RepeatedCreate => "The create keeps failing with AlreadyExists. Read the object first, or apply it.",
+            Kind::RepeatedConflict => {
+                "The write keeps failing with a conflict. Read the object again before each attempt."
+            }
+            Kind::NoOpWrite => "These writes change nothing. Compare before writing, and allow for defaulted fields.",
+        }
+    }
+}
+
+impl Serialize for Kind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
+/// The same symptom on one or more objects of a resource.
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    /// The kind of finding.
+    pub kind: Kind,
+    /// `RESOURCE[.GROUP]`.
+    pub resource: String,
+    /// The clients involved.
+    pub clients: Vec<Client>,
+    /// The fields involved, for loops and contests.
+    pub fields: Vec<String>,
+    /// The objects, most affected first.
+    pub objects: Vec<AffectedObject>,
+    /// The usual remedy.
+    pub advice: &'static str,
+}
+
+/// An object of a finding.
+#[derive(Debug, Serialize)]
+pub struct AffectedObject {
+    /// The object.
+    #[serde(flatten)]
+    pub object: ObjectRef,
+    /// The length of the longest series of requests that shows the symptom.
+    pub count: u64,
+}
+
+/// A pattern of findings to leave out: `KIND`, `KIND:RESOURCE` or `KIND:OBJECT`.
+#[derive(Clone, Debug)]
+pub struct Ignore {
+    text: String,
+    kind: Pattern,
+    object: Option<Pattern>,
+}
+
+impl FromStr for Ignore {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let pattern = |text: &str| Pattern::new(text).map_err(|error| error.to_string());
+        let (kind, object) = text.split_once(':').map_or((text, None), |(kind, object)| (kind, Some(object)));
+        let ignore = Ignore { text: text.to_owned(), kind: pattern(kind)?, object: object.map(pattern).transpose()? };
+        if !Kind::ALL.iter().any(|kind| ignore.kind.matches(kind.name())) {
+            return Err(format!("unknown kind \"{kind}\"; expected one of {}", Kind::ALL.map(Kind::name).join(", ")));
+        }
+        Ok(ignore)
+    }
+}
+
+impl Ignore {
+    fn matches(&self, kind: Kind, object: &ObjectRef) -> bool {
+        let matches_object = |pattern: &Pattern| {
+            let without_group = ObjectRef { group: String::new(), ..object.clone() };
+            [object, &without_group]
+                .iter()
+                .any(|o| pattern.matches(&o.to_string()) || pattern.matches(&o.qualified_resource()))
+        };
+        self.kind.matches(kind.name()) && self.object.as_ref().is_none_or(matches_object)
+    }
+}
+
+/// The result of a detector for one object.
+pub(super) struct Symptom {
+    pub kind: Kind,
+    pub clients: Vec<ClientId>,
+    pub fields: Vec<String>,
+    pub count: u64,
+}
+
+impl Symptom {
+    pub fn new(kind: Kind, client: ClientId, count: u64) -> Symptom {
+        Symptom { kind, clients: vec![client], fields: vec![], count }
+    }
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    kind: Kind,
+    resource: String,
+    clients: BTreeSet<Client>,
+    fields: BTreeSet<String>,
+}
+
+/// The findings so far.
+#[derive(Default)]
+pub(super) struct Findings(BTreeMap<Key, BTreeMap<ObjectRef, u64>>);
+
+impl Findings {
+    pub fn add(&mut self, object: &ObjectRef, symptom: Symptom, clients: &Clients<'_>) {
+        let key = Key {
+            kind: symptom.kind,
+            resource: object.qualified_resource(),
+            clients: symptom.clients.iter().map(|id| clients.get(*id).clone()).collect(),
+            fields: symptom.fields.into_iter().collect(),
+        };
+        let count = self.0.entry(key).or_default().entry(object.clone()).or_default();
+        *count = symptom.count.max(*count);
+    }
+
+    /// Returns the findings, the number of ignored ones, and the patterns that matched nothing.
+    pub fn finish(self, ignore: &[Ignore]) -> (Vec<Finding>, usize, Vec<String>) {
+        let is_used = |pattern: &Ignore| {
+            self.0.iter().any(|(key, objects)| objects.keys().any(|object| pattern.matches(key.kind, object)))
+        };
+        let unused = ignore.iter().filter(|pattern| !is_used(pattern)).map(|pattern| pattern.text.clone()).collect();
+        let (mut findings, total) = (Vec::new(), self.0.len());
+        for (Key { kind, resource, clients, fields }, mut objects) in self.0 {
+            objects.retain(|object, _| !ignore.iter().any(|pattern| pattern.matches(kind, object)));
+            let mut objects: Vec<_> =
+                objects.into_iter().map(|(object, count)| AffectedObject { object, count }).collect();
+            objects.sort_by_key(|object| Reverse(object.count));
+            if !objects.is_empty() {
+                let (clients, fields) = (Vec::from_iter(clients), Vec::from_iter(fields));
+                findings.push(Finding { kind, resource, clients, fields, objects, advice: kind.advice() });
+            }
+        }
+        let ignored = total - findings.len();
+        (findings, ignored, unused)
+    }
+}

@@ -1,0 +1,121 @@
+//! Update loops: a client whose write triggers its own next write.
+
+use super::Update;
+use super::activity::{Activity, Class};
+use super::finding::{Kind, Symptom};
+use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series, find_or_push};
+use crate::analysis::client::ClientId;
+use crate::record::Change;
+
+/// A longer interval, in microseconds, indicates a timer. The shortest common one is a second.
+const MAX_INTERVAL: i64 = 800_000;
+/// The time without a write, in microseconds, after which a client has come to rest.
+const REST: i64 = 2_000_000;
+/// The number of writes that an object needs to settle after an edit. They count as progress.
+const SETTLING_WRITES: u32 = 3;
+const MAX_FIELDS: usize = 5;
+
+/// The update loops on one object.
+#[derive(Default)]
+pub(super) struct Loops {
+    writes_since_edit: u32,
+    /// Whether the last writer had read the object, so that the next write may be a controller's response to a test.
+    follows_read: bool,
+    candidates: Vec<Candidate>,
+}
+
+struct Candidate {
+    client: ClientId,
+    class: Class,
+    series: Series,
+    last_write: i64,
+    /// The fields that changed when the series reached its peak.
+    fields: Vec<String>,
+}
+
+impl Loops {
+    /// Counts an update, and returns its class as a cause of other writes. A heartbeat has none.
+    pub fn observe(&mut self, update: &Update<'_>, activity: &Activity) -> Option<Class> {
+        let class = classify(update)?;
+        if class == Class::Progress {
+            self.writes_since_edit = 0;
+            return Some(class);
+        }
+        self.writes_since_edit = self.writes_since_edit.saturating_add(1);
+        let follows_read = std::mem::replace(&mut self.follows_read, update.has_read);
+        if class == Class::StatusTimestamps || !(update.has_read || follows_read) {
+            self.repeat(update, class, activity);
+        }
+        let is_settling = class == Class::Managed && self.writes_since_edit <= SETTLING_WRITES;
+        Some(if is_settling { Class::Progress } else { class })
+    }
+
+    fn repeat(&mut self, update: &Update<'_>, class: Class, activity: &Activity) {
+        let (client, time) = (update.call.client, update.call.request.time);
+        let candidate = find_or_push(
+            &mut self.candidates,
+            |candidate| candidate.client == client && candidate.class == class,
+            || Candidate { client, class, series: Series::default(), last_write: time, fields: vec![] },
+        );
+        if time.saturating_sub(candidate.last_write) > MAX_INTERVAL {
+            candidate.series.interrupt();
+        }
+        candidate.last_write = time;
+        let peak = candidate.series.peak;
+        candidate.series.repeat(activity.causes_of(class));
+        let paths = update.effect.changes.iter().take(MAX_FIELDS).map(|change| &change.path);
+        if candidate.series.peak > peak && !paths.clone().eq(&candidate.fields) {
+            candidate.fields = paths.cloned().collect();
+        }
+    }
+
+    /// Returns the loops on an object whose history ended at the time `end`.
+    pub fn symptoms(&self, threshold: u64, end: i64) -> Vec<Symptom> {
+        let is_loop = |candidate: &&Candidate| {
+            let factor = match candidate.class {
+                Class::StatusTimestamps => 1,
+                _ if end.saturating_sub(candidate.last_write) < REST => DOUBTFUL,
+                _ => INDISTINGUISHABLE,
+            };
+            candidate.series.peak >= threshold * factor
+        };
+        let symptom = |candidate: &Candidate| Symptom {
+            fields: candidate.fields.clone(),
+            ..Symptom::new(Kind::UpdateLoop, candidate.client, candidate.series.peak)
+        };
+        self.candidates.iter().filter(is_loop).map(symptom).collect()
+    }
+}
+
+fn classify(update: &Update<'_>) -> Option<Class> {
+    let effect = update.effect;
+    let all = |is_match: fn(&Change) -> bool| effect.omitted == 0 && effect.changes.iter().all(is_match);
+    let only_timestamps =
+        all(|change| [&change.old, &change.new].iter().all(|v| v.as_deref().is_some_and(is_timestamp)));
+    let only_status = all(|change| change.path.starts_with("status."));
+    if only_timestamps && effect.changes.iter().any(is_heartbeat) {
+        return None;
+    }
+    if only_timestamps && only_status {
+        return Some(Class::StatusTimestamps);
+    }
+    // Tests write the status of built-in kinds, in place of the kubelet and the workload controllers.
+    let is_managed = if only_status { kinds::in_group(&effect.group).is_empty() } else { !effect.owner.is_empty() };
+    Some(if update.is_watching && (is_managed || only_timestamps) { Class::Managed } else { Class::Progress })
+}
+
+/// Returns whether a JSON value starts like a time in the format of RFC 3339, or of Go's `Time.String`.
+fn is_timestamp(value: &str) -> bool {
+    const SHAPE: &[u8] = b"\"0000-00-00T00:00";
+    let fits = |(expected, byte): (&u8, u8)| match expected {
+        b'0' => byte.is_ascii_digit(),
+        b'T' => matches!(byte, b'T' | b' '),
+        _ => byte == *expected,
+    };
+    value.len() > SHAPE.len() && SHAPE.iter().zip(value.bytes()).all(fits)
+}
+
+fn is_heartbeat(change: &Change) -> bool {
+    let path = change.path.to_ascii_lowercase();
+    path.contains("heartbeat") || path.contains("renewtime")
+}

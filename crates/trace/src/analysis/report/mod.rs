@@ -1,0 +1,245 @@
+//! Finds the symptoms of controller bugs in a trace.
+//!
+//! A test and its controller usually share a user and a user agent, so no detector relies on names. Instead, each
+//! counts the repetitions that no other change explains (see `series`), and demands more of them the more easily a
+//! test could have made them. The state is per object, and is released when the object is deleted.
+
+mod activity;
+mod contests;
+mod duplicates;
+mod finding;
+mod loops;
+mod retries;
+mod series;
+
+pub use finding::{AffectedObject, Finding, Ignore, Kind};
+
+use super::client::{ClientId, Clients, Identity};
+use super::{ClientFilter, Coverage, Entries, Error, ObjectRef, Visitor, visit};
+use crate::record::{Action, Effect, Request, Run};
+use activity::{Activity, Class, Origin};
+use contests::Contests;
+use duplicates::Duplicates;
+use finding::{Findings, Symptom};
+use loops::Loops;
+use retries::Retries;
+use serde::Serialize;
+use std::collections::HashMap;
+
+/// The default of [`Options::threshold`].
+pub const DEFAULT_THRESHOLD: u32 = 10;
+
+/// The settings of a report.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The clients to report on.
+    pub clients: ClientFilter,
+    /// The findings to leave out.
+    pub ignore: Vec<Ignore>,
+    /// The number of repetitions that makes a finding.
+    pub threshold: u32,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Options { clients: ClientFilter::default(), ignore: vec![], threshold: DEFAULT_THRESHOLD }
+    }
+}
+
+/// The findings in a trace.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// The extent of the trace.
+    #[serde(flatten)]
+    pub coverage: Coverage,
+    /// The number of writes by the selected clients.
+    pub writes: u64,
+    /// The number of those writes that changed nothing.
+    pub no_op_writes: u64,
+    /// The findings.
+    pub findings: Vec<Finding>,
+    /// The number of findings that [`Options::ignore`] removed.
+    pub ignored: usize,
+    /// The entries of [`Options::ignore`] that matched nothing.
+    pub unused_ignores: Vec<String>,
+}
+
+/// Returns the findings in a trace.
+pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error> {
+    let mut detector = Detector {
+        clients: Clients::new(&options.clients),
+        threshold: options.threshold.into(),
+        findings: Findings::default(),
+        writes: 0,
+        no_op_writes: 0,
+        run: RunState::default(),
+        key: ObjectRef::default(),
+    };
+    let coverage = visit(entries, &mut detector)?;
+    detector.finish_run();
+    detector.clients.check_filter()?;
+    let (findings, ignored, unused_ignores) = detector.findings.finish(&options.ignore);
+    Ok(Report {
+        coverage,
+        writes: detector.writes,
+        no_op_writes: detector.no_op_writes,
+        findings,
+        ignored,
+        unused_ignores,
+    })
+}
+
+/// A request with its client.
+#[derive(Clone, Copy)]
+struct Call<'a> {
+    request: &'a Request,
+    client: ClientId,
+    identity: Identity,
+}
+
+/// A change of an existing object.
+struct Update<'a> {
+    call: Call<'a>,
+    effect: &'a Effect,
+    /// Whether the client watches the resource, as a controller does.
+    is_watching: bool,
+    /// Whether the client has read the object from the server since it last changed, as a test does.
+    has_read: bool,
+}
+
+#[derive(Default)]
+struct ObjectState {
+    /// The clients that have read the object since it last changed.
+    readers: Vec<Identity>,
+    loops: Loops,
+    contests: Contests,
+    retries: Retries,
+}
+
+#[derive(Default)]
+struct RunState {
+    activity: Activity,
+    objects: HashMap<ObjectRef, ObjectState>,
+    duplicates: Duplicates,
+    now: i64,
+}
+
+struct Detector<'a> {
+    clients: Clients<'a>,
+    threshold: u64,
+    findings: Findings,
+    writes: u64,
+    no_op_writes: u64,
+    run: RunState,
+    /// The current object, as a reusable buffer.
+    key: ObjectRef,
+}
+
+impl Visitor for Detector<'_> {
+    fn start_run(&mut self, _run: &Run) {
+        self.finish_run();
+    }
+
+    fn request(&mut self, request: &Request) {
+        let client = self.clients.intern(request);
+        let call = Call { request, client, identity: self.clients.identity(client) };
+        self.run.now = self.run.now.max(request.time);
+        self.run.activity.observe(call);
+        if request.verb == "get" {
+            self.read(call);
+        } else if request.code == 409 && !is_periodic(&request.group, &request.resource) {
+            self.key.set_to_target(request);
+            state(&mut self.run.objects, &self.key).retries.rejected(call, &self.run.activity);
+        }
+        for effect in &request.effects {
+            if self.clients.selects(&[client]) {
+                self.writes += 1;
+                self.no_op_writes += u64::from(effect.action == Action::Unchanged);
+            }
+            if !is_periodic(&effect.group, &effect.resource) {
+                self.write(call, effect);
+            }
+        }
+    }
+}
+
+impl Detector<'_> {
+    fn read(&mut self, call: Call<'_>) {
+        self.key.set_to_target(call.request);
+        if let Some(object) = self.run.objects.get_mut(&self.key)
+            && !object.readers.contains(&call.identity)
+        {
+            object.readers.push(call.identity);
+        }
+    }
+
+    fn write(&mut self, call: Call<'_>, effect: &Effect) {
+        self.key.set_to_effect(effect);
+        let RunState { activity, objects, duplicates, .. } = &mut self.run;
+        match effect.action {
+            Action::Created => {
+                activity.count(Class::Progress, Origin::of(call));
+                duplicates.created(call, effect);
+            }
+            Action::Deleted => {
+                activity.count(Class::Progress, Origin::of(call));
+                duplicates.deleted(call, effect);
+                if let Some((object, state)) = objects.remove_entry(&self.key) {
+                    self.finish_object(&object, &state, call.request.time);
+                }
+            }
+            Action::Unchanged => state(objects, &self.key).retries.unchanged(call, activity),
+            Action::Updated => {
+                let object = state(objects, &self.key);
+                let is_watching = activity.is_watching(call);
+                let update = Update { call, effect, is_watching, has_read: object.readers.contains(&call.identity) };
+                object.readers.clear();
+                object.retries.changed(call);
+                let origin = object.contests.observe(&update, activity);
+                if let Some(class) = object.loops.observe(&update, activity) {
+                    activity.count(class, origin);
+                }
+            }
+        }
+    }
+
+    /// Records the findings for an object that was deleted, or whose server stopped, at the time `end`.
+    fn finish_object(&mut self, object: &ObjectRef, state: &ObjectState, end: i64) {
+        let loops = state.loops.symptoms(self.threshold, end);
+        let contests = state.contests.symptoms(self.threshold, !loops.is_empty());
+        // A contest is also a loop, and is the more specific finding.
+        let repetitions = if contests.is_empty() { loops } else { contests };
+        for symptom in repetitions.into_iter().chain(state.retries.symptoms(self.threshold)) {
+            self.record(object, symptom);
+        }
+    }
+
+    fn finish_run(&mut self) {
+        let run = std::mem::take(&mut self.run);
+        for (object, state) in &run.objects {
+            self.finish_object(object, state, run.now);
+        }
+        for (object, symptom) in run.duplicates.symptoms() {
+            self.record(&object, symptom);
+        }
+    }
+
+    fn record(&mut self, object: &ObjectRef, symptom: Symptom) {
+        if self.clients.selects(&symptom.clients) {
+            self.findings.add(object, symptom, &self.clients);
+        }
+    }
+}
+
+fn state<'a>(objects: &'a mut HashMap<ObjectRef, ObjectState>, object: &ObjectRef) -> &'a mut ObjectState {
+    objects.entry(object.clone()).or_default()
+}
+
+/// Returns whether objects of a resource are rewritten by design.
+fn is_periodic(group: &str, resource: &str) -> bool {
+    matches!(
+        (group, resource),
+        ("coordination.k8s.io", "leases" | "leasecandidates") | ("" | "events.k8s.io", "events")
+    )
+}

@@ -1,0 +1,315 @@
+//! The detectors of `report`, on scripted traces: each finds its bug, and none of its legitimate look-alikes.
+
+use trace::Entry;
+use trace::analysis::report::{Options, Report, report};
+use trace::analysis::{ClientFilter, Error, Pattern};
+use trace::record::{Action, Change, Effect, Fault, FaultKind, PatchType, Request, Run};
+
+const CACHE: &str = "example.com/caches/web";
+const SETTINGS: &str = "/configmaps/settings";
+/// An object with an owner.
+const CHILD: &str = "/configmaps/child";
+
+/// A trace under construction. Objects are written as `GROUP/RESOURCE/NAME`.
+struct Script {
+    requests: Vec<Request>,
+    now: i64,
+}
+
+impl Script {
+    /// Starts a trace in which the client `suite` runs controllers.
+    fn new() -> Script {
+        let mut script = Script { requests: vec![], now: 0 };
+        for object in [CACHE, SETTINGS, "apps/deployments/", "/nodes/", "coordination.k8s.io/leases/"] {
+            script.request("suite", "watch", object);
+        }
+        script
+    }
+
+    fn request(&mut self, agent: &str, verb: &str, object: &str) -> &mut Request {
+        let [group, resource, name] = object.split('/').map(str::to_owned).collect::<Vec<_>>().try_into().unwrap();
+        self.now += 2_000;
+        let (user, namespace) = ("admin".to_owned(), "default".to_owned());
+        let (agent, verb, time) = (format!("{agent}/v1"), verb.to_owned(), self.now);
+        self.requests.push(Request {
+            time,
+            user,
+            agent,
+            verb,
+            group,
+            resource,
+            namespace,
+            name,
+            code: 200,
+            ..Request::default()
+        });
+        self.requests.last_mut().unwrap()
+    }
+
+    fn write(&mut self, agent: &str, verb: &str, object: &str, action: Action) -> &mut Request {
+        let request = self.request(agent, verb, object);
+        let Request { group, resource, namespace, name, .. } = request.clone();
+        let owner = if name.starts_with("child") { "uid-web".to_owned() } else { String::new() };
+        let uid = format!("uid-{name}");
+        request.effects.push(Effect { action, group, resource, namespace, name, uid, owner, ..Effect::default() });
+        request
+    }
+
+    fn set(&mut self, agent: &str, object: &str, path: &str, old: impl ToString, new: impl ToString) -> &mut Request {
+        let request = self.write(agent, "update", object, Action::Updated);
+        request.effects[0].changes.push(Change {
+            path: path.into(),
+            old: Some(old.to_string()),
+            new: Some(new.to_string()),
+        });
+        request
+    }
+
+    fn stamp(&mut self, object: &str, path: &str, round: u32) -> &mut Request {
+        let time = |round| format!("\"2026-01-02T03:04:05.{round:06}Z\"");
+        self.set("suite", object, path, time(round), time(round + 1))
+    }
+
+    fn edit(&mut self, round: u32) {
+        self.set("suite", CACHE, "spec.entries", round, round + 1);
+    }
+
+    fn reject(&mut self, agent: &str, verb: &str, object: &str, reason: &str) -> &mut Request {
+        let request = self.request(agent, verb, object);
+        (request.code, request.reason) = (409, reason.to_owned());
+        request
+    }
+
+    fn generate(&mut self, name: &str, data: &str) -> &mut Request {
+        let request = self.write("suite", "create", &format!("/configmaps/child-{name}"), Action::Created);
+        let field = |path: &str, value: &str| Change { path: path.into(), old: None, new: Some(value.into()) };
+        request.effects[0].changes = vec![field("metadata.generateName", "\"child-\""), field("data.key", data)];
+        request
+    }
+
+    fn report(&self, options: &Options) -> Result<Report, Error> {
+        let requests = self.requests.iter().cloned().map(Entry::Request);
+        report([Entry::Run(Run::default())].into_iter().chain(requests).map(Ok), options)
+    }
+
+    fn findings(&self) -> Vec<String> {
+        let findings = self.report(&Options::default()).unwrap().findings;
+        findings
+            .iter()
+            .map(|f| format!("{} {} {}", f.kind.name(), f.resource, f.fields.join(",")).trim().to_owned())
+            .collect()
+    }
+}
+
+fn repeated(rounds: u32, round: impl Fn(&mut Script, u32)) -> Script {
+    let mut script = Script::new();
+    (0..rounds).for_each(|number| round(&mut script, number));
+    script
+}
+
+fn fault(kind: FaultKind) -> Option<Fault> {
+    Some(Fault { rule: 1, kind })
+}
+
+#[track_caller]
+fn assert_finds(expected: &[&str], rounds: u32, round: impl Fn(&mut Script, u32)) {
+    assert_eq!(repeated(rounds, round).findings(), expected);
+}
+
+#[test]
+fn a_timestamp_in_the_status_is_a_loop() {
+    let stamp = |script: &mut Script, round| _ = script.stamp(CACHE, "status.observedAt", round);
+    assert_finds(&["update-loop caches.example.com status.observedAt"], 10, stamp);
+    assert_finds(&[], 9, stamp);
+}
+
+#[test]
+fn loops_on_many_objects_are_one_finding() {
+    for (path, rounds) in [("status.observedAt", 12), ("metadata.annotations.seen", 60)] {
+        let script = repeated(rounds, |script, round| {
+            (0..20).for_each(|object| _ = script.stamp(&format!("{CACHE}{object}"), path, round));
+        });
+        let findings = script.report(&Options::default()).unwrap().findings;
+        assert_eq!(findings.iter().map(|finding| finding.objects.len()).collect::<Vec<_>>(), [20]);
+    }
+}
+
+#[test]
+fn a_counter_in_the_status_or_a_random_value_in_a_child_is_a_loop() {
+    assert_finds(&["update-loop caches.example.com status.runs"], 60, |s, n| {
+        _ = s.set("suite", CACHE, "status.runs", n, n + 1)
+    });
+    assert_finds(&["update-loop configmaps data.token"], 60, |s, n| _ = s.set("suite", CHILD, "data.token", n, n + 1));
+}
+
+#[test]
+fn heartbeats_are_no_loops() {
+    assert_finds(&[], 600, |script, round| {
+        script.stamp("coordination.k8s.io/leases/leader", "spec.acquireTime", round);
+        script.stamp("/events/warning", "lastTimestamp", round);
+        script.write("suite", "update", "coordination.k8s.io/leases/leader", Action::Unchanged);
+        script.stamp("/nodes/a", "status.conditions[type=Ready].lastHeartbeatTime", round);
+    });
+    assert_finds(&[], 600, |script, round| {
+        script.now += 1_000_000;
+        script.stamp(CACHE, "status.lastSyncTime", round);
+    });
+}
+
+#[test]
+fn a_test_can_edit_one_object_many_times() {
+    assert_finds(&[], 1000, |script, round| script.edit(round));
+    assert_finds(&[], 400, |s, n| _ = s.set("suite", CACHE, "spec.paused", n % 2, (n + 1) % 2));
+    assert_finds(&[], 1000, |s, n| _ = s.set("suite", "apps/deployments/child", "status.readyReplicas", n, n + 1));
+    assert_finds(&[], 1000, |s, n| _ = s.set("kubectl", CACHE, "status.runs", n, n + 1));
+    assert_finds(&[], 1000, |script, round| {
+        script.request("suite", "get", CHILD);
+        script.set("suite", CHILD, "data.token", round, round + 1);
+    });
+    let mut script = repeated(200, |s, n| _ = s.set("suite", CACHE, "status.runs", n, n + 1));
+    script.now += 3_000_000;
+    script.request("suite", "get", CACHE);
+    assert_eq!(script.findings(), [""; 0], "the writes came to rest");
+}
+
+#[test]
+fn a_controller_can_react_to_each_edit() {
+    assert_finds(&[], 400, |script, round| {
+        script.edit(round);
+        script.set("suite", CACHE, "status.phase", "Ready", "Pending");
+        script.set("suite", CHILD, "data.entries", round, round + 1);
+        script.set("suite", CACHE, "status.phase", "Pending", "Ready").patch = Some(PatchType::Merge);
+        script.stamp(CACHE, "status.observedAt", round);
+        script.write("suite", "patch", SETTINGS, Action::Unchanged);
+        script.reject("suite", "create", SETTINGS, "AlreadyExists");
+    });
+    assert_finds(&[], 400, |script, round| {
+        script.set("suite", &format!("example.com/caches/child-{round}"), "status.phase", "Pending", "Ready");
+        script.set("suite", CACHE, "status.readyChildren", round, round + 1);
+    });
+}
+
+#[test]
+fn writers_that_revert_each_other_contest_a_field() {
+    const CONTEST: &[&str] = &["contested-field configmaps data.size"];
+    assert_finds(CONTEST, 6, |script, _| {
+        script.set("a", SETTINGS, "data.size", 1, 2);
+        script.set("b", SETTINGS, "data.size", 2, 1);
+    });
+    assert_finds(CONTEST, 6, |script, _| {
+        script.set("suite", SETTINGS, "data.size", 1, 2);
+        script.set("suite", SETTINGS, "data.size", 2, 1).patch = Some(PatchType::Merge);
+    });
+    assert_finds(CONTEST, 30, |script, _| {
+        script.set("suite", CHILD, "data.size", 1, 2);
+        script.set("suite", CHILD, "data.size", 2, 1);
+    });
+    assert_finds(CONTEST, 600, |s, n| _ = s.set("suite", SETTINGS, "data.size", n % 2, (n + 1) % 2));
+}
+
+#[test]
+fn a_test_can_cause_drift_many_times() {
+    for (test, rounds) in [("suite", 1000), ("kubectl", 20)] {
+        assert_finds(&[], rounds, |script, _| {
+            script.request(test, "get", CHILD);
+            script.set(test, CHILD, "data.size", 1, 2);
+            script.set("suite", CHILD, "data.size", 2, 1).patch = Some(PatchType::Apply);
+        });
+    }
+}
+
+#[test]
+fn writes_without_effect_are_found() {
+    assert_finds(&["no-op-write configmaps"], 10, |s, _| _ = s.write("suite", "update", SETTINGS, Action::Unchanged));
+    assert_finds(&["repeated-create configmaps"], 10, |s, _| {
+        _ = s.reject("suite", "create", SETTINGS, "AlreadyExists")
+    });
+    assert_finds(&[], 100, |s, _| _ = s.reject("suite", "create", "/namespaces/test", "AlreadyExists"));
+    assert_finds(&["repeated-conflict configmaps"], 10, |s, _| _ = s.reject("suite", "update", SETTINGS, "Conflict"));
+}
+
+#[test]
+fn conflicts_with_another_writer_count_only_if_the_client_never_succeeds() {
+    let mut script = repeated(20, |script, round| {
+        script.edit(round);
+        script.reject("operator", "update", CACHE, "Conflict");
+    });
+    assert_eq!(script.findings(), ["repeated-conflict caches.example.com"]);
+    script.set("operator", CACHE, "status.phase", "Pending", "Ready");
+    assert_eq!(script.findings(), [""; 0]);
+}
+
+#[test]
+fn injected_faults_and_their_retries_are_no_findings() {
+    assert_finds(&[], 100, |script, round| {
+        script.write("suite", "patch", CHILD, Action::Unchanged);
+        script.stamp(CACHE, "status.observedAt", round);
+        script.reject("suite", "update", SETTINGS, "Conflict").fault = fault(FaultKind::Conflict);
+    });
+    assert_finds(&[], 100, |script, _| {
+        script.request("suite", "watch", SETTINGS).fault = fault(FaultKind::LateWatch);
+        script.reject("suite", "update", SETTINGS, "Conflict");
+        script.reject("suite", "create", SETTINGS, "AlreadyExists");
+    });
+}
+
+#[test]
+fn a_second_create_after_a_lost_response_is_a_duplicate() {
+    let after_loss = |then: fn(&mut Script)| {
+        let mut script = Script::new();
+        script.generate("lost", "1").fault = fault(FaultKind::LostResponse);
+        then(&mut script);
+        script.findings()
+    };
+    assert_eq!(after_loss(|script| _ = script.generate("again", "1")), ["duplicate-create configmaps"]);
+    assert_eq!(after_loss(|script| _ = script.generate("other", "2")), [""; 0]);
+    assert_eq!(
+        after_loss(|script| ["one", "two"].into_iter().for_each(|name| _ = script.generate(name, "1"))),
+        [""; 0]
+    );
+    let cleaned_up = after_loss(|script| {
+        script.generate("again", "1");
+        script.write("suite", "delete", "/configmaps/child-lost", Action::Deleted);
+    });
+    assert_eq!(cleaned_up, [""; 0]);
+    let collected = after_loss(|script| {
+        script.generate("again", "1");
+        for object in [CACHE, "/configmaps/child-lost", "/configmaps/child-again"] {
+            script.write("suite", "delete", object, Action::Deleted);
+        }
+    });
+    assert_eq!(collected, ["duplicate-create configmaps"]);
+}
+
+#[test]
+fn findings_can_be_selected_and_ignored() {
+    let script = repeated(10, |script, _| {
+        script.write("a", "update", CACHE, Action::Unchanged);
+        script.write("b", "update", SETTINGS, Action::Unchanged);
+    });
+    let count = |options: Options| script.report(&options).unwrap().findings.len();
+    let patterns = |pattern| vec![Pattern::new(pattern).unwrap()];
+    let including = |pattern| ClientFilter { include: patterns(pattern), exclude: vec![] };
+    for (pattern, expected) in [("a", 1), ("b/v*", 1), ("admin", 2), ("suite", 0)] {
+        assert_eq!(count(Options { clients: including(pattern), ..Options::default() }), expected, "{pattern}");
+    }
+    assert_eq!(
+        count(Options { clients: ClientFilter { include: vec![], exclude: patterns("a") }, ..Options::default() }),
+        1
+    );
+    let unknown = script.report(&Options { clients: including("c"), ..Options::default() }).unwrap_err();
+    assert!(unknown.to_string().starts_with("no client matches \"c\"; the trace has a (user admin), b"), "{unknown}");
+    for (ignore, expected) in [
+        ("no-op-write", 0),
+        ("update-loop", 2),
+        ("*:configmaps", 1),
+        ("no-op-write:caches", 1),
+        ("no-op-write:caches.example.com/default/w*", 1),
+        ("no-op-write:caches/other/web", 2),
+    ] {
+        let report = script.report(&Options { ignore: vec![ignore.parse().unwrap()], ..Options::default() }).unwrap();
+        assert_eq!((report.findings.len(), report.ignored), (expected, 2 - expected), "{ignore}");
+        assert_eq!(report.unused_ignores.len(), usize::from(expected == 2), "{ignore}");
+    }
+    assert!("noop".parse::<trace::analysis::report::Ignore>().is_err());
+}
