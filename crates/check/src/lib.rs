@@ -6,6 +6,7 @@
 mod applications;
 mod assumptions;
 mod breaking;
+mod configuration;
 mod decoding;
 mod field;
 mod finding;
@@ -15,10 +16,12 @@ mod parallel;
 mod pipeline;
 mod platform;
 pub mod report;
+mod repository;
 mod sandbox;
 mod schemas;
 mod settings;
 mod summary;
+mod unknown;
 mod unserved;
 mod upgrade;
 mod validate;
@@ -33,7 +36,9 @@ pub use validate::{Options, validate};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::applications::validate_applications;
+    pub use crate::configuration::{Configuration, ConfigurationError, exclusion};
     pub use crate::parallel::STACK;
+    pub use crate::repository::{Chart, Sources, is_variable_name, read as read_repository, read_previous};
     pub use crate::settings::{FieldValidation, Settings};
     pub use crate::summary::{advice, summarize};
     pub use crate::validate::run;

@@ -7,7 +7,7 @@ use crate::sandbox::{Mode, Sandbox, StartError, Verdict};
 use crate::schemas::JsonSchemas;
 use crate::upgrade::{self, Identity};
 use crate::validate::Options;
-use crate::{applications, assumptions, breaking, decoding, node_ports, parallel, unserved};
+use crate::{applications, assumptions, breaking, decoding, node_ports, parallel, unknown, unserved};
 use apiserver::catalogue::Resource;
 use object::Value;
 use std::collections::{HashMap, HashSet};
@@ -200,7 +200,8 @@ impl<'a> Run<'a> {
     }
 
     fn submit(&self, object: &'a Value, mode: Mode) -> Verdict {
-        self.validate(object, self.previous_of(object), mode)
+        let previous = self.previous_of(object);
+        unknown::validate(object, |object| self.validate(object, previous, mode))
     }
 
     /// Validates an object on the server, or else against a JSON schema.

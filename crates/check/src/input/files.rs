@@ -6,18 +6,47 @@ use object::{Value, yaml};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/// The names of a kustomization file.
+pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// What the user's paths contain.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub files: Vec<File>,
+    /// Kustomization files.
+    pub kustomizations: Vec<PathBuf>,
+    /// `Chart.yaml` files.
+    pub charts: Vec<PathBuf>,
+    /// Directories that cannot be read.
+    pub findings: Vec<Finding>,
+}
 
 /// A file to read; `-` is standard input.
-pub(super) struct File {
+pub(crate) struct File {
     pub path: PathBuf,
     /// Whether the file may hold something other than manifests, such as Helm values.
     pub is_optional: bool,
+    /// Whether it is a patch or a generator's input, which is not a complete object.
+    pub is_fragment: bool,
+}
+
+impl File {
+    /// Returns the note about a fragment whose kustomization was not built.
+    pub fn unbuilt(&self) -> Finding {
+        finding(Severity::Note, &self.path, "not checked: a kustomization uses this file, and was not built")
+    }
+}
+
+/// Returns the warning about the templates of a chart that was not rendered, if it has any.
+pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
+    let templates = chart_file.with_file_name("templates");
+    let message = "not checked: run `helm template` and check its output";
+    templates.is_dir().then(|| finding(Severity::Warning, &templates, message))
 }
 
 /// Expands directories in name order. Links to directories are followed only where the user names them.
-pub(super) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> (Vec<File>, Vec<Finding>) {
-    let mut walk = Walk { exclude, files: Vec::new(), findings: Vec::new(), fragments: HashSet::new() };
+pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
+    let mut walk = Walk { exclude, found: Selection::default(), fragments: HashSet::new() };
     for path in paths.iter().filter(|path| !is_excluded(path, exclude)) {
         if path.is_dir() {
             walk.directory(path);
@@ -25,24 +54,19 @@ pub(super) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> (Vec<File>, Vec<
             walk.file(path.clone(), name(path).contains("values"));
         }
     }
-    let Walk { mut files, mut findings, fragments, .. } = walk;
-    files.retain(|File { path, is_optional }| {
-        let is_fragment =
-            *is_optional && !fragments.is_empty() && path.canonicalize().is_ok_and(|path| fragments.contains(&path));
-        if is_fragment {
-            let message = "not checked: a kustomization uses this file; check the output of `kubectl kustomize`";
-            findings.push(finding(Severity::Note, path, message));
-        }
-        !is_fragment
-    });
-    (files, findings)
+    let Walk { mut found, fragments, .. } = walk;
+    for file in found.files.iter_mut().filter(|file| file.is_optional && !fragments.is_empty()) {
+        file.is_fragment = file.path.canonicalize().is_ok_and(|path| fragments.contains(&path));
+    }
+    // Excluding the templates excludes the chart.
+    found.charts.retain(|chart| !is_excluded(&chart.with_file_name("templates"), exclude));
+    found
 }
 
 struct Walk<'a> {
     exclude: &'a [Pattern],
-    files: Vec<File>,
-    findings: Vec<Finding>,
-    /// Patches and generator inputs of kustomizations, which are not complete objects.
+    found: Selection,
+    /// Patches and generator inputs of kustomizations.
     fragments: HashSet<PathBuf>,
 }
 
@@ -53,7 +77,9 @@ impl Walk<'_> {
         });
         let mut entries: Vec<(PathBuf, bool)> = match entries {
             Ok(entries) => entries,
-            Err(error) => return self.findings.push(finding(Severity::Unreadable, directory, &error.to_string())),
+            Err(error) => {
+                return self.found.findings.push(finding(Severity::Unreadable, directory, &error.to_string()));
+            }
         };
         entries.sort();
         let is_chart = entries.iter().any(|(path, _)| name(path) == "Chart.yaml");
@@ -63,10 +89,7 @@ impl Walk<'_> {
             match name(&path) {
                 _ if is_excluded(&path, self.exclude) => {}
                 ".git" => {}
-                "templates" if is_chart && is_directory => {
-                    let message = "not checked: run `helm template` and check its output";
-                    self.findings.push(finding(Severity::Warning, &path, message));
-                }
+                "templates" if is_chart && is_directory => {}
                 _ if is_directory => self.directory(&path),
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
                 _ => {}
@@ -74,20 +97,21 @@ impl Walk<'_> {
         }
     }
 
-    fn file(&mut self, path: PathBuf, is_optional: bool) {
-        if name(&path) == "Chart.yaml" || KUSTOMIZATIONS.contains(&name(&path)) {
-            let content = std::fs::read(&path).ok().and_then(|text| yaml::parse(&text).ok());
-            // Flux's Kustomization is an API object, often in a file of the same name.
-            let is_tool_input = |content: &Value| {
-                let version = content.str_at(&["apiVersion"]).unwrap_or_default();
-                content.get("spec").is_none() && content.get("metadata").is_none()
-                    || version.starts_with("kustomize.config.k8s.io/")
-            };
-            if let Some(content) = content.filter(is_tool_input) {
-                return self.collect_fragments(&content, path.parent().unwrap_or(Path::new("")));
+    fn file(&mut self, path: PathBuf, mut is_optional: bool) {
+        let is_chart = name(&path) == "Chart.yaml";
+        if is_chart || KUSTOMIZATIONS.contains(&name(&path)) {
+            match std::fs::read(&path).ok().and_then(|text| yaml::parse(&text).ok()) {
+                Some(content) if is_tool_input(&content) && is_chart => return self.found.charts.push(path),
+                Some(content) if is_tool_input(&content) => {
+                    self.collect_fragments(&content, path.parent().unwrap_or(Path::new("")));
+                    return self.found.kustomizations.push(path);
+                }
+                Some(_) => {}
+                // Reading it as a manifest reports the syntax error.
+                None => is_optional = false,
             }
         }
-        self.files.push(File { path, is_optional });
+        self.found.files.push(File { path, is_optional, is_fragment: false });
     }
 
     fn collect_fragments(&mut self, value: &Value, directory: &Path) {
@@ -106,8 +130,15 @@ impl Walk<'_> {
     }
 }
 
+/// Flux's Kustomization is an API object, often in a file of the same name.
+fn is_tool_input(content: &Value) -> bool {
+    let version = content.str_at(&["apiVersion"]).unwrap_or_default();
+    content.get("spec").is_none() && content.get("metadata").is_none()
+        || version.starts_with("kustomize.config.k8s.io/")
+}
+
 /// Returns whether a pattern matches any run of consecutive path components.
-fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
+pub(crate) fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
     let options = MatchOptions { require_literal_separator: true, ..MatchOptions::new() };
     exclude.iter().any(|pattern| {
         path.ancestors().any(|prefix| {
@@ -117,7 +148,7 @@ fn is_excluded(path: &Path, exclude: &[Pattern]) -> bool {
     })
 }
 
-fn name(path: &Path) -> &str {
+pub(crate) fn name(path: &Path) -> &str {
     path.file_name().and_then(|name| name.to_str()).unwrap_or_default()
 }
 

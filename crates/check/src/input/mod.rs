@@ -1,18 +1,21 @@
 //! Reads manifests as kubectl does, and retains their positions.
 
-mod files;
-mod path;
+pub(crate) mod file;
+pub(crate) mod files;
+mod foreign;
+pub(crate) mod origin;
+pub(crate) mod path;
+pub(crate) mod place;
 
 pub use glob::Pattern;
 
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::parallel;
-use files::File;
-use object::{Value, yaml};
-use std::io::Read;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use crate::unknown::Unknowns;
+use object::Value;
+use origin::Origin;
+use place::{Fragment, Place, Source};
+use std::path::PathBuf;
 
 /// The content of a set of files.
 #[derive(Debug, Default)]
@@ -30,86 +33,44 @@ pub struct Input {
 pub struct Manifest {
     /// The object.
     pub value: Value,
-    document: Arc<Document>,
-    /// The path of a list item within its document.
-    prefix: Vec<String>,
+    pub(crate) place: Place,
+    pub(crate) origin: Origin,
+    pub(crate) unknowns: Unknowns,
     /// Warnings about duplicate keys, each starting with its line.
     duplicates: Vec<String>,
 }
 
-#[derive(Debug)]
-struct Source {
-    name: String,
-    text: String,
-    line_offsets: OnceLock<Vec<usize>>,
-}
-
-#[derive(Debug)]
-struct Document {
-    source: Arc<Source>,
-    lines: Range<usize>,
-    /// Built for the first finding; most documents have none.
-    positions: OnceLock<yaml::Positions>,
-}
-
-/// Reads files, directories and `-` (standard input), except the paths that match `exclude`.
+/// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
+/// kustomizations are not built and charts are not rendered.
 pub fn read(paths: &[PathBuf], exclude: &[Pattern]) -> Input {
-    let (files, findings) = files::select(paths, exclude);
-    let mut input = Input { findings, ..Input::default() };
-    for result in parallel::map(&files, read_file) {
-        match result {
-            Ok(manifests) => {
-                input.files += 1;
-                input.manifests.extend(manifests);
-            }
-            Err(finding) => input.findings.push(finding),
-        }
-    }
-    if input.manifests.is_empty() && input.findings.iter().all(|finding| finding.severity == Severity::Note) {
-        let name = paths.first().map(|path| path.display().to_string()).unwrap_or_default();
-        input.findings.push(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
-    }
+    let selection = files::select(paths, exclude);
+    let mut input = Input { findings: selection.findings, ..Input::default() };
+    input.findings.extend(selection.charts.iter().filter_map(|chart| files::unrendered(chart)));
+    let (fragments, files): (Vec<_>, Vec<_>) = selection.files.into_iter().partition(|file| file.is_fragment);
+    input.findings.extend(fragments.iter().map(files::File::unbuilt));
+    parallel::map(&files, file::manifests).into_iter().for_each(|result| input.add(result));
+    input.warn_if_empty(paths);
     input
 }
 
-fn read_file(file: &File) -> Result<Vec<Manifest>, Finding> {
-    let is_stdin = file.path == Path::new("-");
-    let name = if is_stdin { "(standard input)".to_owned() } else { file.path.display().to_string() };
-    let unreadable = |cause: String| Finding::in_file(Severity::Unreadable, &name, line_in(&cause), &cause);
-    let mut piped = Vec::new();
-    let bytes =
-        if is_stdin { std::io::stdin().read_to_end(&mut piped).map(|_| piped) } else { std::fs::read(&file.path) };
-    let text = yaml::decode(&bytes.map_err(|error| unreadable(error.to_string()))?).map_err(unreadable)?.into_owned();
-    let documents = yaml::documents(text.as_bytes()).map_err(|cause| {
-        let hint = if text.contains("{{") { " (render templates before checking them)" } else { "" };
-        unreadable(cause + hint)
-    })?;
-    // A failed `helm template` leaves an empty pipe or file, even when other files have objects.
-    if documents.is_empty() && !file.is_optional {
-        return Err(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
+impl Input {
+    /// Adds the result of reading one file.
+    pub(crate) fn add(&mut self, file: Result<Vec<Manifest>, Finding>) {
+        match file {
+            Ok(manifests) => {
+                self.files += 1;
+                self.manifests.extend(manifests);
+            }
+            Err(finding) => self.findings.push(finding),
+        }
     }
-    if file.is_optional && !documents.iter().any(|document| resembles_object(&document.value)) {
-        return Err(Finding::in_file(Severity::Note, &name, 0, "skipped: not a Kubernetes manifest"));
-    }
-    let source = Arc::new(Source { name, text, line_offsets: OnceLock::new() });
-    let (mut manifests, mut documents) = (Vec::new(), documents.into_iter().peekable());
-    while let Some(yaml::Document { value, line, repeated, .. }) = documents.next() {
-        let lines = line..documents.peek().map_or(usize::MAX, |next| next.line);
-        let document = Arc::new(Document { source: source.clone(), lines, positions: OnceLock::new() });
-        Manifest { value, document, prefix: Vec::new(), duplicates: repeated }.expand(&mut manifests);
-    }
-    Ok(manifests)
-}
 
-/// Helm values often have one of these keys; a manifest with a mistake still has two.
-fn resembles_object(value: &Value) -> bool {
-    ["apiVersion", "kind", "metadata", "spec"].iter().filter(|key| value.get(key).is_some()).count() >= 2
-        || value.as_array().is_some_and(|items| items.iter().any(resembles_object))
-}
-
-/// Returns the number after `line` in a parser's message, or 0.
-fn line_in(message: &str) -> usize {
-    message.split_once("line ").and_then(|(_, rest)| rest.split(':').next()?.parse().ok()).unwrap_or(0)
+    pub(crate) fn warn_if_empty(&mut self, paths: &[PathBuf]) {
+        if self.manifests.is_empty() && self.findings.iter().all(|finding| finding.severity == Severity::Note) {
+            let name = paths.first().map(|path| path.display().to_string()).unwrap_or_default();
+            self.findings.push(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
+        }
+    }
 }
 
 /// Returns an object's group, version and kind.
@@ -125,9 +86,13 @@ pub fn is_crd(object: &Value) -> bool {
 }
 
 impl Manifest {
-    /// Returns the name of the file.
+    pub(crate) fn new(Fragment { value, place }: Fragment) -> Self {
+        Manifest { value, place, origin: Origin::File, unknowns: Unknowns::default(), duplicates: Vec::new() }
+    }
+
+    /// Returns the name of the file. For a built or rendered object, that is its base or its template.
     pub fn file(&self) -> &str {
-        &self.document.source.name
+        self.place.file()
     }
 
     /// Returns the object's kind.
@@ -142,35 +107,56 @@ impl Manifest {
 
     /// Returns the line of a field, or of its closest parent that the manifest has.
     pub fn line(&self, field: &str) -> usize {
-        let Document { source, lines, positions } = &*self.document;
-        let positions = positions.get_or_init(|| yaml::Positions::of(source.lines(lines.clone()), lines.start));
-        positions.line(&[self.prefix.clone(), path::parse(field, is_crd(&self.value))].concat()).unwrap_or(lines.start)
+        match self.trace(field) {
+            (source, line) if source.name == self.file() => line,
+            _ => self.trace("").1,
+        }
+    }
+
+    fn trace(&self, field: &str) -> (&Source, usize) {
+        self.origin.trace(&self.value, &self.place, &path::parse(field, is_crd(&self.value)))
     }
 
     pub(crate) fn has_duplicate_keys(&self) -> bool {
         !self.duplicates.is_empty()
     }
 
+    /// Moves the object from a program's output to the place that it was made from.
+    pub(crate) fn relocate(&mut self, place: Place, origin: Origin) {
+        (self.place, self.origin) = (place, origin);
+    }
+
     /// Returns the findings of the manifest at `index`: its duplicate keys, then `diagnostics`.
     pub(crate) fn locate(&self, index: usize, diagnostics: Vec<Diagnostic>) -> Vec<Finding> {
-        let duplicate = |text: &String| self.finding_at(line_in(text), Diagnostic::new(Severity::Warning, "", text));
+        let duplicate = |text: &String| {
+            let (line, message) = match self.origin {
+                Origin::File => (file::line_in(text), text.as_str()),
+                // The parser's line is that of the output.
+                _ => (self.line(""), text.split_once(": ").map_or(text.as_str(), |(_, message)| message)),
+            };
+            self.finding_at((self.place.source(), line), Diagnostic::new(Severity::Warning, "", message))
+        };
         let findings = self.duplicates.iter().map(duplicate).chain(diagnostics.into_iter().map(|d| self.finding(d)));
         findings.map(|finding| Finding { manifest: Some(index), ..finding }).collect()
     }
 
     pub(crate) fn finding(&self, diagnostic: Diagnostic) -> Finding {
-        self.finding_at(self.line(&diagnostic.field), diagnostic)
+        self.finding_at(self.trace(&diagnostic.field), diagnostic)
     }
 
-    fn finding_at(&self, line: usize, Diagnostic { severity, field, message }: Diagnostic) -> Finding {
-        let text = if self.kind() == "Secret" { "" } else { self.document.source.lines(line..line + 1) };
+    fn finding_at(&self, (source, line): (&Source, usize), diagnostic: Diagnostic) -> Finding {
+        let Diagnostic { severity, field, mut message } = self.unknowns.explain(diagnostic);
+        if let Some(label) = self.origin.label().filter(|_| severity != Severity::Unchecked) {
+            message += &format!(" ({label})");
+        }
+        let text = if self.kind() == "Secret" { "" } else { source.lines(line..line + 1) };
         let excerpt = text.trim_end().chars().take(160).collect();
-        let (kind, name) = (self.kind().to_owned(), self.name().to_owned());
-        Finding { excerpt, kind, name, field, ..Finding::in_file(severity, self.file(), line, message) }
+        let (kind, name) = (self.kind().to_owned(), self.unknowns.restore(self.name()));
+        Finding { excerpt, kind, name, field, ..Finding::in_file(severity, &source.name, line, message) }
     }
 
     /// Appends the object, or the items of a list. Items of a typed list may omit their type.
-    fn expand(mut self, out: &mut Vec<Manifest>) {
+    pub(crate) fn expand(mut self, out: &mut Vec<Manifest>) {
         let has_items = matches!(self.value.get("items"), Some(Value::Array(_) | Value::Null));
         let Some(kind) = self.kind().strip_suffix("List").filter(|_| has_items).map(str::to_owned) else {
             // An exported object carries preconditions that only its own cluster can meet.
@@ -185,19 +171,8 @@ impl Manifest {
                 value.set_at(&["apiVersion"], self.value.get("apiVersion").cloned().unwrap_or_default());
                 value.set_at(&["kind"], kind.as_str().into());
             }
-            let prefix = [&self.prefix[..], &["items".to_owned(), index.to_string()]].concat();
-            let duplicates = std::mem::take(&mut self.duplicates);
-            Manifest { value, document: self.document.clone(), prefix, duplicates }.expand(out);
+            let item = Manifest::new(Fragment { value, place: self.place.child("items").child(index) });
+            Manifest { duplicates: std::mem::take(&mut self.duplicates), ..item }.expand(out);
         }
-    }
-}
-
-impl Source {
-    /// Returns the text of a range of lines, counted from 1.
-    fn lines(&self, lines: Range<usize>) -> &str {
-        let offsets = || [0].into_iter().chain(self.text.match_indices('\n').map(|(at, _)| at + 1)).collect();
-        let offsets = self.line_offsets.get_or_init(offsets);
-        let offset = |line: usize| offsets.get(line.saturating_sub(1)).copied().unwrap_or(self.text.len());
-        self.text.get(offset(lines.start)..offset(lines.end)).unwrap_or_default()
     }
 }

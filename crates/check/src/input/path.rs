@@ -1,7 +1,7 @@
 //! Translates the field paths of server messages into paths in a manifest.
 
 /// Returns the keys and list indices of a field.
-pub(super) fn parse(field: &str, is_crd: bool) -> Vec<String> {
+pub(crate) fn parse(field: &str, is_crd: bool) -> Vec<String> {
     if is_crd { steps(&published(field)) } else { steps(field) }
 }
 

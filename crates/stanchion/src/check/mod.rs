@@ -2,26 +2,29 @@
 
 mod cost;
 mod schemas;
+mod sources;
 
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, print_error};
-use ::check::input::{self, Pattern};
+use ::check::input::{self, Input};
+use ::check::internal::{Configuration, Settings};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
 use clap::{Args as ClapArgs, ValueEnum};
 use object::internal::version::{self, Version};
+use std::collections::{BTreeSet, HashSet};
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 
 /// Validate manifests offline, as the API server would.
 ///
+/// Kustomizations are built, and charts rendered, with the kustomize, kubectl and helm on PATH.
 /// CRDs, admission policies, Pod Security labels and LimitRanges among the files apply to the other objects.
 #[derive(Debug, ClapArgs)]
 #[command(after_help = "The exit code is 0 if the check passes, 1 if it fails, and 2 if some input cannot be read.")]
 pub struct Args {
-    /// YAML or JSON files, or directories to search recursively; - for standard input
-    #[arg(required = true, value_name = "FILE")]
-    files: Vec<PathBuf>,
+    #[command(flatten)]
+    sources: sources::SourceArgs,
 
     /// Kubernetes versions to validate for, separated by commas; with several, each finding lists its versions [default: 1.33]
     #[arg(long, value_name = "VERSION", env = "STANCHION_KUBERNETES_VERSION", value_delimiter = ',')]
@@ -46,13 +49,9 @@ pub struct Args {
     #[arg(long, value_name = "OLD")]
     previous: Vec<PathBuf>,
 
-    /// Skip files and directories that match this glob pattern; can be repeated
-    #[arg(long, value_name = "PATTERN", value_parser = pattern)]
-    exclude: Vec<Pattern>,
-
-    /// Namespace of objects that specify none
-    #[arg(short, long, value_name = "NAME", default_value = "default", value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    namespace: String,
+    /// Namespace of objects that specify none [default: default]
+    #[arg(short, long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    namespace: Option<String>,
 
     /// Print the estimated cost of each CEL rule in the CRDs
     #[arg(long, conflicts_with_all = ["strict", "previous"])]
@@ -77,69 +76,113 @@ enum Output {
     Github,
 }
 
-fn pattern(text: &str) -> Result<Pattern, String> {
-    Pattern::new(text.trim_start_matches("./").trim_end_matches('/')).map_err(|error| error.to_string())
+impl Args {
+    /// Combines the flags with the configuration file.
+    fn settings(&self, file: &Configuration) -> Settings {
+        let versions =
+            if self.kubernetes_version.is_empty() { &file.kubernetes_version } else { &self.kubernetes_version };
+        let versions: BTreeSet<Version> = versions.iter().copied().collect();
+        let options = Options {
+            namespace: self.namespace.clone().or(file.namespace.clone()).unwrap_or(Options::default().namespace),
+            strict: self.strict || file.strict,
+            ignore_missing_schemas: self.ignore_missing_schemas || file.ignore_missing_schemas,
+        };
+        Settings {
+            options,
+            schemas: [&file.schemas[..], &self.schemas.schemas].concat(),
+            validation: self.schemas.validate.or(file.validate).unwrap_or_default(),
+            versions: versions.into_iter().collect(),
+        }
+    }
 }
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
-    if args.cost && !matches!(args.output, Output::Text | Output::Json) {
-        return Err("--cost supports only the text and json output formats".into());
-    }
-    let mut versions = args.kubernetes_version;
-    versions.sort_unstable();
-    versions.dedup();
-    match versions[..] {
-        [only] => version::select(only),
-        [_, _, ..] if args.cost => return Err("--cost supports only one --kubernetes-version".into()),
-        _ => {}
-    }
     if args.worker {
+        version::select(args.kubernetes_version.first().copied().unwrap_or_default());
         internal::serve(std::io::stdin(), std::io::stdout())?;
         return Ok(ExitCode::SUCCESS);
     }
-    let mut input = input::read(&args.files, &args.exclude);
-    input.manifests.retain(|manifest| !args.cost || input::is_crd(&manifest.value));
-    let previous = (!args.previous.is_empty()).then(|| input::read(&args.previous, &args.exclude));
-    let Args { namespace, strict, ignore_missing_schemas, .. } = args;
-    let options = Options { namespace, strict, ignore_missing_schemas };
-    let (schemas, validation) = (args.schemas.schemas, args.schemas.validate.unwrap_or_default());
-    let settings = internal::Settings { options, schemas, validation, versions };
-    let (mut outcome, json) = match settings.versions[..] {
-        [] | [_] => (internal::run(&input, previous.as_ref(), &settings)?, None),
-        _ => {
-            let program = std::env::current_exe()?;
-            let worker = |version: Version| {
-                let mut command = Command::new(&program);
-                command.args(["check", "--worker", "--kubernetes-version", &version.to_string(), "-"]);
-                command
-            };
-            let comparison = internal::compare(&input, previous.as_ref(), &settings, worker)?;
-            let json = (args.output == Output::Json).then(|| comparison.json());
-            (comparison.into_outcome(), json)
-        }
+    let file = match args.sources.configuration() {
+        Ok(file) => file,
+        Err(error) => return Ok(unusable(&error.to_string())),
     };
+    let settings = args.settings(&file);
+    let mut sources = args.sources.merge(file, &settings);
+    if sources.paths.is_empty() {
+        return Ok(unusable(
+            "name the files to check, as in `stanchion check .`, or set paths in .stanchion-check.yaml",
+        ));
+    }
+    // With several versions, charts are rendered for the oldest.
+    if let Some(oldest) = settings.versions.first() {
+        version::select(*oldest);
+    }
+    if args.cost {
+        sources.build = false;
+        return print_costs(internal::read_repository(&sources), &settings, args.output);
+    }
+    let input = internal::read_repository(&sources);
+    let previous = (!args.previous.is_empty()).then(|| internal::read_previous(&sources, &args.previous));
+    let (outcome, json) = validate(&input, previous.as_ref(), &settings, args.output)?;
     match args.output {
-        _ if args.cost => {
-            // An exceeded budget is the report's subject. Any other error leaves the estimates unreliable.
-            outcome.findings.retain(|f| f.severity.name() == "error" && !cost::is_budget_error(&f.message));
-            let is_invalid: std::collections::HashSet<_> = outcome.findings.iter().map(|f| f.manifest).collect();
-            let valid = input.manifests.iter().enumerate().filter(|(index, _)| !is_invalid.contains(&Some(*index)));
-            cost::print(valid.map(|(_, manifest)| manifest), args.output == Output::Json);
-            print_error(&text(&outcome.findings, false));
-        }
         Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
         Output::Json => print(&json.unwrap_or_else(|| report::json(&outcome))),
         Output::Junit => print(&report::junit(&input, &outcome)),
         Output::Sarif => print(&report::sarif(&outcome)),
         Output::Github => print(&report::github(&outcome)),
     }
-    if !args.cost && args.output != Output::Json {
+    if args.output != Output::Json {
         internal::advice(&outcome).iter().for_each(|advice| note!("{advice}"));
         note!("{}", summary(&outcome));
     }
     // The process is about to exit; freeing every object would only delay it.
     std::mem::forget(input);
+    Ok(outcome.exit_code().into())
+}
+
+/// Reports why the check cannot start, with the exit code of unreadable input.
+fn unusable(message: &str) -> ExitCode {
+    note!("stanchion: {}", escape(message));
+    ExitCode::from(2)
+}
+
+/// Returns the outcome, and the JSON report if several versions need their own.
+fn validate(
+    input: &Input,
+    previous: Option<&Input>,
+    settings: &Settings,
+    output: Output,
+) -> Result<(Outcome, Option<String>), Failure> {
+    if settings.versions.len() <= 1 {
+        return Ok((internal::run(input, previous, settings)?, None));
+    }
+    let program = std::env::current_exe()?;
+    let worker = |version: Version| {
+        let mut command = Command::new(&program);
+        command.args(["check", "--worker", "--kubernetes-version", &version.to_string()]);
+        command
+    };
+    let comparison = internal::compare(input, previous, settings, worker)?;
+    let json = (output == Output::Json).then(|| comparison.json());
+    Ok((comparison.into_outcome(), json))
+}
+
+fn print_costs(mut input: Input, settings: &Settings, output: Output) -> Result<ExitCode, Failure> {
+    if !matches!(output, Output::Text | Output::Json) {
+        return Err("--cost supports only the text and json output formats".into());
+    }
+    if settings.versions.len() > 1 {
+        return Err("--cost supports only one --kubernetes-version".into());
+    }
+    input.manifests.retain(|manifest| input::is_crd(&manifest.value));
+    let mut outcome = internal::run(&input, None, settings)?;
+    // An exceeded budget is the report's subject. Any other error leaves the estimates unreliable.
+    outcome.findings.retain(|f| f.severity.name() == "error" && !cost::is_budget_error(&f.message));
+    let is_invalid: HashSet<_> = outcome.findings.iter().map(|f| f.manifest).collect();
+    let valid = input.manifests.iter().enumerate().filter(|(index, _)| !is_invalid.contains(&Some(*index)));
+    cost::print(valid.map(|(_, manifest)| manifest), output == Output::Json);
+    print_error(&text(&outcome.findings, false));
     Ok(outcome.exit_code().into())
 }
 
@@ -174,5 +217,9 @@ fn summary(outcome: &Outcome) -> String {
         0 => String::new(),
         count => format!(", {count} not checked for lack of a CRD"),
     };
-    format!("{files}, {definitions}, {objects}: {errors}, {warnings}{unchecked}")
+    let skipped = match outcome.findings.iter().filter(|f| f.severity == Severity::Note && f.kind.is_empty()).count() {
+        0 => String::new(),
+        count => format!(", {count} skipped"),
+    };
+    format!("{files}, {definitions}, {objects}: {errors}, {warnings}{unchecked}{skipped}")
 }

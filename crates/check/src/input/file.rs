@@ -1,0 +1,83 @@
+//! Reads one file.
+
+use super::files::File;
+use super::place::{Fragment, Place, Source};
+use super::{Manifest, foreign};
+use crate::finding::{Finding, Severity};
+use object::yaml;
+use std::io::Read;
+use std::path::Path;
+
+/// The name of `-` in findings.
+pub(crate) const STANDARD_INPUT: &str = "(standard input)";
+
+/// Returns the objects of a file, or why it is skipped or unreadable.
+pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
+    let is_stdin = file.path == Path::new("-");
+    let name = if is_stdin { STANDARD_INPUT.to_owned() } else { file.path.display().to_string() };
+    let mut piped = Vec::new();
+    let bytes =
+        if is_stdin { std::io::stdin().read_to_end(&mut piped).map(|_| piped) } else { std::fs::read(&file.path) };
+    let bytes = bytes.map_err(|error| unreadable(&name, &error.to_string()))?;
+    let skipped = |reason: &str| Finding::in_file(Severity::Note, &name, 0, format!("skipped: {reason}"));
+    let documents = parse(&name, &bytes).map_err(|finding| {
+        // The zero bytes of UTF-16 would hide the words.
+        let text = String::from_utf8_lossy(&bytes).replace('\0', "");
+        match file.is_optional && !foreign::mentions_type(&text) {
+            true => skipped("not valid YAML or JSON, and it has no apiVersion or kind"),
+            false => finding,
+        }
+    })?;
+    // A failed `helm template` leaves an empty pipe or file, even when other files have objects.
+    if documents.is_empty() && !file.is_optional {
+        return Err(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
+    }
+    match file.is_optional.then(|| foreign::reason(documents.iter().map(|(document, _)| &document.value))).flatten() {
+        Some(reason) => Err(skipped(&reason)),
+        None => Ok(expand(documents)),
+    }
+}
+
+/// Returns the objects of a program's output.
+pub(crate) fn output(name: &str, bytes: &[u8]) -> Result<Vec<Manifest>, Finding> {
+    parse(name, bytes).map(expand)
+}
+
+/// Returns the documents of any YAML file, which findings call `name`.
+pub(crate) fn fragments(path: &Path, name: &str) -> Result<Vec<Fragment>, Finding> {
+    let bytes = std::fs::read(path).map_err(|error| unreadable(name, &error.to_string()))?;
+    Ok(parse(name, &bytes)?.into_iter().map(|(fragment, _)| fragment).collect())
+}
+
+/// Returns each document, and the warnings about its duplicate keys.
+fn parse(name: &str, bytes: &[u8]) -> Result<Vec<(Fragment, Vec<String>)>, Finding> {
+    let text = yaml::decode(bytes).map_err(|cause| unreadable(name, &cause))?.into_owned();
+    let documents = yaml::documents(text.as_bytes()).map_err(|cause| {
+        let hint = if text.contains("{{") { " (render templates before checking them)" } else { "" };
+        unreadable(name, &(cause + hint))
+    })?;
+    let source = Source::new(name.to_owned(), text);
+    let (mut out, mut documents) = (Vec::new(), documents.into_iter().peekable());
+    while let Some(yaml::Document { value, line, repeated, .. }) = documents.next() {
+        let lines = line..documents.peek().map_or(usize::MAX, |next| next.line);
+        out.push((Fragment { value, place: Place::document(&source, lines) }, repeated));
+    }
+    Ok(out)
+}
+
+fn expand(documents: Vec<(Fragment, Vec<String>)>) -> Vec<Manifest> {
+    let mut manifests = Vec::new();
+    for (fragment, duplicates) in documents {
+        Manifest { duplicates, ..Manifest::new(fragment) }.expand(&mut manifests);
+    }
+    manifests
+}
+
+fn unreadable(name: &str, cause: &str) -> Finding {
+    Finding::in_file(Severity::Unreadable, name, line_in(cause), cause)
+}
+
+/// Returns the number after `line` in a parser's message, or 0.
+pub(super) fn line_in(message: &str) -> usize {
+    message.split_once("line ").and_then(|(_, rest)| rest.split(':').next()?.parse().ok()).unwrap_or(0)
+}

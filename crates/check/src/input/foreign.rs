@@ -1,0 +1,59 @@
+//! Recognizes the files in a directory that belong to other tools.
+
+use super::type_of;
+use crate::unknown::is_encrypted;
+use object::Value;
+
+/// The API groups of configuration files that look like objects, but that no cluster serves.
+const TOOL_GROUPS: [&str; 14] = [
+    "apiserver.k8s.io",
+    "audit.k8s.io",
+    "backstage.io",
+    "builtin",
+    "ctlptl.dev",
+    "eksctl.io",
+    "k0sctl.k0sproject.io",
+    "k3d.io",
+    "kind.x-k8s.io",
+    "kpt.dev",
+    "kubeadm.k8s.io",
+    "scorecard.operatorframework.io",
+    "skaffold",
+    "viaduct.ai",
+];
+
+/// Returns whether a file that cannot be parsed was probably meant as a manifest.
+pub(super) fn mentions_type(text: &str) -> bool {
+    text.contains("apiVersion") || text.lines().any(|line| line.starts_with("kind:"))
+}
+
+/// Returns why a file with these documents is not meant for an API server.
+pub(super) fn reason<'a>(documents: impl Iterator<Item = &'a Value>) -> Option<String> {
+    let mut reason = "not a Kubernetes manifest".to_owned();
+    for document in documents.filter(|document| resembles_object(document)) {
+        let (version, kind) = (document.str_at(&["apiVersion"]).unwrap_or_default(), type_of(document).2);
+        reason = match document {
+            _ if is_encrypted(kind) => "SOPS has encrypted the whole file".to_owned(),
+            _ if is_tool_configuration(document) => format!("{kind} in {version} is the configuration of another tool"),
+            _ => return None,
+        };
+    }
+    Some(reason)
+}
+
+/// Helm values often have one of these keys; a manifest with a mistake still has two.
+fn resembles_object(value: &Value) -> bool {
+    ["apiVersion", "kind", "metadata", "spec"].iter().filter(|key| value.get(key).is_some()).count() >= 2
+        || value.as_array().is_some_and(|items| items.iter().any(resembles_object))
+}
+
+fn is_tool_configuration(document: &Value) -> bool {
+    match type_of(document) {
+        ("", "v1", "Config") => true,
+        // Talos and several linters use a bare version. The core group has only v1.
+        ("", version, kind) if !["", "v1"].contains(&version) => {
+            document.metadata().is_none() && !kinds::resources().any(|resource| resource.kind == kind)
+        }
+        (group, ..) => TOOL_GROUPS.contains(&group) || group.ends_with(".config.k8s.io"),
+    }
+}

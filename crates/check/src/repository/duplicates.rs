@@ -1,0 +1,47 @@
+//! Finds objects that are defined twice, where one definition would overwrite the other.
+
+use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::{Manifest, type_of};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// Returns the group, kind, namespace and name of an object, unless its name is generated.
+pub(super) fn identity(manifest: &Manifest) -> Option<[&str; 4]> {
+    let (group, _, kind) = type_of(&manifest.value);
+    let name = manifest.value.name();
+    (!name.is_empty()).then(|| [group, kind, manifest.value.namespace(), name])
+}
+
+/// Checks objects that are applied together, such as those of one chart.
+pub(super) fn in_release(manifests: &[Manifest]) -> Vec<Finding> {
+    // Helm creates each hook for its own event.
+    let is_kept = |manifest: &&Manifest| manifest.value.annotation("helm.sh/hook").is_none();
+    repeated(manifests.iter().filter(is_kept), |_| "")
+        .map(|(first, next)| report(Severity::Warning, first, next))
+        .collect()
+}
+
+/// Checks plain files. Those of one directory may be alternatives, and different directories usually are.
+pub(super) fn in_files(manifests: &[Manifest]) -> Vec<Finding> {
+    let pairs =
+        repeated(manifests.iter(), |manifest| manifest.file().rsplit_once('/').map_or("", |(directory, _)| directory));
+    let severity = |a: &Manifest, b: &Manifest| {
+        if Arc::ptr_eq(a.place.source(), b.place.source()) { Severity::Warning } else { Severity::Note }
+    };
+    pairs.map(|(first, next)| report(severity(first, next), first, next)).collect()
+}
+
+/// Returns each repeated object after its closest earlier definition in the same scope.
+fn repeated<'a>(
+    manifests: impl Iterator<Item = &'a Manifest>,
+    scope: impl Fn(&'a Manifest) -> &'a str,
+) -> impl Iterator<Item = (&'a Manifest, &'a Manifest)> {
+    let mut seen = HashMap::new();
+    manifests
+        .filter_map(move |manifest| Some((seen.insert((scope(manifest), identity(manifest)?), manifest)?, manifest)))
+}
+
+fn report(severity: Severity, first: &Manifest, next: &Manifest) -> Finding {
+    let message = format!("duplicate object: it is also defined at {}:{}", first.file(), first.line(""));
+    next.finding(Diagnostic::new(severity, "", message))
+}

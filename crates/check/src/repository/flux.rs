@@ -1,0 +1,185 @@
+//! Flux's Kustomization objects: the directory that each one builds, and what it changes.
+
+use super::paths::{self, Names};
+use super::variables::Variables;
+use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::place::{Fragment, Place};
+use crate::input::{Manifest, type_of};
+use crate::unknown;
+use base64::Engine;
+use object::{Map, Value};
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+/// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
+const OWN_SOURCE: &str = "flux-system";
+
+/// A Flux Kustomization.
+#[derive(Clone)]
+pub(super) struct Kustomization {
+    pub object: Value,
+    pub place: Place,
+    /// Whether another one applies it. Otherwise, a parent that is not among the files may patch it.
+    pub has_parent: bool,
+}
+
+/// What the repository says about the objects that Kustomizations refer to.
+#[derive(Default)]
+pub(super) struct References {
+    /// ConfigMaps, Secrets and ArtifactGenerators by kind and name. Several clusters can each have their own.
+    objects: HashMap<(String, String), Vec<Value>>,
+}
+
+impl References {
+    pub fn add<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Manifest>) {
+        for manifest in manifests {
+            let name = match type_of(&manifest.value) {
+                ("", _, "ConfigMap" | "Secret") => manifest.name(),
+                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
+                _ => continue,
+            };
+            self.objects.entry((manifest.kind().to_owned(), name.to_owned())).or_default().push(manifest.value.clone());
+        }
+    }
+
+    fn get(&self, kind: &str, name: &str) -> &[Value] {
+        self.objects.get(&(kind.to_owned(), name.to_owned())).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the variables in the ConfigMap or Secret that `reference` names. Conflicting values are unknown.
+    fn variables(&self, reference: &Value, namespace: &str) -> Variables {
+        let is_visible = |o: &&Value| o.namespace() == namespace || o.namespace().is_empty() || namespace.is_empty();
+        let mut variables = Variables::new();
+        for object in self.get(text(reference, &["kind"]), text(reference, &["name"])).iter().filter(is_visible) {
+            for (name, value) in data(object) {
+                let known = variables.entry(name.to_owned()).or_insert(value.clone());
+                *known = value.filter(|value| known.as_ref() == Some(value));
+            }
+        }
+        variables
+    }
+
+    /// Translates a path in a generated artifact into the paths that may have been copied there.
+    fn artifact_sources(&self, name: &str, path: &Path) -> Vec<PathBuf> {
+        let artifacts =
+            self.get("ArtifactGenerator", "").iter().flat_map(|generator| list(generator, &["spec", "artifacts"]));
+        let rules = artifacts
+            .filter(|artifact| text(artifact, &["name"]) == name)
+            .flat_map(|artifact| list(artifact, &["copy"]));
+        let source = |rule: &Value| {
+            // Both start with the alias of a source, such as `@artifact/`.
+            let [from, to] = ["from", "to"].map(|key| text(rule, &[key]).split_once('/').map_or("", |(_, rest)| rest));
+            Some(Path::new(from.trim_end_matches('*')).join(path.strip_prefix(to).ok()?))
+        };
+        rules.filter_map(source).collect()
+    }
+}
+
+/// Returns the entries of a ConfigMap or Secret, with the values that are known.
+fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
+    let entries = move |key: &'static str| {
+        let is_encoded = key == "data" && type_of(object).2 == "Secret";
+        object.get(key).and_then(Value::as_object).into_iter().flat_map(Map::iter).map(move |(name, value)| {
+            let is_known =
+                |text: &&str| !unknown::is_encrypted(text) && !unknown::has_placeholder(text) && !text.contains("${");
+            let decode = |text: &str| match is_encoded {
+                true => String::from_utf8(base64::engine::general_purpose::STANDARD.decode(text).ok()?).ok(),
+                false => Some(text.to_owned()),
+            };
+            (name, value.as_str().filter(is_known).and_then(decode))
+        })
+    };
+    entries("data").chain(entries("stringData"))
+}
+
+impl Kustomization {
+    pub fn of(manifest: &Manifest, has_parent: bool) -> Option<Self> {
+        matches!(type_of(&manifest.value), ("kustomize.toolkit.fluxcd.io", _, "Kustomization")).then(|| Kustomization {
+            object: manifest.value.clone(),
+            place: manifest.place.clone(),
+            has_parent,
+        })
+    }
+
+    /// Returns the canonical directory of `spec.path`.
+    ///
+    /// A source's root is not always the repository's, so each directory above the object's file is tried. A source
+    /// with another name is often another repository.
+    pub fn directory(&self, names: &Names, references: &References) -> Result<PathBuf, Finding> {
+        let (written, source) =
+            (text(&self.object, &["spec", "path"]), text(&self.object, &["spec", "sourceRef", "name"]));
+        let path = paths::clean(Path::new(written.trim_start_matches('/')));
+        let candidates = match text(&self.object, &["spec", "sourceRef", "kind"]) {
+            "ExternalArtifact" => references.artifact_sources(source, &path),
+            _ if source != OWN_SOURCE && path.as_os_str().is_empty() => Vec::new(),
+            _ => vec![path],
+        };
+        let file = Path::new(self.place.file()).canonicalize().unwrap_or_default();
+        let top = names.top_of(&file);
+        let mut roots: Vec<_> =
+            file.ancestors().skip(1).filter(|root| top.is_some_and(|top| root.starts_with(top))).collect();
+        roots.reverse();
+        let joined = roots.iter().flat_map(|root| candidates.iter().map(|path| root.join(path)));
+        joined.filter_map(|path| path.canonicalize().ok()).find(|path| path.is_dir()).ok_or_else(|| {
+            let (severity, cause) = match source == OWN_SOURCE && !unknown::has_placeholder(written) {
+                true => (Severity::Warning, "does not exist".to_owned()),
+                false => (Severity::Note, format!("of the source {source} is not in this repository")),
+            };
+            self.finding(severity, "spec.path", format!("not checked: the path {written:?} {cause}"))
+        })
+    }
+
+    /// Returns the fields that Flux adds to the kustomization of `directory`.
+    pub fn additions(&self, directory: &Path) -> Fragment {
+        let spec = self.object.get("spec").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        let added = spec.filter_map(|(key, value)| match key {
+            "targetNamespace" => Some(("namespace", value.clone())),
+            "components" | "images" | "namePrefix" | "nameSuffix" | "patches" => Some((key, value.clone())),
+            _ => None,
+        });
+        let mut value = Value::Object(added.collect());
+        if self.object.at(&["spec", "ignoreMissingComponents"]) == Some(&Value::Bool(true))
+            && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
+        {
+            components.retain(|component| component.as_str().is_some_and(|path| directory.join(path).exists()));
+        }
+        Fragment { value, place: self.place.child("spec") }
+    }
+
+    /// Returns the variables of `spec.postBuild`, or `None` if Flux substitutes nothing.
+    pub fn variables(&self, references: &References) -> Option<Variables> {
+        let post_build = self.object.at(&["spec", "postBuild"])?;
+        let sources = list(post_build, &["substituteFrom"]);
+        let mut variables: Variables =
+            sources.iter().flat_map(|source| references.variables(source, self.object.namespace())).collect();
+        let inline = post_build.get("substitute").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        let known = |value: &Value| value.as_str().filter(|text| !unknown::has_placeholder(text)).map(str::to_owned);
+        variables.extend(inline.map(|(name, value)| (name.to_owned(), known(value))));
+        let is_active =
+            !variables.is_empty() || !sources.is_empty() || text(post_build, &["substituteStrategy"]) == "Always";
+        is_active.then_some(variables)
+    }
+
+    /// Adds the labels and annotations of `spec.commonMetadata` to a built object.
+    pub fn add_metadata(&self, object: &mut Value) {
+        for key in ["labels", "annotations"] {
+            let entries = self.object.at(&["spec", "commonMetadata", key]).and_then(Value::as_object);
+            for (name, value) in entries.into_iter().flat_map(Map::iter) {
+                object.set_at(&["metadata", key, name], value.clone());
+            }
+        }
+    }
+
+    fn finding(&self, severity: Severity, field: &str, message: String) -> Finding {
+        let manifest = Manifest::new(Fragment { value: self.object.clone(), place: self.place.clone() });
+        manifest.finding(Diagnostic::new(severity, field, message))
+    }
+}
+
+fn text<'v>(value: &'v Value, path: &[&str]) -> &'v str {
+    value.str_at(path).unwrap_or_default()
+}
+
+fn list<'v>(value: &'v Value, path: &[&str]) -> &'v [Value] {
+    value.at(path).and_then(Value::as_array).unwrap_or_default()
+}

@@ -1,0 +1,144 @@
+//! Builds a planned kustomization with the user's `kustomize` or `kubectl`.
+
+use super::paths;
+use super::plan::{Plan, kustomization_file};
+use super::process::{self, RunError};
+use super::{Build, Context};
+use crate::finding::{Finding, Severity};
+use crate::input::files::{self, is_excluded};
+use crate::input::origin::Origin;
+use crate::input::place::{Fragment, Place};
+use crate::input::{Manifest, file};
+use object::{Value, yaml};
+use std::collections::HashMap;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Arc;
+
+const ORIGIN: &str = "config.kubernetes.io/origin";
+
+/// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
+pub(super) fn build(context: &Context<'_>, directory: &Path, plan: &Plan, place: &Place) -> Build {
+    let Some(program) = process::find("kustomize").or_else(|| process::find("kubectl")) else {
+        let message =
+            "not checked: neither kustomize nor kubectl is on PATH, so the resources are validated without patches";
+        return Build::not_run(place.finding(Severity::Warning, message));
+    };
+    let mut build = Build { covered: plan.inputs.clone(), ..Build::default() };
+    if !plan.errors.is_empty() {
+        return Build { findings: plan.errors.clone(), ..build };
+    }
+    let output = run(context, &program, directory, plan);
+    let is_partial = !plan.omissions.is_empty();
+    build.findings.clone_from(&plan.omissions);
+    let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(&program)));
+    match output.map(|output| file::output("the output", &output)) {
+        Ok(Ok(manifests)) => {
+            let mut bases = Bases { context, directory, files: HashMap::new() };
+            let layers = Arc::new(plan.layers.clone());
+            for mut manifest in manifests {
+                let Fragment { value: base, place } =
+                    bases.take(&mut manifest).unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
+                manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
+                build.manifests.push(manifest);
+            }
+            build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
+        }
+        Ok(Err(finding)) => build.findings.push(failure(Severity::Unreadable, &finding.message)),
+        Err(RunError::Failed(cause)) if is_partial => {
+            let message = format!("not checked: the build fails without the entries that were left out: {cause}");
+            build.findings.push(place.finding(Severity::Warning, message));
+        }
+        Err(RunError::Failed(cause)) => {
+            // The position of a syntax error is more useful than kustomize's message.
+            let named = plan.files.iter().filter(|path| cause.contains(files::name(path)));
+            let mut faults = named.filter_map(|path| file::fragments(path, &context.names.of(path)).err());
+            let fault: Option<Finding> = faults.next().filter(|_| cause.contains("yaml: "));
+            build.findings.push(fault.unwrap_or_else(|| failure(Severity::Error, &cause)));
+        }
+        Err(error) => build.findings.push(failure(Severity::Unreadable, &error.to_string())),
+    }
+    build
+}
+
+fn run(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan) -> Result<Vec<u8>, RunError> {
+    let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
+    let root = temporary.path().canonicalize()?;
+    stage(&root, plan)?;
+    let mut command = Command::new(program);
+    command.arg(if files::name(program) == "kubectl" { "kustomize" } else { "build" });
+    // The files are links, and Flux allows files outside the directory too.
+    command.arg(mirror(&root, directory)).arg("--load-restrictor=LoadRestrictionsNone");
+    if !context.sources.remote_bases {
+        process::disable_network(&mut command);
+    }
+    process::run(&mut command, context.sources.timeout).map_err(|error| match error {
+        RunError::Failed(cause) => RunError::Failed(cause.replace(&*root.to_string_lossy(), "")),
+        other => other,
+    })
+}
+
+/// Recreates the planned part of the file system below `root`.
+fn stage(root: &Path, plan: &Plan) -> io::Result<()> {
+    // Links come last, so that nothing is written through one.
+    for (directory, kustomization) in &plan.kustomizations {
+        std::fs::create_dir_all(mirror(root, directory))?;
+        std::fs::write(mirror(root, directory).join("kustomization.yaml"), yaml::to_string_unfolded(kustomization))?;
+    }
+    for (file, link) in plan.files.iter().map(|file| (file, mirror(root, file))).filter(|(_, link)| !link.exists()) {
+        std::fs::create_dir_all(link.parent().unwrap_or(root))?;
+        std::os::unix::fs::symlink(file, link)?;
+    }
+    Ok(())
+}
+
+fn mirror(root: &Path, path: &Path) -> PathBuf {
+    root.join(path.strip_prefix("/").unwrap_or(path))
+}
+
+/// Finds the documents that built objects come from.
+struct Bases<'a> {
+    context: &'a Context<'a>,
+    directory: &'a Path,
+    files: HashMap<PathBuf, Vec<Manifest>>,
+}
+
+impl Bases<'_> {
+    /// Removes the annotation in which kustomize names the file, and returns the object's document in that file.
+    fn take(&mut self, manifest: &mut Manifest) -> Option<Fragment> {
+        let annotation = manifest.value.remove_at(&["metadata", "annotations", ORIGIN])?;
+        if manifest.value.at(&["metadata", "annotations"])?.as_object()?.is_empty() {
+            manifest.value.remove_at(&["metadata", "annotations"]);
+        }
+        let origin = yaml::parse(annotation.as_str()?.as_bytes()).ok().filter(|origin| origin.get("repo").is_none())?;
+        let name = origin.str_at(&["path"]).or(origin.str_at(&["configuredIn"]))?;
+        let path = paths::clean(&self.directory.join(name));
+        let path = if path.exists() { path } else { kustomization_file(path.parent()?)? };
+        let documents = self.files.entry(path).or_insert_with_key(|path| {
+            let mut documents = Vec::new();
+            let fragments = file::fragments(path, &self.context.names.of(path)).into_iter().flatten();
+            fragments.for_each(|fragment| Manifest::new(fragment).expand(&mut documents));
+            documents
+        });
+        if origin.get("path").is_none() {
+            return documents.first().map(|kustomization| generator(kustomization, manifest));
+        }
+        // Prefixes and suffixes extend the name.
+        let likeness = |base: &&Manifest| {
+            let shared = manifest.name().contains(base.name()).then(|| base.name().len());
+            (base.kind() == manifest.kind(), shared, base.value.namespace() == manifest.value.namespace())
+        };
+        let base = documents.iter().max_by_key(likeness)?;
+        Some(Fragment { value: base.value.clone(), place: base.place.clone() })
+    }
+}
+
+/// Returns the entry of a kustomization that generated a ConfigMap or a Secret.
+fn generator(kustomization: &Manifest, generated: &Manifest) -> Fragment {
+    let key = if generated.kind() == "Secret" { "secretGenerator" } else { "configMapGenerator" };
+    let entries = kustomization.value.get(key).and_then(Value::as_array).unwrap_or_default();
+    let is_source = |entry: &Value| entry.str_at(&["name"]).is_some_and(|name| generated.name().contains(name));
+    let place = kustomization.place.child(key).child(entries.iter().position(is_source).unwrap_or(0));
+    Fragment { value: Value::Null, place }
+}

@@ -1,0 +1,217 @@
+//! Decides which kustomizations to build, and follows Flux Kustomizations from the top down.
+//!
+//! A parent can patch the Flux objects that it applies, so each one is taken from its parent's output. What another
+//! build includes, such as a base, is not built alone.
+
+use super::flux::{Kustomization, References};
+use super::plan::{Plan, Planner, implied_resources, kustomization_file};
+use super::{Build, Context, kustomize, variables};
+use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::files::{File, is_excluded};
+use crate::input::place::{Fragment, Place, Source};
+use crate::input::{Manifest, file, type_of};
+use crate::parallel;
+use object::{json, map};
+use std::collections::{HashMap, HashSet};
+use std::path::{Path, PathBuf};
+
+/// Ends a chain of Flux Kustomizations that keep patching each other.
+const MAX_GENERATIONS: usize = 20;
+
+/// A directory to build.
+struct Job {
+    /// The canonical file that requests the build: a kustomization, or the file of a Flux object.
+    file: PathBuf,
+    directory: PathBuf,
+    flux: Option<Kustomization>,
+    plan: Plan,
+}
+
+/// Builds the kustomizations in `files`, and the paths of the Flux Kustomizations among `manifests`.
+pub(super) fn build_all(context: &Context<'_>, files: &[PathBuf], manifests: &[&Manifest]) -> Build {
+    let flux: Vec<_> = manifests.iter().filter_map(|manifest| Kustomization::of(manifest, false)).collect();
+    let mut run = Run { context, references: References::default(), seen: HashSet::new(), all: Build::default() };
+    if files.is_empty() && flux.is_empty() {
+        return run.all;
+    }
+    run.references.add(manifests.iter().copied());
+    let planned = parallel::map(files, |file| run.plan_kustomization(file)).into_iter().flatten();
+    let (components, mut pending): (Vec<_>, Vec<_>) = planned.partition(Job::is_component);
+    let mut unresolved = Vec::new();
+    for (planned, flux) in parallel::map(&flux, |flux| run.plan_flux(flux)).into_iter().zip(&flux) {
+        match planned {
+            Ok(job) => pending.extend(job),
+            Err(finding) => unresolved.push((canonical(flux.place.file()), finding)),
+        }
+    }
+    let mut included = HashSet::new();
+    while !pending.is_empty() {
+        run.follow(take_roots(&mut pending), &mut included);
+        pending.retain(|job| !included.contains(&job.file));
+    }
+    let unused = components.iter().filter(|job| !included.contains(&job.file));
+    for job in unused {
+        run.all
+            .findings
+            .push(job.place(context).finding(Severity::Note, "skipped: no kustomization uses this component"));
+        run.all.covered.extend(job.plan.inputs.iter().cloned());
+    }
+    let is_alone = |file: &PathBuf| !run.all.covered.contains(file);
+    let unresolved: Vec<_> =
+        unresolved.into_iter().filter(|(file, _)| is_alone(file)).map(|(_, finding)| finding).collect();
+    run.all.findings.extend(unresolved);
+    run.all
+}
+
+/// Removes and returns the jobs that no other job includes. A cluster's first Flux Kustomization includes itself.
+fn take_roots(pending: &mut Vec<Job>) -> Vec<Job> {
+    let mut includers: HashMap<&Path, Vec<&Job>> = HashMap::new();
+    for job in pending.iter() {
+        job.plan
+            .inputs
+            .iter()
+            .filter(|input| **input != job.file)
+            .for_each(|input| includers.entry(input).or_default().push(job));
+    }
+    let is_root = |job: &Job| {
+        let is_entry_point = |other: &&Job| job.flux.is_some() && job.plan.inputs.contains(&other.file);
+        includers.get(job.file.as_path()).is_none_or(|others| others.iter().all(is_entry_point))
+    };
+    let mut roots: HashSet<usize> = (0..pending.len()).filter(|&index| is_root(&pending[index])).collect();
+    if roots.is_empty() {
+        // The kustomizations form a cycle, which the build reports.
+        roots.insert(0);
+    }
+    let mut indices = 0..;
+    pending.extract_if(.., |_| indices.next().is_some_and(|index| roots.contains(&index))).collect()
+}
+
+struct Run<'a> {
+    context: &'a Context<'a>,
+    references: References,
+    /// The directory and the settings of each Flux Kustomization that was built.
+    seen: HashSet<(PathBuf, String)>,
+    all: Build,
+}
+
+impl Run<'_> {
+    fn planner(&self) -> Planner<'_> {
+        Planner::new(&self.context.names, self.context.sources.remote_bases)
+    }
+
+    fn plan_kustomization(&self, file: &Path) -> Option<Job> {
+        let directory = Path::new(".").join(file).parent()?.canonicalize().ok()?;
+        let mut plan = self.planner().plan(&directory, Vec::new());
+        if plan.kustomizations.len() > 1 {
+            plan.layers.label = Some(format!("built from {}", self.context.names.of(&directory)));
+        }
+        Some(Job { file: canonical(file), directory, flux: None, plan })
+    }
+
+    /// Returns `None` if the user has excluded the path.
+    fn plan_flux(&self, flux: &Kustomization) -> Result<Option<Job>, Finding> {
+        let directory = flux.directory(&self.context.names, &self.references)?;
+        let is_wanted =
+            |path: &Path| !is_excluded(Path::new(&self.context.names.of(path)), &self.context.sources.exclude);
+        if !is_wanted(&directory) {
+            return Ok(None);
+        }
+        let mut additions = vec![flux.additions(&directory)];
+        if kustomization_file(&directory).is_none() {
+            let resources = implied_resources(&directory, &|path| is_wanted(path) && is_resource(path));
+            let resources: Vec<_> = resources.iter().map(|path| path.display().to_string()).collect();
+            let value = map! { "resources" => resources }.into();
+            additions.push(Fragment { value, place: flux.place.child("spec").child("path") });
+        }
+        let mut plan = self.planner().plan(&directory, additions);
+        plan.layers.label = Some(format!("built for Kustomization {} in {}", flux.object.name(), flux.place.file()));
+        Ok(Some(Job { file: canonical(flux.place.file()), directory, flux: Some(flux.clone()), plan }))
+    }
+
+    /// Builds `jobs` and their descendants, and adds their files to `included`.
+    fn follow(&mut self, mut jobs: Vec<Job>, included: &mut HashSet<PathBuf>) {
+        for _ in 0..MAX_GENERATIONS {
+            included.extend(jobs.iter().flat_map(|job| &job.plan.inputs).cloned());
+            jobs.retain(|job| {
+                job.flux.as_ref().is_none_or(|flux| self.seen.insert((job.directory.clone(), settings(flux))))
+            });
+            let builds = parallel::map(&jobs, |job| {
+                kustomize::build(self.context, &job.directory, &job.plan, &job.place(self.context))
+            });
+            self.references.add(builds.iter().flat_map(|build| &build.manifests));
+            let mut children = Vec::new();
+            for (job, mut build) in jobs.iter().zip(builds) {
+                self.finish(job.flux.as_ref(), &mut build);
+                children.extend(build.manifests.iter().filter_map(|m| Kustomization::of(m, job.flux.is_some())));
+                self.all.append(build);
+            }
+            jobs = Vec::new();
+            for planned in parallel::map(&children, |flux| self.plan_flux(flux)) {
+                match planned {
+                    Ok(job) => jobs.extend(job),
+                    Err(finding) => self.all.findings.push(finding),
+                }
+            }
+        }
+        let message = "not checked: the Flux Kustomizations are nested too deeply";
+        self.all.findings.extend(jobs.iter().map(|job| job.place(self.context).finding(Severity::Warning, message)));
+    }
+
+    /// Does what Flux does between building and applying.
+    fn finish(&self, flux: Option<&Kustomization>, build: &mut Build) {
+        let own = &self.context.variables;
+        let mut variables = flux.and_then(|flux| flux.variables(&self.references));
+        if let Some(variables) = &mut variables {
+            // The user's values only fill the gaps, because each Kustomization has its own value for a name.
+            for (name, value) in own {
+                let known = variables.entry(name.clone()).or_default();
+                *known = known.take().or(value.clone());
+            }
+        }
+        build.manifests.retain_mut(|manifest| {
+            manifest.unknowns.hide_encrypted(&mut manifest.value);
+            flux.inspect(|flux| flux.add_metadata(&mut manifest.value));
+            let result = match &variables {
+                Some(variables) => variables::substitute(manifest, variables),
+                None if flux.is_some_and(|flux| flux.has_parent) => Ok(()),
+                None => {
+                    variables::substitute_cautiously(manifest, own);
+                    Ok(())
+                }
+            };
+            let Err(cause) = result else { return true };
+            let message = format!("the object is not valid YAML after substituting variables: {cause}");
+            build.findings.push(manifest.finding(Diagnostic::new(Severity::Error, "", message)));
+            false
+        });
+    }
+}
+
+impl Job {
+    fn is_component(&self) -> bool {
+        self.plan.kustomizations.get(&self.directory).is_some_and(|root| type_of(root).2 == "Component")
+    }
+
+    /// Returns the place of findings about the whole build.
+    fn place(&self, context: &Context<'_>) -> Place {
+        match &self.flux {
+            Some(flux) => flux.place.child("spec").child("path"),
+            None => Place::document(&Source::new(context.names.of(&self.file), String::new()), 1..1),
+        }
+    }
+}
+
+/// Returns what distinguishes two builds of one directory.
+fn settings(flux: &Kustomization) -> String {
+    format!("{} {}", flux.object.namespace(), flux.object.get("spec").map(json::to_string).unwrap_or_default())
+}
+
+/// Returns whether Flux would build a directory or a file. Other files are usually in its `.sourceignore`.
+fn is_resource(path: &Path) -> bool {
+    let file = File { path: path.to_owned(), is_optional: true, is_fragment: false };
+    path.is_dir() || path.extension().is_some_and(|e| e == "yaml" || e == "yml") && file::manifests(&file).is_ok()
+}
+
+fn canonical(path: impl AsRef<Path>) -> PathBuf {
+    path.as_ref().canonicalize().unwrap_or_default()
+}

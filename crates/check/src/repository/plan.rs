@@ -1,0 +1,302 @@
+//! Follows a kustomization through its bases and components, and decides what kustomize may see.
+//!
+//! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
+//! the entries that need the network or a plugin, and links to the files that they name.
+
+use super::paths::{self, Names};
+use crate::finding::{Finding, Severity};
+use crate::input::files::{self, KUSTOMIZATIONS};
+use crate::input::origin::{Layers, Patch};
+use crate::input::place::{Fragment, Place};
+use crate::input::{file, type_of};
+use object::{Map, Value, map, yaml};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+
+/// The keys, in lower case, whose strings name files, in a kustomization or in a built-in plugin's configuration.
+const FILE_KEYS: [&str; 9] =
+    ["configurations", "crds", "env", "envs", "files", "path", "paths", "patchesstrategicmerge", "targetfilepath"];
+/// The keys whose entries have such keys.
+const PARENT_KEYS: [&str; 6] =
+    ["configmapgenerator", "openapi", "patches", "patchesjson6902", "replacements", "secretgenerator"];
+const MAX_DEPTH: usize = 100;
+
+/// Everything that one build needs. Paths are absolute.
+#[derive(Default)]
+pub(super) struct Plan {
+    /// The edited kustomization of each directory.
+    pub kustomizations: BTreeMap<PathBuf, Value>,
+    /// The other files, as the kustomizations name them.
+    pub files: BTreeSet<PathBuf>,
+    /// The canonical paths of all files, kustomizations included.
+    pub inputs: HashSet<PathBuf>,
+    pub layers: Layers,
+    /// The entries that were left out.
+    pub omissions: Vec<Finding>,
+    /// The reasons why the build would fail.
+    pub errors: Vec<Finding>,
+}
+
+/// Returns the kustomization file of a directory.
+pub(super) fn kustomization_file(directory: &Path) -> Option<PathBuf> {
+    KUSTOMIZATIONS.iter().map(|name| directory.join(name)).find(|path| path.is_file())
+}
+
+/// Makes a [`Plan`].
+pub(super) struct Planner<'a> {
+    names: &'a Names,
+    allows_remote: bool,
+    depth: usize,
+    plan: Plan,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(names: &'a Names, allows_remote: bool) -> Self {
+        Planner { names, allows_remote, depth: 0, plan: Plan::default() }
+    }
+
+    /// Plans the build of a directory. `additions` are kustomizations whose fields are added to the directory's own,
+    /// which is then optional.
+    pub fn plan(mut self, directory: &Path, additions: Vec<Fragment>) -> Plan {
+        let additions: Vec<Map> = additions.into_iter().map(|fragment| self.edit(directory, fragment)).collect();
+        self.visit(directory);
+        let root = self.plan.kustomizations.entry(directory.to_owned()).or_default();
+        let origins = map! { "buildMetadata" => vec!["originAnnotations"] };
+        for (key, value) in additions.into_iter().chain([origins]).flatten() {
+            match (root.get_mut(&key), value) {
+                (Some(Value::Array(own)), Value::Array(added)) => own.extend(added),
+                (_, value) => root.set_at(&[&key], value),
+            }
+        }
+        self.plan
+    }
+
+    fn visit(&mut self, directory: &Path) {
+        let Some(path) = kustomization_file(directory) else { return };
+        // kustomize reports a cycle.
+        if self.plan.kustomizations.contains_key(directory) {
+            return;
+        }
+        self.plan.kustomizations.insert(directory.to_owned(), Value::Null);
+        let content = self.read(&path).into_iter().next().map(|fragment| self.edit(directory, fragment));
+        self.plan.kustomizations.insert(directory.to_owned(), content.unwrap_or_default().into());
+    }
+
+    fn read(&mut self, path: &Path) -> Vec<Fragment> {
+        self.plan.inputs.extend(path.canonicalize());
+        file::fragments(path, &self.names.of(path)).unwrap_or_else(|finding| {
+            self.plan.errors.push(finding);
+            Vec::new()
+        })
+    }
+
+    /// Returns a kustomization without the entries that must not be built, and visits the others.
+    fn edit(&mut self, directory: &Path, kustomization: Fragment) -> Map {
+        let patches = self.patches(directory, &kustomization);
+        self.plan.layers.patches.extend(patches.into_iter().rev());
+        self.plan.layers.settings.push(kustomization.clone());
+        let Fragment { value: Value::Object(mut fields), place } = kustomization else {
+            self.fail(&kustomization.place, "a kustomization must be a mapping".to_owned());
+            return Map::new();
+        };
+        fields.retain(|key, value| {
+            let place = place.child(key);
+            match fold(key).as_str() {
+                "resources" | "bases" | "components" => {
+                    retain(value, &place, |entry, at| self.resource(directory, entry, at))
+                }
+                "generators" | "transformers" | "validators" => {
+                    retain(value, &place, |entry, at| self.plugin(directory, entry, at))
+                }
+                "helmcharts" | "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
+                    let name = chart.str_at(&["name"]).or(chart.str_at(&["chartName"])).unwrap_or_default();
+                    self.omit(at, format!("the chart {name} needs kustomize's Helm plugin"))
+                }),
+                _ => self.field(directory, key, value, &place),
+            }
+        });
+        fields
+    }
+
+    /// Handles an entry of `resources` or `components`. Like the methods below, it returns whether to keep the entry.
+    fn resource(&mut self, directory: &Path, entry: &mut Value, place: &Place) -> bool {
+        let Some(text) = entry.as_str() else { return true };
+        if is_remote(text) {
+            return self.remote(text, place);
+        }
+        let mut path = paths::clean(&directory.join(text));
+        match path.canonicalize() {
+            Ok(base) if base.is_dir() && kustomization_file(&base).is_none() => {
+                return self.fail(place, format!("{text}: the directory has no kustomization.yaml"));
+            }
+            Ok(base) if base.is_dir() && self.depth >= MAX_DEPTH => {
+                return self.fail(place, format!("{text}: nested too deeply"));
+            }
+            Ok(base) if base.is_dir() => {
+                self.depth += 1;
+                self.visit(&base);
+                self.depth -= 1;
+                path = base;
+            }
+            _ if self.link(&path, text, place) => {}
+            _ => return false,
+        }
+        // With a leading dot, kustomize cannot mistake it for a repository.
+        *entry = Path::new(".").join(paths::relative(directory, &path)).display().to_string().into();
+        true
+    }
+
+    /// Handles an entry that configures plugins. Only the built-in ones are kept.
+    fn plugin(&mut self, directory: &Path, entry: &mut Value, place: &Place) -> bool {
+        let Some(text) = entry.as_str().map(str::to_owned) else { return true };
+        let configurations = match text.as_str() {
+            _ if is_inline(&text) => embedded(&text, place),
+            _ if !self.resource(directory, entry, place) => return false,
+            _ if is_remote(&text) => return true,
+            _ => match self.plugin_configurations(&paths::clean(&directory.join(&text)), 0) {
+                Some(configurations) => configurations,
+                None => return self.omit(place, format!("{text} builds the configuration of a plugin")),
+            },
+        };
+        configurations.into_iter().all(|Fragment { mut value, place: at }| {
+            let kind = type_of(&value).2;
+            if value.str_at(&["apiVersion"]) != Some("builtin") || kind == "HelmChartInflationGenerator" {
+                return self.omit(place, format!("{kind} is a plugin of kustomize, and plugins are not run"));
+            }
+            let before = self.plan.omissions.len();
+            self.references(directory, &mut value, &at, false);
+            self.plan.omissions.len() == before
+        })
+    }
+
+    /// Reads a file, or the resources of a kustomization that does nothing but list them.
+    fn plugin_configurations(&mut self, path: &Path, depth: usize) -> Option<Vec<Fragment>> {
+        let Some(file) = kustomization_file(path) else { return Some(self.read(path)) };
+        let kustomization = self.read(&file).into_iter().next().filter(|_| depth < MAX_DEPTH)?.value;
+        let mut all = Vec::new();
+        for entry in kustomization.get("resources")?.as_array()? {
+            all.extend(self.plugin_configurations(&path.join(entry.as_str().filter(|e| !is_remote(e))?), depth + 1)?);
+        }
+        kustomization.as_object()?.keys().all(|key| ["apiVersion", "kind", "resources"].contains(&key)).then_some(all)
+    }
+
+    fn field(&mut self, directory: &Path, key: &str, value: &mut Value, place: &Place) -> bool {
+        let key = fold(key);
+        let names_files = FILE_KEYS.contains(&key.as_str());
+        if let Some(items) = value.as_array_mut().filter(|_| key == "files") {
+            // A generator accepts `KEY=PATH`.
+            let path = |item: &Value| {
+                Value::from(item.as_str().map(|text| text.split_once('=').map_or(text, |(_, path)| path)))
+            };
+            return items
+                .iter()
+                .enumerate()
+                .all(|(i, item)| self.references(directory, &mut path(item), &place.child(i), true));
+        }
+        !(names_files || PARENT_KEYS.contains(&key.as_str())) || self.references(directory, value, place, names_files)
+    }
+
+    /// Handles the files that `value` names. `is_file` is whether its strings are paths.
+    fn references(&mut self, directory: &Path, value: &mut Value, place: &Place, is_file: bool) -> bool {
+        match value {
+            Value::Object(fields) => {
+                fields.iter_mut().all(|(key, field)| self.field(directory, key, field, &place.child(key)))
+            }
+            Value::Array(_) => retain(value, place, |item, at| self.references(directory, item, at, is_file)),
+            Value::String(text) if !is_file || text.is_empty() || is_inline(text) => true,
+            Value::String(text) if text.contains("://") => self.remote(text, place),
+            Value::String(text) => self.link(&paths::clean(&directory.join(&**text)), text, place),
+            _ => true,
+        }
+    }
+
+    fn link(&mut self, path: &Path, text: &str, place: &Place) -> bool {
+        if !path.is_file() {
+            return self.fail(place, format!("{text}: no such file"));
+        }
+        self.plan.inputs.extend(path.canonicalize());
+        self.plan.files.insert(path.to_owned());
+        true
+    }
+
+    fn remote(&mut self, url: &str, place: &Place) -> bool {
+        self.allows_remote || self.omit(place, format!("{url} is remote; --remote-bases lets kustomize fetch it"))
+    }
+
+    fn omit(&mut self, place: &Place, reason: String) -> bool {
+        self.plan.omissions.push(place.finding(Severity::Warning, format!("not checked: {reason}")));
+        false
+    }
+
+    fn fail(&mut self, place: &Place, message: String) -> bool {
+        self.plan.errors.push(place.finding(Severity::Error, message));
+        false
+    }
+
+    /// Returns the patches of a kustomization, in the order in which they are applied.
+    fn patches(&self, directory: &Path, kustomization: &Fragment) -> Vec<Patch> {
+        let mut out = Vec::new();
+        for key in ["patchesStrategicMerge", "patches", "patchesJson6902"] {
+            for (index, entry) in
+                kustomization.value.get(key).and_then(Value::as_array).into_iter().flatten().enumerate()
+            {
+                let place = kustomization.place.child(key).child(index);
+                let documents = match (entry.str_at(&["patch"]), entry.str_at(&["path"]).or(entry.as_str())) {
+                    (Some(text), _) => embedded(text, &place.child("patch")),
+                    (None, Some(text)) if is_inline(text) => embedded(text, &place),
+                    (None, name) => {
+                        let path = name.map(|name| paths::clean(&directory.join(name))).filter(|path| path.is_file());
+                        path.and_then(|path| file::fragments(&path, &self.names.of(&path)).ok()).unwrap_or_default()
+                    }
+                };
+                let target = entry.get("target").cloned().unwrap_or_default();
+                out.extend(documents.into_iter().map(|content| Patch { content, target: target.clone() }));
+            }
+        }
+        out
+    }
+}
+
+/// Lists what Flux builds in a directory without a kustomization: its manifests, and the kustomizations below it.
+pub(super) fn implied_resources(directory: &Path, is_resource: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut entries: Vec<_> =
+        entries.map(|entry| (entry.path(), entry.file_type().is_ok_and(|t| t.is_dir()))).collect();
+    entries.sort();
+    let expand = |(path, is_directory): (PathBuf, bool)| match is_directory {
+        true if files::name(&path) == ".git" || path.join("Chart.yaml").exists() => Vec::new(),
+        true if kustomization_file(&path).is_none() => implied_resources(&path, is_resource),
+        _ => is_resource(&path).then_some(path).into_iter().collect(),
+    };
+    entries.into_iter().flat_map(expand).collect()
+}
+
+/// Keeps the items of a list that `keep` accepts. Anything but a list is left for kustomize to reject.
+fn retain(list: &mut Value, place: &Place, mut keep: impl FnMut(&mut Value, &Place) -> bool) -> bool {
+    let mut indices = 0..;
+    if let Some(items) = list.as_array_mut() {
+        items.retain_mut(|item| keep(item, &place.child(indices.next().unwrap_or(0))));
+    }
+    true
+}
+
+fn embedded(text: &str, place: &Place) -> Vec<Fragment> {
+    let documents = yaml::documents(text.as_bytes()).into_iter().flatten();
+    documents.map(|document| Fragment { value: document.value, place: place.embedded(text) }).collect()
+}
+
+fn is_inline(text: &str) -> bool {
+    text.trim_end().contains('\n') || text.starts_with('{')
+}
+
+/// Returns whether kustomize would download a resource, as a file or with Git.
+fn is_remote(text: &str) -> bool {
+    let host = text.split(['/', ':']).next().unwrap_or_default().to_lowercase();
+    let is_scp = host.contains('@') && text.contains(':');
+    text.contains("://") || is_scp || host == "github.com" || text.starts_with("git::")
+}
+
+/// Go matches the keys of a struct regardless of case.
+fn fold(key: &str) -> String {
+    key.to_uppercase().to_lowercase()
+}

@@ -1,0 +1,236 @@
+//! Values that only the cluster knows: those that SOPS encrypts, and variables without a value.
+//!
+//! Each one is replaced by a placeholder that is valid as a name, a label and base64. Where a field needs something
+//! else, [`validate`] tries other values, so that the rest of the object is still validated.
+
+use crate::field;
+use crate::finding::{Diagnostic, Severity};
+use crate::input::{is_crd, path};
+use crate::sandbox::Verdict;
+use object::Value;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+const OPENING: &str = "xq";
+const CLOSING: &str = "qx";
+const DIGITS: usize = 4;
+const LENGTH: usize = OPENING.len() + DIGITS + CLOSING.len();
+const NOTE: &str = "not checked: the value is unknown";
+/// Decoding reports few errors at a time, so an object can need many attempts.
+const MAX_ATTEMPTS: usize = 32;
+
+/// The placeholders of one object.
+#[derive(Debug, Default)]
+pub(crate) struct Unknowns {
+    /// Each placeholder, and the text that it replaces in messages.
+    originals: Vec<(String, String)>,
+    /// Whether the object has variables that nothing is known to substitute.
+    pub is_unexpected: bool,
+}
+
+impl Unknowns {
+    /// Returns the placeholder of `text`. Equal texts have equal placeholders, so that selectors still match labels.
+    pub fn placeholder(&mut self, text: &str) -> String {
+        let mut hasher = DefaultHasher::new();
+        text.hash(&mut hasher);
+        let placeholder = format!("{OPENING}{:0DIGITS$x}{CLOSING}", hasher.finish() % (1 << (4 * DIGITS)));
+        let shown = if is_encrypted(text) { "ENC[...]" } else { text };
+        self.originals.push((placeholder.clone(), shown.to_owned()));
+        placeholder
+    }
+
+    /// Removes the metadata of SOPS from an object, and replaces its encrypted values.
+    pub fn hide_encrypted(&mut self, object: &mut Value) {
+        if object.at(&["sops", "mac"]).is_some() {
+            object.remove_at(&["sops"]);
+            rewrite(object, &mut |text| is_encrypted(text).then(|| self.placeholder(text).into()));
+        }
+    }
+
+    /// Replaces placeholders with the original text.
+    pub fn restore(&self, text: &str) -> String {
+        self.originals.iter().fold(text.to_owned(), |text, (placeholder, shown)| text.replace(placeholder, shown))
+    }
+
+    /// Words a diagnostic in terms of the file. A variable that may never be substituted deserves a warning.
+    pub fn explain(&self, mut diagnostic: Diagnostic) -> Diagnostic {
+        if self.is_unexpected && diagnostic.message.contains(NOTE) {
+            diagnostic.severity = Severity::Warning;
+            diagnostic.message += "; no Flux Kustomization substitutes it, so set it with --variable";
+        }
+        Diagnostic { message: self.restore(&diagnostic.message), ..diagnostic }
+    }
+}
+
+pub(crate) fn is_encrypted(text: &str) -> bool {
+    text.starts_with("ENC[AES256_GCM,")
+}
+
+/// Replaces each string for which `replace` returns a value.
+pub(crate) fn rewrite(value: &mut Value, replace: &mut dyn FnMut(&str) -> Option<Value>) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(|field| rewrite(field, replace)),
+        Value::Array(items) => items.iter_mut().for_each(|item| rewrite(item, replace)),
+        Value::String(text) => {
+            if let Some(replacement) = replace(text) {
+                *value = replacement;
+            }
+        }
+        _ => {}
+    }
+}
+
+/// Validates an object with `submit`. Findings that depend on an unknown value are replaced by a note for its field.
+pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Verdict {
+    if !contains_placeholder(object) {
+        return submit(object);
+    }
+    let mut fields = Vec::new();
+    collect(object, &mut Vec::new(), "", &mut fields);
+    // Text that few formats allow reveals the fields whose value matters.
+    let mut probe = object.clone();
+    rewrite(&mut probe, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
+    for path in faults(&submit(&probe), object) {
+        fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
+    }
+    let mut verdict = submit(object);
+    for _ in 0..MAX_ATTEMPTS {
+        let faults = faults(&verdict, object);
+        let rejected = fields.iter_mut().filter(|field| faults.iter().any(|path| path.starts_with(&field.path)));
+        if rejected.map(Field::advance).filter(|has_advanced| *has_advanced).count() == 0 {
+            break;
+        }
+        let mut attempt = object.clone();
+        fields.iter().for_each(|field| field.apply(&mut attempt));
+        verdict = submit(&attempt);
+    }
+    verdict.diagnostics.retain(|diagnostic| {
+        let path = path::parse(&diagnostic.field, is_crd(object));
+        let causes = fields.iter_mut().filter(|field| field.may_cause(&path, diagnostic));
+        causes.map(|field| field.matters = true).count() == 0
+    });
+    let note = |field: &Field| Diagnostic::new(Severity::Note, &field.name, format!("{}: {NOTE}", field.name));
+    verdict.diagnostics.extend(fields.iter().filter(|field| field.matters).map(note));
+    verdict
+}
+
+/// Returns the paths of the rejected fields.
+fn faults(verdict: &Verdict, object: &Value) -> Vec<Vec<String>> {
+    let errors = verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
+    errors.map(|error| path::parse(&error.field, is_crd(object))).collect()
+}
+
+/// What is sent in place of an unknown value, in the order of the attempts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StandIn {
+    Placeholder,
+    Number,
+    Boolean,
+    Absent,
+}
+
+/// A field whose value or key is unknown.
+struct Field {
+    path: Vec<String>,
+    name: String,
+    stand_in: StandIn,
+    /// Whether validation depends on the value.
+    matters: bool,
+}
+
+impl Field {
+    /// Selects the next stand-in, and returns whether there was one.
+    fn advance(&mut self) -> bool {
+        self.matters = true;
+        self.stand_in = match self.stand_in {
+            _ if self.name == "metadata.name" => return false,
+            StandIn::Placeholder => StandIn::Number,
+            StandIn::Number => StandIn::Boolean,
+            StandIn::Boolean => StandIn::Absent,
+            StandIn::Absent => return false,
+        };
+        true
+    }
+
+    fn apply(&self, object: &mut Value) {
+        let Some((last, parents)) = self.path.split_last() else { return };
+        let Some(parent) = parents.iter().try_fold(object, |value, step| child(value, step)) else { return };
+        let value = match (self.stand_in, parent.as_object_mut()) {
+            (StandIn::Number, _) => Value::Int(1),
+            (StandIn::Boolean, _) => Value::Bool(true),
+            (StandIn::Absent, Some(fields)) => return drop(fields.remove(last)),
+            // Removing a list item would change the paths of the others.
+            (StandIn::Placeholder | StandIn::Absent, _) => return,
+        };
+        child(parent, last).into_iter().for_each(|field| *field = value.clone());
+    }
+
+    /// Returns whether a diagnostic is about this field, or about a rule of a nearby field that names it.
+    fn may_cause(&self, path: &[String], diagnostic: &Diagnostic) -> bool {
+        let shared = path.iter().zip(&self.path).take_while(|(a, b)| a == b).count();
+        let key = self.path.iter().rfind(|step| step.parse::<usize>().is_err()).map_or("", String::as_str);
+        let detail = diagnostic.message.strip_prefix(&diagnostic.field).unwrap_or(&diagnostic.message);
+        let names_it = || {
+            let mut words = detail.split(|c: char| !c.is_alphanumeric());
+            words.any(|word| word.eq_ignore_ascii_case(key))
+                || path.last().is_some_and(|last| last == key && path.len() != self.path.len())
+        };
+        let is_secret_key =
+            matches!((path, &self.path[..]), ([a, x], [b, y]) if a == "data" && b == "stringData" && x == y);
+        let is_nearby = !path.is_empty() && (shared == path.len() || shared + 2 >= self.path.len() && shared > 0);
+        let is_replaced = self.stand_in != StandIn::Placeholder;
+        shared == self.path.len()
+            || is_secret_key
+            || diagnostic.severity == Severity::Error
+                && is_nearby
+                && names_it()
+                && (is_replaced || shared == path.len())
+    }
+}
+
+fn child<'v>(value: &'v mut Value, step: &str) -> Option<&'v mut Value> {
+    match value {
+        Value::Array(items) => items.get_mut(step.parse::<usize>().ok()?),
+        other => other.get_mut(step),
+    }
+}
+
+/// Collects the unknown fields below `value`, which messages call `name`.
+fn collect(value: &Value, path: &mut Vec<String>, name: &str, out: &mut Vec<Field>) {
+    let is_unknown = value.as_str().is_some_and(has_placeholder) || path.last().is_some_and(|key| has_placeholder(key));
+    if is_unknown {
+        return out.push(Field {
+            path: path.clone(),
+            name: name.to_owned(),
+            stand_in: StandIn::Placeholder,
+            matters: false,
+        });
+    }
+    let fields = value.as_object().into_iter().flat_map(|fields| fields.iter());
+    let items = value.as_array().into_iter().flatten().enumerate();
+    for (step, child) in fields.map(|(key, v)| (key.to_owned(), v)).chain(items.map(|(i, v)| (i.to_string(), v))) {
+        let name = if value.as_object().is_some() { field::child(name, &step) } else { format!("{name}[{step}]") };
+        path.push(step);
+        collect(child, path, &name, out);
+        path.pop();
+    }
+}
+
+fn contains_placeholder(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => fields.iter().any(|(key, field)| has_placeholder(key) || contains_placeholder(field)),
+        Value::Array(items) => items.iter().any(contains_placeholder),
+        Value::String(text) => has_placeholder(text),
+        _ => false,
+    }
+}
+
+pub(crate) fn has_placeholder(text: &str) -> bool {
+    let is_placeholder = |rest: &[u8]| {
+        let digits = rest.strip_suffix(CLOSING.as_bytes());
+        digits.is_some_and(|digits| digits.iter().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')))
+    };
+    let candidate = |(at, _)| text.as_bytes().get(at + OPENING.len()..at + LENGTH);
+    text.len() >= LENGTH
+        && text.contains(OPENING)
+        && text.match_indices(OPENING).filter_map(candidate).any(is_placeholder)
+}

@@ -1,0 +1,87 @@
+//! The flags of `stanchion check` that select and build its input.
+
+use ::check::input::Pattern;
+use ::check::internal::{self, Configuration, ConfigurationError, Sources};
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const DEFAULT_BUILD_TIMEOUT: u32 = 120;
+
+/// What to read, and how to build it.
+#[derive(Debug, clap::Args)]
+pub struct SourceArgs {
+    /// YAML or JSON files, or directories to search recursively; - for standard input [default: the configuration file's paths]
+    #[arg(value_name = "FILE")]
+    files: Vec<PathBuf>,
+
+    /// Configuration file [default: .stanchion-check.yaml in the working directory, or in the only directory to check]
+    #[arg(long = "config", value_name = "FILE")]
+    configuration: Option<PathBuf>,
+
+    /// Skip files and directories that match this glob pattern; can be repeated
+    #[arg(long, value_name = "PATTERN", value_parser = internal::exclusion)]
+    exclude: Vec<Pattern>,
+
+    /// Skip objects of these kinds, each given as Kind or apiVersion/Kind, separated by commas
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    skip_kinds: Vec<String>,
+
+    /// Value of a variable such as ${NAME} that no Flux Kustomization sets; can be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    variable: Vec<(String, String)>,
+
+    /// Helm values file for the charts that the configuration file does not list; can be repeated
+    #[arg(long, value_name = "FILE", value_parser = existing_file)]
+    values: Vec<PathBuf>,
+
+    /// Do not run kustomize, kubectl or helm; validate each file as it is written
+    #[arg(long)]
+    no_build: bool,
+
+    /// Let kustomize fetch remote bases
+    #[arg(long)]
+    remote_bases: bool,
+
+    /// Time limit for building one kustomization or chart [default: 120]
+    #[arg(long, value_name = "SECONDS")]
+    build_timeout: Option<NonZeroU32>,
+}
+
+fn variable(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').filter(|(name, _)| internal::is_variable_name(name));
+    pair.map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .ok_or("must be NAME=VALUE, with a name of letters, digits and underscores")
+}
+
+fn existing_file(text: &str) -> std::io::Result<PathBuf> {
+    std::fs::metadata(text).map(|_| text.into())
+}
+
+impl SourceArgs {
+    /// Reads the configuration file, if there is one.
+    pub fn configuration(&self) -> Result<Configuration, ConfigurationError> {
+        let in_directory =
+            || self.files.first().filter(|_| self.files.len() == 1).and_then(|only| Configuration::find(only));
+        let file = self.configuration.clone().or_else(|| Configuration::find(Path::new(""))).or_else(in_directory);
+        file.map_or_else(|| Ok(Configuration::default()), |file| Configuration::read(&file))
+    }
+
+    /// Combines the flags with the file. A flag replaces a single value, and extends a list.
+    pub fn merge(self, file: Configuration, settings: &internal::Settings) -> Sources {
+        let seconds = self.build_timeout.or(file.build_timeout).map_or(DEFAULT_BUILD_TIMEOUT, NonZeroU32::get);
+        Sources {
+            paths: if self.files.is_empty() { file.paths } else { self.files },
+            exclude: [file.exclude, self.exclude].concat(),
+            reserved: settings.schemas.clone(),
+            skip_kinds: [file.skip_kinds, self.skip_kinds].concat(),
+            variables: file.variables.into_iter().chain(self.variable).collect(),
+            charts: file.charts,
+            values: [file.values, self.values].concat(),
+            namespace: settings.options.namespace.clone(),
+            build: !(self.no_build || file.no_build),
+            remote_bases: self.remote_bases || file.remote_bases,
+            timeout: Duration::from_secs(seconds.into()),
+        }
+    }
+}
