@@ -59,10 +59,20 @@ works "events are watched" soon grep -q event/seen "$work/events"
 says "describe shows events" 'Events:.*Successfully assigned default/seen' sh -c "'$KUBECTL' wait pod/seen --for=condition=Ready >/dev/null; '$KUBECTL' describe pod seen"
 
 no_nodes='connecting to nodes is not supported'
-refused "logs" "Get \"https://node-[1-3]:10250/containerLogs/default/seen/seen\".*$no_nodes" k logs seen
-refused "logs that follow" "$no_nodes" k logs -f seen --tail=5 --timestamps
-refused "logs of a deployment" "$no_nodes" k logs deployment/web
-refused "logs of the last run" 'previous terminated container "seen" in pod "seen" not found|connecting to nodes is not supported' k logs seen --previous
+works "a log is set" k annotate pod seen simulated.stanchion.dev/log=$'first\nsecond'
+says "logs" '^first\s+second' k logs seen
+says "logs with options" '^[0-9T:-]+\.0{9}Z second' k logs seen -c seen --tail=1 --timestamps
+works "logs of a deployment" k logs deployment/web
+k run brief --image=busybox --restart=Never --annotations=simulated.stanchion.dev/run-for=1h >/dev/null
+k wait pod/brief --for=condition=Ready >/dev/null
+k annotate pod brief simulated.stanchion.dev/log=started >/dev/null
+timeout 60 "$KUBECTL" logs -f brief >"$work/followed" &
+follower=$!
+soon grep -q started "$work/followed"
+k annotate --overwrite pod brief simulated.stanchion.dev/log=$'started\ndone' simulated.stanchion.dev/run-for=0s >/dev/null
+works "following ends with the container" wait "$follower"
+says "following prints each line once" '^started\s+done\s*$' cat "$work/followed"
+refused "logs of the last run" 'previous terminated container "seen" in pod "seen" not found' k logs seen --previous
 refused "logs of no container" 'container none is not valid for pod seen' k logs seen -c none
 refused "exec" "$no_nodes" k exec seen -- true
 refused "exec in a deployment" "$no_nodes" k exec deployment/web -- true

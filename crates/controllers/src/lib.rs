@@ -58,3 +58,9 @@ pub use in_process::InProcess;
 pub use registry::{Area, Entry, REGISTRY};
 pub use runner::{Running, start};
 pub use simulated::Simulated;
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::simulated::KubeletMode;
+}

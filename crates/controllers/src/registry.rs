@@ -68,6 +68,7 @@ pub const REGISTRY: &[Entry] = &[
     keyed::<crate::simulated::Nodes>(Area::Simulated),
     keyed::<crate::simulated::Provisioner>(Area::Simulated),
     keyed::<crate::simulated::Scheduler>(Area::Simulated),
+    keyed::<crate::simulated::TaintEviction>(Area::Simulated),
     keyed::<crate::volumes::AttributesClassProtection>(Area::Workloads),
     keyed::<crate::volumes::Binder>(Area::Workloads),
     keyed::<crate::volumes::ClaimProtection>(Area::Workloads),

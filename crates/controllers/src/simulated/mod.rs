@@ -1,48 +1,69 @@
-//! Pretends to be what runs pods: nodes, a scheduler that binds pods to them, a kubelet on each, and whoever makes
-//! volumes and load balancers. Nothing is really started; objects go through the states that they would go through.
-//!
-//! A pod says by annotations how it is to behave; see [`script::Script`].
+//! Simulated nodes, with a scheduler, kubelets, a volume provisioner and load balancers. No container runs, but the
+//! objects go through the same states as in a cluster.
 
 mod balancers;
+mod eviction;
 mod fit;
 mod kubelet;
+mod node_health;
 mod nodes;
-mod pod_status;
 mod provisioner;
 mod requests;
 mod scheduler;
-mod script;
 
 pub(crate) use balancers::Balancers;
+pub(crate) use eviction::TaintEviction;
 pub(crate) use kubelet::Kubelet;
 pub(crate) use nodes::Nodes;
 pub(crate) use provisioner::Provisioner;
 pub(crate) use scheduler::Scheduler;
 
+use apiserver::internal::simulated::is_simulated;
+use client::{Cache, Queue};
+use kinds::read::Read;
 use std::time::Duration;
 
-/// What is pretended.
+/// The settings of the simulation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Simulated {
-    /// How many nodes there are.
+    /// The number of nodes.
     pub nodes: usize,
-    /// How long a pod that has a node takes to run and be ready, unless the pod says something else.
+    /// The time from scheduling until a Pod is ready, unless an annotation overrides it.
     pub pod_start: Duration,
-    /// How long a pod that is to end runs, unless the pod says something else.
+    /// The running time of a container that exits, unless an annotation overrides it.
     pub pod_run: Duration,
 }
 
 impl Default for Simulated {
-    /// Three nodes; pods start within a second and end after another.
+    /// Returns three nodes, and one second for each time.
     fn default() -> Self {
         Simulated { nodes: 3, pod_start: Duration::from_secs(1), pod_run: Duration::from_secs(1) }
     }
 }
 
-/// The label of nodes that are pretended.
-const SIMULATED: &str = "simulated.stanchion.dev/node";
+/// The treatment of a Pod that would fail in a real cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KubeletMode {
+    /// The Pod runs, and gets a warning Event.
+    #[default]
+    Lenient,
+    /// The Pod fails.
+    Strict,
+}
 
-/// Whether a node is pretended.
-fn is_simulated(node: &object::Value) -> bool {
-    node.label(SIMULATED).is_some()
+/// Returns the reason and message of the warning for a Pod that runs only because the kubelet is lenient.
+fn would_fail(cause: &str) -> (&'static str, String) {
+    ("WouldFail", format!("This Pod would fail in a cluster, and with --simulated-kubelet strict: {cause}"))
+}
+
+/// The index of Pods by node name.
+const BY_NODE: &str = "node";
+
+fn index_by_node(pods: &Cache) {
+    pods.index(BY_NODE, |pod| vec![pod.sub("spec").text("nodeName").to_owned()]);
+}
+
+/// Queues the Pods that an index has under a value.
+fn enqueue_pods(pods: &Cache, index: &str, value: &str, queue: &Queue) {
+    pods.indexed(index, value).iter().for_each(|pod| queue.add(client::cache::key(pod)));
 }

@@ -1,7 +1,9 @@
-//! The nodes.
+//! The simulated nodes.
 
-use super::{SIMULATED, is_simulated};
+use super::node_health::{self, Health, NOT_READY};
+use super::{KubeletMode, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
+use apiserver::internal::simulated::NODE_LABEL;
 use client::resources::NODES;
 use client::{Cache, DeleteParams, Result};
 use kinds::read::Read;
@@ -9,11 +11,10 @@ use object::{Map, Value, map};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The key for all nodes together.
+/// The key that stands for the set of nodes.
 const ALL: &str = "";
-const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
-/// Keeps the nodes: as many as are wanted, ready.
+/// Creates the configured number of nodes, and maintains their status and taints.
 pub struct Nodes {
     context: Context,
     nodes: Arc<Cache>,
@@ -26,9 +27,15 @@ impl Controller for Nodes {
     fn new(wiring: &mut Wiring) -> Self {
         let nodes = wiring.cache(&NODES);
         wiring.queue().add(ALL.to_owned());
-        wiring.on(&nodes, |change, queue| {
+        let all = nodes.clone();
+        wiring.on(&nodes, move |change, queue| {
             if change.new.as_deref().is_some_and(is_simulated) {
                 queue.add(change.key());
+            }
+            // The taints of an unready node depend on whether any other is ready.
+            if change.old.as_deref().map(Health::of) != change.new.as_deref().map(Health::of) {
+                let unready = all.list().into_iter().filter(|node| Health::of(node) != Health::Ready);
+                unready.for_each(|node| queue.add(node.name().to_owned()));
             }
         });
         Nodes { context: wiring.context().clone(), nodes }
@@ -36,17 +43,17 @@ impl Controller for Nodes {
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         if key == ALL {
-            self.make().await?;
+            self.scale().await?;
         } else if let Some(node) = self.nodes.get_key(key).filter(|node| is_simulated(node)) {
-            self.make_ready(&node).await?;
+            self.maintain(&node).await?;
         }
         Ok(None)
     }
 }
 
 impl Nodes {
-    /// Makes the nodes that are missing, and removes those of an earlier start that are too many.
-    async fn make(&self) -> Result<()> {
+    /// Creates the missing nodes, and deletes the surplus ones of an earlier start.
+    async fn scale(&self) -> Result<()> {
         let api = self.context.api(&NODES);
         let count = self.context.settings().simulated.nodes;
         for number in 1..=count {
@@ -70,8 +77,8 @@ impl Nodes {
         Ok(())
     }
 
-    /// Takes the taint off that new nodes have, and says that the node is ready.
-    async fn make_ready(&self, node: &Value) -> Result<()> {
+    /// Makes a new node ready, and updates the taints that depend on its readiness.
+    async fn maintain(&self, node: &Value) -> Result<()> {
         let api = self.context.api(&NODES);
         let mut node = node.clone();
         if pods::condition(&node, "Ready").is_none() {
@@ -79,10 +86,8 @@ impl Nodes {
             node.set_at(&["status"], status(node.name(), &time).into());
             node = api.update_status(&node).await?;
         }
-        let mut taints = node.sub("spec").list("taints").to_vec();
-        let before = taints.len();
-        taints.retain(|t| t.text("key") != NOT_READY);
-        if taints.len() < before {
+        let taints = self.taints(&node);
+        if taints != node.sub("spec").list("taints") {
             if taints.is_empty() {
                 node.remove_at(&["spec", "taints"]);
             } else {
@@ -92,6 +97,16 @@ impl Nodes {
         }
         Ok(())
     }
+
+    fn taints(&self, node: &Value) -> Vec<Value> {
+        if self.context.kubelet_mode() == KubeletMode::Lenient {
+            let taints = node.sub("spec").list("taints").iter();
+            return taints.filter(|taint| taint.text("key") != NOT_READY).cloned().collect();
+        }
+        let is_ready = |node: &Value| Health::of(node) == Health::Ready;
+        let any_is_ready = is_ready(node) || self.nodes.list().iter().any(|other| is_ready(other));
+        node_health::taints(node, any_is_ready, self.context.now())
+    }
 }
 
 fn name(number: usize) -> String {
@@ -100,10 +115,9 @@ fn name(number: usize) -> String {
 
 fn node(number: usize) -> Value {
     let name = name(number);
-    // Three zones in turn.
     let zone = ["a", "b", "c"][(number - 1) % 3];
     let labels = map! {
-        SIMULATED => "true", "kubernetes.io/hostname" => name.as_str(), "kubernetes.io/os" => "linux",
+        NODE_LABEL => "true", "kubernetes.io/hostname" => name.as_str(), "kubernetes.io/os" => "linux",
         "kubernetes.io/arch" => "amd64", "topology.kubernetes.io/zone" => format!("zone-{zone}"),
         "topology.kubernetes.io/region" => "region-1",
     };
@@ -111,7 +125,7 @@ fn node(number: usize) -> Value {
     map! { "apiVersion" => "v1", "kind" => "Node", "metadata" => meta }.into()
 }
 
-/// The address of a node, from the range for documentation.
+/// Returns the address of a node, from the range that is reserved for documentation.
 pub(super) fn address(name: &str) -> String {
     let number: usize = name.rsplit_once('-').and_then(|(_, n)| n.parse().ok()).unwrap_or_default();
     format!("198.51.{}.{}", 100 + number / 250 % 100, number % 250 + 1)

@@ -1,5 +1,6 @@
 //! Which controllers run.
 
+use ::controllers::internal::KubeletMode;
 use ::controllers::{Area, Entry, REGISTRY};
 use clap::ValueEnum;
 
@@ -14,11 +15,21 @@ pub enum Workloads {
     Simulated,
 }
 
+/// The values of `--simulated-kubelet`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Kubelet {
+    /// It runs, and gets a warning Event
+    Lenient,
+    /// It fails as it would in a cluster
+    Strict,
+}
+
 /// A list as upstream takes it: `*` for all, a name for one, `-` and a name for all but that one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Controllers {
     words: Vec<String>,
     workloads: Workloads,
+    pub kubelet_mode: KubeletMode,
 }
 
 impl Controllers {
@@ -36,7 +47,21 @@ impl Controllers {
                 ));
             }
         }
-        Ok(Controllers { words: words.to_vec(), workloads })
+        Ok(Controllers { words: words.to_vec(), workloads, kubelet_mode: KubeletMode::Lenient })
+    }
+
+    /// Selects the mode of the simulated kubelet. Strict mode without that controller is an error.
+    pub fn with_kubelet(self, kubelet: Kubelet) -> Result<Self, &'static str> {
+        match kubelet {
+            Kubelet::Lenient => Ok(self),
+            Kubelet::Strict if self.has("simulated-kubelet") => {
+                Ok(Controllers { kubelet_mode: KubeletMode::Strict, ..self })
+            }
+            Kubelet::Strict => {
+                Err("--simulated-kubelet strict (STANCHION_SIMULATED_KUBELET) requires --workloads simulated \
+                (STANCHION_WORKLOADS) and its controllers")
+            }
+        }
     }
 
     /// Whether the controller of this name runs.

@@ -74,7 +74,7 @@ impl Work {
 
     fn controllers(&self) -> Vec<::controllers::Running> {
         let context = Context::new(self.server.clone(), self.settings.clone());
-        start(&context, |name| self.controllers.has(name))
+        start(&context.with_kubelet_mode(self.controllers.kubelet_mode), |name| self.controllers.has(name))
     }
 
     async fn open(&self) -> Option<Manager> {

@@ -2,6 +2,8 @@
 
 mod binding;
 mod eviction;
+mod log_options;
+mod simulated_log;
 mod streams;
 
 pub(super) use streams::node_address;

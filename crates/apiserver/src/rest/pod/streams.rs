@@ -1,22 +1,23 @@
 //! The pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`. This server connects to no
-//! node, so it returns only the responses that need none.
+//! node, so it returns only the responses that need none, and the logs of simulated Pods.
 
+use super::log_options::LogOptions;
+use super::simulated_log;
 use crate::api::response::{Body, Outcome, Response};
+use crate::api::simulated::is_simulated;
 use crate::registry;
 use crate::rest::generic::encode;
 use crate::rest::generic::read::read;
 use crate::rest::{Request, connect};
 use bytes::Bytes;
-use object::field::{FieldError, Path};
 use object::status::Qualified;
-use object::{Status, Value, go};
+use object::{Status, Value};
 
-/// Responds for an unscheduled pod, and reports the node of any other pod as unreachable.
+/// Responds for an unscheduled Pod and with a simulated log. Otherwise reports the node as unreachable.
 pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let subresource = request.info.subresource.as_str();
-    if subresource == "log" {
-        check_log(request)?;
-    } else {
+    let log_options = (subresource == "log").then(|| LogOptions::of(request)).transpose()?;
+    if log_options.is_none() {
         connect::admit(request).await?;
     }
     let pod = encode::external(request, &read(request).await?).await?;
@@ -34,7 +35,13 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let Some(entry) = request.registry.store.get(&key, None).await.map_err(registry::read_failure)? else {
         return Err(Status::not_found(Qualified { group: "", name: "nodes" }, node).into());
     };
-    let address = node_address(&registry::stored(&entry)?.value(0), "").map_err(Status::unknown)?;
+    let node = registry::stored(&entry)?.value(0);
+    if let Some(options) = log_options.filter(|_| is_simulated(&node)) {
+        let only = pod.at(&["spec", "containers"]).and_then(|all| all.as_array()?.first()?.str_at(&["name"]));
+        let container = Some(request.text("container")).filter(|name| !name.is_empty()).or(only);
+        return simulated_log::respond(request, &pod, container.unwrap_or_default(), options).await;
+    }
+    let address = node_address(&node, "").map_err(Status::unknown)?;
     let why = format!("dial tcp {address}: connecting to nodes is not supported");
     if subresource == "log" {
         let container = request.text("container");
@@ -47,7 +54,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     Err(Status::unknown(format!("error dialing backend: {why}")).into())
 }
 
-/// Where a node's kubelet listens; the error is upstream's. An empty port is the node's own.
+/// Returns the address of a node's kubelet, or upstream's error. An empty port selects the node's own.
 pub(crate) fn node_address(node: &Value, port: &str) -> Result<String, String> {
     // In the order of `--kubelet-preferred-address-types`.
     const PREFERRED: [&str; 5] = ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
@@ -65,48 +72,6 @@ pub(crate) fn node_address(node: &Value, port: &str) -> Result<String, String> {
     let own = node.at(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]).and_then(Value::as_int);
     let own = own.filter(|p| *p != 0).unwrap_or(10250).to_string();
     Ok(format!("{address}:{}", if port.is_empty() { &own } else { port }))
-}
-
-/// 422 for options of `log` that contradict each other or are out of range.
-fn check_log(request: &Request<'_>) -> Outcome<()> {
-    let number = |key: &str| -> Outcome<Option<i64>> {
-        let text = request.text(key);
-        if text.is_empty() {
-            return Ok(None);
-        }
-        let parsed = text.parse::<i64>().map(Some);
-        let why = format!("strconv.ParseInt: parsing {}: invalid syntax", go::quote(text));
-        parsed.map_err(|_| Status::bad_request(why).into())
-    };
-    let (tail, limit, seconds) = (number("tailLines")?, number("limitBytes")?, number("sinceSeconds")?);
-    let time = request.text("sinceTime");
-    let errors = log_errors(tail, limit, seconds, !time.is_empty());
-    if errors.is_empty() {
-        return Ok(());
-    }
-    Err(Status::invalid(Qualified { group: "", name: "PodLogOptions" }, &request.info.name, &errors).into())
-}
-
-fn log_errors(tail: Option<i64>, limit: Option<i64>, seconds: Option<i64>, time: bool) -> Vec<FieldError> {
-    let root = Path::ROOT;
-    let mut errors = Vec::new();
-    if let Some(tail) = tail.filter(|t| *t < 0) {
-        errors.push(FieldError::invalid(&root.child("tailLines"), tail, "must be greater than or equal to 0"));
-    }
-    if let Some(limit) = limit.filter(|l| *l < 1) {
-        errors.push(FieldError::invalid(&root.child("limitBytes"), limit, "must be greater than 0"));
-    }
-    match seconds {
-        Some(_) if time => {
-            let why = "at most one of `sinceTime` or `sinceSeconds` may be specified";
-            errors.push(FieldError::forbidden(&root, why));
-        }
-        Some(seconds) if seconds < 1 => {
-            errors.push(FieldError::invalid(&root.child("sinceSeconds"), seconds, "must be greater than 0"));
-        }
-        _ => {}
-    }
-    errors
 }
 
 /// Returns 400 unless the request identifies one container.
@@ -148,12 +113,5 @@ mod tests {
         assert_eq!(rejection(two, "i"), "");
         assert_eq!(rejection(two, ""), "a container name must be specified for pod p, choose one of: [i a b]");
         assert_eq!(rejection(one, "z"), "container z is not valid for pod p");
-    }
-
-    #[test]
-    fn options_of_logs_are_in_range() {
-        assert!(log_errors(Some(0), Some(1), Some(1), false).is_empty());
-        assert_eq!(log_errors(Some(-1), Some(0), Some(0), false).len(), 3);
-        assert_eq!(log_errors(None, None, Some(1), true).len(), 1);
     }
 }

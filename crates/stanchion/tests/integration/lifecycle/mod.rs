@@ -3,5 +3,6 @@
 mod failures;
 mod installation;
 mod releases;
+mod simulated;
 mod support;
 mod versions;
