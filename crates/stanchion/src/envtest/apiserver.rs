@@ -2,7 +2,7 @@
 
 use super::flags::Flags;
 use super::scratch::Scratch;
-use super::{Error, assets, ignored};
+use super::{Error, assets, ignored, mistakes, test_output};
 use crate::server;
 use crate::server::flag_values::parse_bool;
 use crate::terminal::say;
@@ -34,6 +34,10 @@ struct Server {
 
 /// Runs the API server until it is signalled or its parent exits. `assets` is the directory that it was started from.
 pub fn run(words: &[String], assets: Option<&Path>) -> Result<(), Error> {
+    serve(words, assets).inspect_err(|error| test_output::report_failure(&error.to_string()))
+}
+
+fn serve(words: &[String], assets: Option<&Path>) -> Result<(), Error> {
     let mut flags = Flags::read(words)?;
     if flags.has("help") || flags.has("h") {
         help();
@@ -47,9 +51,14 @@ pub fn run(words: &[String], assets: Option<&Path>) -> Result<(), Error> {
     }
     super::parent::exit_with_parent();
     let (etcd, prefix) = (flags.take("etcd-servers"), flags.take("etcd-prefix"));
-    let mut translation = Translation::new(flags, &Server::command());
+    let command = Server::command();
+    let mut translation = Translation::new(flags, &command);
     translation.set("kubernetes-version", selected);
-    let mut args = Server::try_parse_from(&translation.words)?.args;
+    let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    translation.warnings.extend(mistakes::misspelled_variables(&command, variables));
+    translation.warnings.iter().for_each(|warning| test_output::warn(warning));
+    let parsed = Server::try_parse_from(&translation.words);
+    let mut args = parsed.map_err(|error| mistakes::explain(&error, &command, &translation.words))?.args;
     let scratch = etcd.and_then(|servers| {
         let reserved = Scratch::reserve(&servers, prefix.as_deref().unwrap_or("/registry"));
         reserved.map_err(|why| translation.ignore("etcd-servers", format!("{why}; storing data in memory"))).ok()
@@ -66,7 +75,8 @@ fn kubernetes_version(flags: &mut Flags, assets: Option<&Path>) -> Result<Versio
         flags.values("emulated-version").last().and_then(|text| text.trim_start_matches("kube=").parse().ok());
     let variable = std::env::var("STANCHION_KUBERNETES_VERSION").ok().filter(|text| !text.is_empty());
     let selected = match (flags.take("kubernetes-version"), emulated, variable) {
-        (Some(text), ..) | (None, None, Some(text)) => text.parse()?,
+        (Some(text), ..) => text.parse()?,
+        (None, None, Some(text)) => text.parse().map_err(|error| format!("STANCHION_KUBERNETES_VERSION: {error}"))?,
         (None, Some(emulated), _) => emulated,
         (None, None, None) => assets.map(assets::version).transpose()?.unwrap_or_default(),
     };
@@ -80,11 +90,14 @@ fn kubernetes_version(flags: &mut Flags, assets: Option<&Path>) -> Result<Versio
 struct Translation {
     words: Vec<String>,
     ignored: Vec<(String, String)>,
+    /// Probable mistakes, which are shown even if the log is not.
+    warnings: Vec<String>,
 }
 
 impl Translation {
     fn new(mut flags: Flags, server: &Command) -> Self {
-        let mut out = Translation { words: vec!["kube-apiserver".into(), "--in-memory".into()], ignored: Vec::new() };
+        let words = vec!["kube-apiserver".into(), "--in-memory".into()];
+        let mut out = Translation { words, ignored: Vec::new(), warnings: Vec::new() };
         out.serving(&mut flags);
         out.admission_control(&mut flags);
         if flags.take("logging-format").as_deref() == Some("json") && !flags.has("log-format") {
@@ -93,9 +106,12 @@ impl Translation {
         if !flags.has("service-account-extend-token-expiration") {
             out.set("service-account-extend-token-expiration", true);
         }
-        // envtest runs no controller manager.
-        if std::env::var_os("STANCHION_CONTROLLERS").is_none() && !flags.has("controllers") {
+        // envtest runs no controller manager, but workloads cannot run without one.
+        if setting(&flags, "controllers").is_none() && setting(&flags, "workloads").is_none_or(|mode| mode == "off") {
             out.set("controllers", "-*");
+        }
+        if setting(&flags, "config").is_some() {
+            out.warnings.push("ignoring --config (STANCHION_CONFIG); use flags or variables under envtest".to_owned());
         }
         for (name, mut values) in flags.rest() {
             values.retain(|value| !value.is_empty());
@@ -104,7 +120,10 @@ impl Translation {
                 Some(flag) if matches!(flag.get_action(), ArgAction::Append) => out.pass(flag, &name, &values),
                 Some(flag) => out.pass(flag, &name, std::slice::from_ref(last)),
                 None if ignored::is_harmless(&name, last) => {}
-                None => out.ignore(&name, "Stanchion does not support this flag or value".to_owned()),
+                None => {
+                    out.warnings.extend(mistakes::misspelled_flag(server, &name));
+                    out.ignore(&name, "Stanchion does not support this flag or value".to_owned());
+                }
             }
         }
         out
@@ -166,6 +185,11 @@ impl Translation {
     fn ignore(&mut self, name: &str, why: String) {
         self.ignored.push((name.to_owned(), why));
     }
+}
+
+/// Returns the value of a flag, or else of its variable.
+fn setting(flags: &Flags, name: &str) -> Option<String> {
+    flags.values(name).last().cloned().or_else(|| std::env::var(format!("STANCHION_{}", name.to_uppercase())).ok())
 }
 
 /// Checks a file without which a test environment can still run. Test harnesses often pass placeholders for these, so an

@@ -1,16 +1,18 @@
 //! `stanchion envtest`: a stand-in for the programs `kube-apiserver` and `etcd` that test environments start.
 //!
-//! controller-runtime's `envtest` finds both in a folder of assets, passes each its usual flags and waits until
-//! `/readyz` and `/health` answer. Two links to this program in that folder are enough: it acts by the name by which it
-//! is called.
+//! controller-runtime's `envtest` finds both in an assets directory, passes each its usual flags and waits until they are
+//! healthy. Two links to this binary are enough, because it selects its role by the name that it was started with.
 
 mod apiserver;
 mod assets;
 mod etcd;
 mod flags;
 mod ignored;
+mod list;
+mod mistakes;
 mod parent;
 mod scratch;
+mod test_output;
 
 use crate::server::shell_word;
 use crate::terminal::say;
@@ -44,6 +46,12 @@ enum Command {
         #[arg(long, value_name = "VERSION", default_value_t, env = "STANCHION_KUBERNETES_VERSION")]
         kubernetes_version: Version,
     },
+    /// List your running test servers with their kubeconfigs: those of envtest, and those started with --in-memory
+    List {
+        /// Output format
+        #[arg(short, long, value_name = "FORMAT", value_enum, default_value = "text")]
+        output: list::Format,
+    },
     /// Run the API server with kube-apiserver's flags
     #[command(name = "kube-apiserver", disable_help_flag = true)]
     KubeApiserver {
@@ -68,12 +76,13 @@ pub fn run(args: Args) -> Result<(), Error> {
             say!("{}", if print_path { path } else { format!("export KUBEBUILDER_ASSETS={}", shell_word(&path)) });
             Ok(())
         }
+        Command::List { output } => Ok(list::run(output)?),
         Command::KubeApiserver { flags } => apiserver::run(&flags, None),
         Command::Etcd { flags } => etcd::run(&flags),
     }
 }
 
-/// Acts as the program by whose name this one was called; nothing if that is its own.
+/// Runs as kube-apiserver or etcd if the binary was started with that name. Returns `None` for any other name.
 pub fn by_name(mut words: impl Iterator<Item = OsString>) -> Option<Result<(), Error>> {
     let called = PathBuf::from(words.next()?);
     let name = called.file_name()?.to_str().filter(|name| PROGRAMS.contains(name))?;

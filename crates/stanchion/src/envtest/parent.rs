@@ -4,13 +4,15 @@ use rustix::process::{Signal, getpid, getppid, kill_process};
 use std::thread;
 use std::time::Duration;
 
+/// The variable that lets the process outlive its parent.
+pub const DETACH: &str = "STANCHION_ENVTEST_DETACH";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Sends this process SIGTERM once its parent has exited, unless `STANCHION_ENVTEST_DETACH` is true.
 ///
 /// Linux's parent-death signal is not used: it fires when the parent's *thread* exits, which can happen at any time.
 pub fn exit_with_parent() {
-    let detach = std::env::var("STANCHION_ENVTEST_DETACH").unwrap_or_default();
+    let detach = std::env::var(DETACH).unwrap_or_default();
     if crate::server::flag_values::parse_bool(&detach) == Some(true) {
         return;
     }

@@ -6,10 +6,15 @@ use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256};
 use std::path::Path;
 
 /// Writes a kubeconfig that reaches the server at `url` as its administrator; the credentials are inside it, so the
-/// file can be copied anywhere.
-pub fn write_admin(path: &Path, url: &str, pki: &Pki) -> Result<(), PkiError> {
-    let data = |name: &str| read(&pki.file(name)).map(|text| STANDARD.encode(text));
-    let (authority, certificate, key) = (data("ca.crt")?, data("admin.crt")?, read(&pki.file("admin.key"))?);
+/// file can be copied anywhere. `serving` is the file of the server's certificate.
+pub fn write_admin(path: &Path, url: &str, pki: &Pki, serving: &Path) -> Result<(), PkiError> {
+    let mut trusted = read(&pki.file("ca.crt"))?;
+    if serving != pki.file("server.crt") {
+        // The issuer of a supplied certificate is unknown, so clients trust the certificate itself.
+        trusted.extend(first_certificate(&read(serving)?).map(|pem| format!("{pem}\n")));
+    }
+    let (authority, certificate) = (STANDARD.encode(trusted), STANDARD.encode(read(&pki.file("admin.crt"))?));
+    let key = read(&pki.file("admin.key"))?;
     let key = STANDARD.encode(to_sec1(&key).unwrap_or(key));
     let text = format!(
         "apiVersion: v1
@@ -39,6 +44,13 @@ current-context: stanchion
         }
         result => result,
     }
+}
+
+/// Returns the first certificate of a PEM file, which can also contain a chain and the private key.
+fn first_certificate(pem: &str) -> Option<&str> {
+    const END: &str = "-----END CERTIFICATE-----";
+    let rest = pem.get(pem.find("-----BEGIN CERTIFICATE-----")?..)?;
+    rest.get(..rest.find(END)? + END.len())
 }
 
 /// Converts a P-256 key from PKCS #8 to SEC 1 (RFC 5915), or returns `None` for any other key. Java's fabric8 client
@@ -81,7 +93,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (pki, path) = (Pki { folder: dir.path().join("pki") }, dir.path().join("admin.kubeconfig"));
         pki.ensure(&["localhost".to_owned()]).unwrap();
-        write_admin(&path, "https://localhost", &pki).unwrap();
+        write_admin(&path, "https://localhost", &pki, &pki.file("server.crt")).unwrap();
         let config = crate::cluster::Kubeconfig::read(&path, None).unwrap();
         assert!(config.key.starts_with(b"-----BEGIN EC PRIVATE KEY-----\n"));
         config.tls().unwrap();

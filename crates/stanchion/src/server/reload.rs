@@ -60,7 +60,7 @@ impl Reload {
         Seen {
             tls: digest(tls),
             tokens: digest(&self.token_file),
-            administrator: digest([&self.pki.file("admin.crt")]),
+            administrator: digest([&self.pki.file("admin.crt"), &self.files.certificate]),
         }
     }
 
@@ -92,7 +92,7 @@ impl Reload {
         }
         if now.administrator != seen.administrator {
             let (file, url) = &self.kubeconfig;
-            match kubeconfig::write_admin(file, url, &self.pki) {
+            match kubeconfig::write_admin(file, url, &self.pki, &self.files.certificate) {
                 Ok(()) => seen.administrator = now.administrator,
                 Err(error) => kept("the administrator's kubeconfig", &error),
             }

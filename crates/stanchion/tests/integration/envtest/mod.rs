@@ -4,6 +4,7 @@
 mod backend;
 mod environment;
 mod life_cycle;
+mod list;
 mod logging;
 mod scenarios;
 
