@@ -2,9 +2,11 @@
 
 use super::content::Remaining;
 use client::{Error, Result};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use object::{Value, map};
 use std::collections::BTreeMap;
+
+const PATIENCE: SignedDuration = SignedDuration::from_secs(10);
 
 /// What was found in a namespace.
 #[derive(Debug, Default)]
@@ -12,15 +14,29 @@ pub(super) struct Content {
     /// What is left, by resource.
     pub(super) left: Vec<(String, Remaining)>,
     errors: Vec<Error>,
+    /// The messages about objects that remain without a reason.
+    unexplained: Vec<String>,
 }
 
 impl Content {
-    /// Notes what removing a kind came to.
+    /// Records the result of deleting the objects of a kind.
     pub(super) fn note(&mut self, outcome: Result<Remaining>) -> Remaining {
-        outcome.unwrap_or_else(|error| {
+        let mut remaining = outcome.unwrap_or_else(|error| {
             self.errors.push(error);
             Remaining::default()
-        })
+        });
+        self.unexplained.extend(remaining.unexplained.take());
+        remaining
+    }
+
+    /// Turns objects that remain without a reason into errors, once they have for `PATIENCE`. `since` is the result of the
+    /// previous pass. Until then they are usually writes that raced with the deletion, and the next pass removes them.
+    pub(super) fn escalate(&mut self, since: Option<Timestamp>, now: Timestamp) -> Option<Timestamp> {
+        let since = (!self.unexplained.is_empty()).then(|| since.unwrap_or(now))?;
+        if now.duration_since(since) >= PATIENCE {
+            self.errors.extend(self.unexplained.drain(..).map(Error::Content));
+        }
+        Some(since)
     }
 
     /// The error that stands for all of them.
@@ -127,13 +143,13 @@ mod tests {
         let remaining = |count, finalizers: &[(&str, usize)]| Remaining {
             count,
             finalizers: finalizers.iter().map(|(f, n)| ((*f).to_owned(), *n)).collect(),
-            seconds: 15,
+            ..Remaining::default()
         };
         let left = vec![
             ("secrets.".to_owned(), remaining(1, &[("b", 1)])),
             ("configmaps.".to_owned(), remaining(2, &[("a", 2), ("b", 1)])),
         ];
-        let content = Content { left, errors: Vec::new() };
+        let content = Content { left, ..Content::default() };
         let told = messages(&content);
         assert_eq!(
             told[3].1,
@@ -144,6 +160,19 @@ mod tests {
             "Some content in the namespace has finalizers remaining: a in 2 resource instances, b in 2 resource instances"
         );
         assert!(!told[2].0);
+    }
+
+    #[test]
+    fn unexplained_objects_are_an_error_only_if_they_persist() {
+        let mut since = None;
+        for (second, remains, fails) in
+            [(0, true, false), (9, true, false), (10, true, true), (11, false, false), (12, true, false)]
+        {
+            let mut content = Content::default();
+            content.note(Ok(Remaining { unexplained: remains.then(String::new), ..Remaining::default() }));
+            since = content.escalate(since, Timestamp::from_second(second).unwrap());
+            assert_eq!(content.into_error().is_some(), fails, "{second}");
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use apiserver::catalogue;
-use client::{Api, DeleteParams, Error, ListParams, Resource, Result};
+use client::{Api, DeleteParams, ListParams, Resource, Result};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +29,8 @@ pub(super) struct Remaining {
     pub(super) finalizers: BTreeMap<String, usize>,
     /// How many seconds they may take.
     pub(super) seconds: u64,
+    /// Upstream's error if neither a finalizer nor a grace period explains why they exist.
+    pub(super) unexplained: Option<String>,
 }
 
 impl Kind {
@@ -68,10 +70,10 @@ impl Kind {
         let deletions = stream::iter(names).map(|object| delete(api.clone(), name.to_owned(), object));
         deletions.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
         let left = api.list(name, &ListParams { metadata_only: true, ..ListParams::default() }).await?.items;
-        self.remaining(name, &left, grace)
+        Ok(self.remaining(name, &left, grace))
     }
 
-    fn remaining(&self, namespace: &str, left: &[Value], grace: u64) -> Result<Remaining> {
+    fn remaining(&self, namespace: &str, left: &[Value], grace: u64) -> Remaining {
         let mut out = Remaining { count: left.len(), seconds: grace, ..Remaining::default() };
         for finalizer in left.iter().flat_map(|object| object.meta_list("finalizers")) {
             *out.finalizers.entry(finalizer.to_owned()).or_default() += 1;
@@ -82,11 +84,12 @@ impl Kind {
             out.seconds = FINALIZERS;
         } else if grace == 0 {
             let Resource { group, version, plural, .. } = &self.resource;
-            return Err(Error::Content(format!(
+            out.seconds = 1;
+            out.unexplained = Some(format!(
                 "unexpected items still remain in namespace: {namespace} for gvr: {group}/{version}, Resource={plural}"
-            )));
+            ));
         }
-        Ok(out)
+        out
     }
 }
 
@@ -134,11 +137,11 @@ mod tests {
             object(r#"{"metadata":{"finalizers":["a"]}}"#),
             object("{}"),
         ];
-        let found = kind.remaining("n", &left, 0).unwrap();
+        let found = kind.remaining("n", &left, 0);
         assert_eq!((found.count, found.seconds), (3, 15));
         assert_eq!(found.finalizers.into_iter().collect::<Vec<_>>(), [("a".to_owned(), 2), ("b".to_owned(), 1)]);
-        assert_eq!(kind.remaining("n", &[], 30).unwrap(), Remaining::default());
-        assert!(kind.remaining("n", &left[2..], 0).is_err());
+        assert_eq!(kind.remaining("n", &[], 30), Remaining::default());
+        assert!(kind.remaining("n", &left[2..], 0).unexplained.is_some());
     }
 
     #[test]

@@ -16,7 +16,7 @@ use conditions::Content;
 use content::{Kind, Remaining};
 use object::Value;
 use parking_lot::Mutex;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,6 +32,8 @@ pub struct Namespaces {
     namespaces: Arc<Cache>,
     /// Those that wait for something that is in them.
     waiting: Arc<Mutex<HashSet<String>>>,
+    /// Since when each namespace has had objects that remain without a reason.
+    unexplained_since: Mutex<HashMap<String, jiff::Timestamp>>,
     follower: Mutex<Option<Running>>,
     queue: Queue,
 }
@@ -49,6 +51,7 @@ impl Controller for Namespaces {
             context,
             namespaces,
             waiting: Arc::default(),
+            unexplained_since: Mutex::default(),
             follower: Mutex::default(),
             queue: wiring.queue().clone(),
         }
@@ -65,6 +68,7 @@ impl Controller for Namespaces {
 impl Namespaces {
     /// Removes what is in a namespace; gives how long to wait for the rest.
     async fn empty(&self, name: &str) -> Result<Option<Duration>> {
+        let since = self.unexplained_since.lock().remove(name);
         let Some(namespace) = self.api.find("", name).await? else { return Ok(None) };
         if namespace.meta_str("deletionTimestamp").is_empty() || finalizers(&namespace).is_empty() {
             return Ok(None);
@@ -82,6 +86,7 @@ impl Namespaces {
         self.follow(name, true);
         let estimate = self.remove_all(name, &namespace, &mut content).await;
         let now = self.context.now();
+        self.unexplained_since.lock().extend(content.escalate(since, now).map(|since| (name.to_owned(), since)));
         self.write(name, "status", |namespace| content.tell(namespace, now)).await?;
         if let Some(error) = content.into_error() {
             return Err(error);
