@@ -5,7 +5,7 @@ use crate::connection::Dedicated;
 use crate::decode;
 use crate::discovery::Discovery;
 use crate::error::{self, Error, Result};
-use crate::{Api, Resource, Response, Transport};
+use crate::{Api, Resource, Response, Transport, term};
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue, USER_AGENT};
@@ -174,6 +174,7 @@ impl Client {
             request.extensions_mut().insert(Dedicated);
         }
         let uri = request.uri().clone();
+        term::check(request.method())?;
         let response = self.transport.send(request).await?;
         let code = response.status().as_u16();
         if code < 400 {

@@ -51,6 +51,7 @@ mod queue_metrics;
 mod rate_limit;
 mod resource;
 pub mod resources;
+mod term;
 mod transport;
 mod watch;
 
@@ -75,4 +76,5 @@ pub type Clock = std::sync::Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::priority::{Priority, Urgency};
+    pub use crate::term::in_current_term;
 }

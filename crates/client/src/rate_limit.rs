@@ -2,7 +2,7 @@
 
 use crate::connection::is_watch;
 use crate::priority::Priority;
-use crate::{BoxFuture, Error, Response, Transport};
+use crate::{BoxFuture, Error, Response, Transport, term};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +53,7 @@ impl Transport for RateLimited {
         Box::pin(async move {
             if !is_watch(request.uri()) {
                 self.acquire().await;
+                term::check(request.method())?;
             }
             self.inner.send(request).await
         })

@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::registry::REGISTRY;
+use client::internal::in_current_term;
 use runtime::runner::{namespace_lane, work};
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -14,9 +15,9 @@ pub struct Running {
 }
 
 impl Running {
-    /// Lets a task run along.
+    /// Spawns a task that ends with the controllers.
     pub(crate) fn spawn(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.tasks.spawn(task);
+        self.tasks.spawn(in_current_term(task));
     }
 }
 
@@ -42,10 +43,10 @@ pub(crate) fn run<C: Controller>(context: &Context) -> Running {
         let mut workers = JoinSet::new();
         for _ in 0..C::WORKERS {
             let controller = controller.clone();
-            workers.spawn(work(C::NAME, wiring.queue.clone(), String::clone, move |key: String| {
+            workers.spawn(in_current_term(work(C::NAME, wiring.queue.clone(), String::clone, move |key: String| {
                 let controller = controller.clone();
                 async move { controller.sync(&key).await }
-            }));
+            })));
         }
         while workers.join_next().await.is_some() {}
     });

@@ -5,6 +5,7 @@ use crate::boundary::Tenants;
 use crate::families::Families;
 use application::definition::catalog::SYSTEM_NAMESPACE;
 use application::internal::Limits;
+use client::internal::in_current_term;
 use client::{Client, Clock, Error};
 use keeper::internal::prune::Rules;
 use runtime::metrics::Metrics;
@@ -116,12 +117,12 @@ impl Manager {
             }
             controller.limit(self.limits);
             controller.set_prune_rules(self.prune_rules.clone());
-            tasks.spawn(controller.clone().run());
+            tasks.spawn(in_current_term(controller.clone().run()));
             tasks.spawn(async move { controller.report_unconfined().await });
         }
         if let Some(tenancy) = self.tenancy {
             tenancy.set_prune_rules(self.prune_rules);
-            tasks.spawn(tenancy.run());
+            tasks.spawn(in_current_term(tenancy.run()));
         }
         while tasks.join_next().await.is_some() {}
     }
@@ -129,9 +130,11 @@ impl Manager {
 
 /// Applies the ClusterRoles with which tenant members use Applications, and retries until that succeeds.
 async fn apply_roles(client: Client) {
+    let mut seconds = 1;
     while let Err(error) = application::internal::apply_roles(&client).await {
         tracing::warn!(%error, "failed to apply the ClusterRoles for Applications; retrying");
-        tokio::time::sleep(std::time::Duration::from_secs(60)).await;
+        tokio::time::sleep(std::time::Duration::from_secs(seconds)).await;
+        seconds = (seconds * 2).min(60);
     }
 }
 

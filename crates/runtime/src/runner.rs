@@ -5,7 +5,7 @@ use crate::worker::{Job, Waiting};
 use crate::{status, synced};
 use client::cache::Monitor;
 use client::decode::check_readable;
-use client::internal::Priority;
+use client::internal::{Priority, in_current_term};
 use client::{Cache, Error, Lane, Queue};
 use futures_util::FutureExt;
 use object::Value;
@@ -56,7 +56,7 @@ pub fn run<R: Reconciler>(
     queue.demote(|key| sources.iter().find_map(|cache| cache.get_key(key)).is_some_and(|it| reconciler.can_wait(&it)));
     let waiting = Waiting::default();
     for _ in 0..workers {
-        tasks.spawn(serve(reconciler.clone(), queue.clone(), metrics.clone(), waiting.clone()));
+        tasks.spawn(in_current_term(serve(reconciler.clone(), queue.clone(), metrics.clone(), waiting.clone())));
     }
     tasks.spawn(resync(reconciler, queue.clone()));
 }
@@ -73,7 +73,7 @@ async fn serve<R: Reconciler>(reconciler: Arc<R>, queue: Queue, metrics: Metrics
             () = &mut run => {}
             () = job.released.notified() => {
                 queue.release_worker(&key);
-                released.spawn(run);
+                released.spawn(in_current_term(run));
             }
         }
         while released.try_join_next().is_some() {}

@@ -1,15 +1,14 @@
-//! Which one of several programs leads, decided by a `Lease` as client-go's leader election does it.
+//! Leader election with a Lease, compatible with client-go's.
 //!
-//! The leader writes its name and the time into the lease again and again. The others watch that it does, by their own
-//! clocks, and take the lease when it has been silent for its duration. A leader that cannot renew the lease in time
-//! stops leading before anybody else can begin, unless its process stood still meanwhile: the lease does not fence off
-//! what such a one has still under way.
+//! The leader renews the Lease periodically. The other candidates take it when, by their own clocks, it has not changed for its
+//! duration. A leader that fails to renew stops before then. One whose process was paused sends no further writes.
 
 mod rules;
 #[cfg(test)]
 mod tests;
 
 use crate::events::{EventType, Recorder};
+use crate::term::Term;
 use crate::{Api, Clock, Error};
 use object::Value;
 use rules::{Record, fresh};
@@ -142,12 +141,14 @@ impl Election {
             }
             self.state.send_replace(State::Leading);
             self.tell("became leader");
+            let term = Term::until(self.expiry(seen.as_ref()));
             let end = tokio::select! {
                 biased;
                 () = &mut stop => End::Stopped,
-                () = self.renew(&mut seen) => End::Lost,
-                done = lead() => End::Done(done),
+                () = self.renew(&mut seen, &term) => End::Lost,
+                done = term.scope(lead()) => End::Done(done),
             };
+            term.set_end(Instant::now());
             self.state.send_replace(State::Following(String::new()));
             self.tell("stopped leading");
             match end {
@@ -170,7 +171,7 @@ impl Election {
     }
 
     /// Renews the lease for as long as that succeeds.
-    async fn renew(&self, seen: &mut Option<Seen>) {
+    async fn renew(&self, seen: &mut Option<Seen>, term: &Term) {
         let Timing { renew_deadline, retry_period, .. } = self.timing;
         loop {
             sleep(retry_period).await;
@@ -188,7 +189,13 @@ impl Election {
             if renewed.await != Ok(true) {
                 return;
             }
+            term.set_end(self.expiry(seen.as_ref()));
         }
+    }
+
+    /// Returns when a Lease that this candidate has just written may be taken by another.
+    fn expiry(&self, seen: Option<&Seen>) -> Instant {
+        seen.map_or_else(Instant::now, |seen| seen.since + self.timing.lease_duration)
     }
 
     /// Tries once to take or to renew the lease; true if it is this candidate's then.

@@ -166,3 +166,31 @@ async fn work_that_ends_by_itself_ends_the_candidacy() {
     let done = candidate(&server, "a").run(pending(), || async { 7 }).await;
     assert_eq!((done, server.record().holder.as_str()), (Some(7), ""));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_was_paused_sends_no_write() {
+    let election = candidate(&Arc::new(Server::default()), "a");
+    let api = Client::new(Arc::new(Server::default())).api(&LEASES);
+    let resumed = Arc::new(tokio::sync::Notify::new());
+    let task = Mutex::new(None);
+    let lead = || async {
+        let (api, resumed) = (api.clone(), resumed.clone());
+        *task.lock() = Some(tokio::spawn(crate::term::in_current_term(async move {
+            // Renewals extend the term.
+            sleep(Duration::from_secs(50)).await;
+            let lease = api.create("a", &fresh("a", "b")).await.unwrap();
+            resumed.notified().await;
+            (api.update(&lease).await, api.get("a", "b").await)
+        })));
+        pending::<()>().await;
+    };
+    let mut running = pin!(election.run(pending(), lead));
+    assert!(timeout(Duration::from_secs(60), &mut running).await.is_err());
+    // The election is not polled from here on, so it cannot end the work.
+    sleep(Timing::default().lease_duration).await;
+    resumed.notify_one();
+    let task = task.lock().take().unwrap();
+    let (written, read) = task.await.unwrap();
+    assert!(written.unwrap_err().to_string().contains("Lease has expired"));
+    assert_eq!(read.unwrap().meta_str("resourceVersion"), "1");
+}
