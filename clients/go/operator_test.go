@@ -20,7 +20,7 @@ func merge(patch string) client.Patch {
 }
 
 // awaitSettings waits until a Cache is reconciled and its ConfigMap has the given number of entries.
-func awaitSettings(t *testing.T, cache *Cache, entries string) *corev1.ConfigMap {
+func awaitSettings(t *testing.T, api client.Client, cache *Cache, entries string) *corev1.ConfigMap {
 	t.Helper()
 	settings, key := &corev1.ConfigMap{}, client.ObjectKeyFromObject(cache)
 	must(t, poll(t.Context(), func() bool {
@@ -57,28 +57,28 @@ func TestConversionWebhook(t *testing.T) {
 	must(t, api.Create(t.Context(), legacy))
 	// The defaulting webhook is registered for v1 only, so admission converted the object too.
 	mustEqual(t, legacy.Spec, LegacySpec{24, "LRU"})
-	awaitSettings(t, cache, "24")
+	awaitSettings(t, api, cache, "24")
 	mustEqual(t, cache.Spec, CacheSpec{24, "LRU"})
 }
 
 func TestServerSideApply(t *testing.T) {
 	cache := newCache("applied", 8)
 	must(t, api.Create(t.Context(), cache))
-	mustEqual(t, metav1.IsControlledBy(awaitSettings(t, cache, "8"), cache), true)
+	mustEqual(t, metav1.IsControlledBy(awaitSettings(t, api, cache, "8"), cache), true)
 	edit, user := render(newCache("applied", 1)), client.FieldOwner("user")
 	mustFail(t, api.Patch(t.Context(), edit, client.Apply, user), apierrors.IsConflict, `with "cache-operator"`)
 	edit.Data = map[string]string{"note": "kept"}
 	must(t, api.Patch(t.Context(), edit, client.Apply, user))
 	must(t, api.Patch(t.Context(), cache, merge(`{"spec":{"entries":16}}`)))
-	mustEqual(t, awaitSettings(t, cache, "16").Data["note"], "kept")
+	mustEqual(t, awaitSettings(t, api, cache, "16").Data["note"], "kept")
 }
 
 func TestProtobufInformerReportsDrift(t *testing.T) {
 	cache := newCache("drifting", 8)
 	must(t, api.Create(t.Context(), cache))
-	must(t, api.Patch(t.Context(), awaitSettings(t, cache, "8"), merge(`{"data":{"entries":"0"}}`)))
-	must(t, api.Delete(t.Context(), awaitSettings(t, cache, "8")))
-	awaitSettings(t, cache, "8")
+	must(t, api.Patch(t.Context(), awaitSettings(t, api, cache, "8"), merge(`{"data":{"entries":"0"}}`)))
+	must(t, api.Delete(t.Context(), awaitSettings(t, api, cache, "8")))
+	awaitSettings(t, api, cache, "8")
 	encoding, _ := watchEncodings.Load("/api/v1/configmaps")
 	mustEqual[any](t, encoding, "application/vnd.kubernetes.protobuf;stream=watch")
 }

@@ -21,6 +21,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/webhook"
 )
 
+// userAgent distinguishes the operator's requests from the tests' in a trace.
+const userAgent = "cache-operator"
+
 var (
 	// api reads from the API server, not from the manager's cache.
 	api client.Client
@@ -70,6 +73,7 @@ func run(m *testing.M) (err error) {
 }
 
 func newManager(config *rest.Config, hooks *envtest.WebhookInstallOptions) (ctrl.Manager, error) {
+	config.UserAgent = userAgent
 	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchRecorder{next} })
 	serving := webhook.Options{Host: hooks.LocalServingHost, Port: hooks.LocalServingPort, CertDir: hooks.LocalServingCertDir}
 	manager, err := ctrl.NewManager(config, ctrl.Options{

@@ -29,6 +29,8 @@ spec:
             type: object
             properties:
               observedGeneration: {type: integer}
+              # Only a faulty variant in bugs_test.go sets this field.
+              observedAt: {type: string}
   - name: v1alpha1
     served: true
     storage: false
