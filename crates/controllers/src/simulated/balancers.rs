@@ -1,4 +1,4 @@
-//! Whoever makes load balancers: Services that want one get an address.
+//! Simulated load balancers.
 
 use crate::{Context, Controller, Wiring, pods};
 use client::resources::SERVICES;
@@ -8,7 +8,7 @@ use object::{Value, map};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Gives load balancers to Services.
+/// Assigns an address to each Service of type LoadBalancer.
 pub struct Balancers {
     context: Context,
     services: Arc<Cache>,
@@ -16,7 +16,7 @@ pub struct Balancers {
 
 impl Controller for Balancers {
     const NAME: &'static str = "simulated-load-balancers";
-    /// One after the other, so that no address is given twice.
+    /// A single worker never assigns an address twice.
     const WORKERS: usize = 1;
 
     fn new(wiring: &mut Wiring) -> Self {
@@ -48,7 +48,7 @@ fn ingress(service: &Value) -> &[Value] {
     service.sub("status").sub("loadBalancer").list("ingress")
 }
 
-/// An address of a range for tests.
+/// Returns an address from a range that is reserved for tests.
 fn address(number: u16) -> String {
     let [high, low] = number.to_be_bytes();
     format!("198.18.{high}.{low}")

@@ -1,4 +1,4 @@
-//! Whoever makes volumes: a default storage class, and a volume for each claim that asks for one.
+//! The simulated volume provisioner: a default StorageClass, and a PersistentVolume for each of its PVCs.
 
 use crate::{Context, Controller, Wiring, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES};
@@ -16,7 +16,7 @@ const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
 const CLASS: &str = "";
 const VOLUME: &str = "volume:";
 
-/// Makes and deletes volumes.
+/// Creates and deletes PersistentVolumes.
 pub struct Provisioner {
     context: Context,
     claims: Arc<Cache>,
@@ -49,7 +49,7 @@ impl Controller for Provisioner {
 }
 
 impl Provisioner {
-    /// Makes a default storage class if there is none at all.
+    /// Creates a default StorageClass if no class exists.
     async fn make_class(&self) -> Result<()> {
         if !self.classes.is_empty() {
             return Ok(());
@@ -66,7 +66,7 @@ impl Provisioner {
         }
     }
 
-    /// Makes the volume that a claim asks for.
+    /// Creates the PersistentVolume for a PVC.
     async fn make(&self, claim: &Value) -> Result<()> {
         let spec = claim.sub("spec");
         let Some(provisioner) = claim.annotation(PROVISIONER) else { return Ok(()) };
@@ -104,7 +104,7 @@ impl Provisioner {
         }
     }
 
-    /// Deletes a volume whose claim is gone, if it is to go with it.
+    /// Deletes a released PersistentVolume if its reclaim policy requires that.
     async fn delete(&self, name: &str) -> Result<()> {
         let Some(volume) = self.volumes.get("", name) else { return Ok(()) };
         let over = pods::phase(&volume) == "Released"

@@ -1,4 +1,4 @@
-//! What pods ask for and nodes have, and what is left.
+//! The resource requests of Pods, and the allocatable resources of nodes.
 
 use crate::pods;
 use kinds::quantity::Quantity;
@@ -17,7 +17,7 @@ fn amounts(list: &Map) -> Amounts {
     list.iter().filter_map(|(name, value)| Some((name.to_owned(), amount(value)?))).collect()
 }
 
-/// What a pod asks for: the sum of its containers, or what its largest initial one asks for.
+/// Returns a Pod's requests: the sum of its containers, or its largest init container if that is more.
 pub fn of_pod(pod: &Value) -> Amounts {
     let spec = pod.sub("spec");
     let requests = |c: &Value| amounts(c.sub("resources").members("requests"));
@@ -38,14 +38,14 @@ pub fn of_pod(pod: &Value) -> Amounts {
     out
 }
 
-/// What a node has for pods.
+/// Returns a node's allocatable resources.
 pub fn of_node(node: &Value) -> Amounts {
     let status = node.sub("status");
     let allocatable = status.members("allocatable");
     amounts(if allocatable.is_empty() { status.members("capacity") } else { allocatable })
 }
 
-/// What pods take of nodes.
+/// The resources that Pods use on each node.
 #[derive(Debug, Default)]
 pub struct Ledger {
     pods: HashMap<String, (String, Amounts)>,
@@ -53,11 +53,11 @@ pub struct Ledger {
 }
 
 impl Ledger {
-    /// A pod is as it is now.
+    /// Records the current state of a Pod.
     pub fn put(&mut self, pod: &Value) {
         let node = pod.sub("spec").text("nodeName");
         if node.is_empty() || pods::is_terminal(pod) {
-            // One that was given a node just now may not show it yet.
+            // The cache may not show a binding that was just written.
             if pods::is_terminal(pod) {
                 self.remove(pod.meta_str("uid"));
             }
@@ -66,7 +66,7 @@ impl Ledger {
         self.assign(pod, node);
     }
 
-    /// A pod is given a node.
+    /// Records a binding.
     pub fn assign(&mut self, pod: &Value, node: &str) {
         let uid = pod.meta_str("uid");
         if self.pods.get(uid).is_some_and(|(held, _)| held == node) {
@@ -80,7 +80,7 @@ impl Ledger {
         self.pods.insert(uid.to_owned(), (node.to_owned(), taken));
     }
 
-    /// A pod is gone.
+    /// Records the deletion of a Pod.
     pub fn remove(&mut self, uid: &str) {
         let Some((node, taken)) = self.pods.remove(uid) else { return };
         let Some(sums) = self.nodes.get_mut(&node) else { return };
@@ -89,7 +89,7 @@ impl Ledger {
         }
     }
 
-    /// How much of a resource is taken of a node.
+    /// Returns the amount of a resource that is in use on a node.
     pub fn taken(&self, node: &str, resource: &str) -> i128 {
         self.nodes.get(node).and_then(|sums| sums.get(resource)).copied().unwrap_or_default()
     }
