@@ -45,4 +45,5 @@ pub mod internal {
     }
     pub use crate::api::tracer::{IsEncrypted, Tracer};
     pub use crate::filters::faults::{Faults, InvalidFaults};
+    pub use crate::server::listener::finishing::Finishing;
 }

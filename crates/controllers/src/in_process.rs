@@ -3,6 +3,7 @@
 use apiserver::Server;
 use apiserver::answer::Body;
 use apiserver::auth::UserInfo;
+use apiserver::internal::Finishing;
 use bytes::Bytes;
 use client::{BoxFuture, Error, Response, Transport};
 use futures_util::StreamExt;
@@ -33,7 +34,14 @@ impl InProcess {
 impl Transport for InProcess {
     fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
         Box::pin(async move {
-            let response = self.server.handle(request, self.user.clone()).await;
+            let (server, user) = (self.server.clone(), self.user.clone());
+            let response = if request.method().is_safe() {
+                server.handle(request, user).await
+            } else {
+                // As over the network, cancelling the call must not separate a commit from its hooks and its trace.
+                let finished = Finishing::new(async move { server.handle(request, user).await }).await;
+                finished.ok_or_else(|| object::Status::internal("the server could not finish this request"))?
+            };
             Ok(response.map(|body| match body {
                 Body::Whole(bytes) => client::whole(bytes),
                 Body::Stream(body) => pieces(body),

@@ -9,9 +9,10 @@ use tokio::runtime::Handle;
 /// which wakes no other task, and moves to its own task if it is dropped early.
 ///
 /// The output is `None` if the future panicked.
-pub(super) struct Finishing<T: Send + 'static>(Option<Pin<Box<dyn Future<Output = T> + Send>>>);
+pub struct Finishing<T: Send + 'static>(Option<Pin<Box<dyn Future<Output = T> + Send>>>);
 
 impl<T: Send + 'static> Finishing<T> {
+    /// Wraps `work`.
     pub fn new(work: impl Future<Output = T> + Send + 'static) -> Self {
         Finishing(Some(Box::pin(work)))
     }

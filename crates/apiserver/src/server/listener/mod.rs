@@ -2,7 +2,7 @@
 //! interpreting them.
 
 mod compress;
-mod finishing;
+pub(crate) mod finishing;
 mod progress;
 mod socket;
 mod tls;
