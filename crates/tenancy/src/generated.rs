@@ -107,7 +107,9 @@ impl Generated {
             }
             if live.get("roleRef") == desired.get("roleRef") {
                 let updated = overlay(&live, desired);
-                return if updated == *live {
+                return if updated == *live
+                    || with_defaults(self.api.resource(), &updated).is_some_and(|updated| updated == *live)
+                {
                     Ok(live)
                 } else {
                     self.api.update_with(&updated, "", &params).await.map(Arc::new)
@@ -139,6 +141,20 @@ fn overlay(live: &Value, desired: &Value) -> Value {
     }
     updated.set_at(&["metadata", "ownerReferences"], desired.sub("metadata").sub("ownerReferences").clone());
     updated
+}
+
+/// Returns an object of a built-in kind with the `spec` that a server would store, so that a default is not drift.
+fn with_defaults(resource: &Resource, object: &Value) -> Option<Value> {
+    let (kind, version) = kinds::find(&resource.group, &resource.version, &resource.plural)?;
+    let spec = map! { "spec" => object.get("spec")?.clone() };
+    // A newer server may know more fields.
+    let mut decoded =
+        kinds::decode(version.definition()?, spec.into()).ok().filter(|read| read.issues.is_empty())?.object;
+    (version.default)(&mut decoded);
+    kind.finish(&mut decoded);
+    let mut stored = object.clone();
+    stored.set_at(&["spec"], decoded.remove_at(&["spec"])?);
+    Some(stored)
 }
 
 /// The label identifies objects that were orphaned by an earlier Tenant of the same name.
