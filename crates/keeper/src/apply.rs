@@ -15,6 +15,7 @@ use crate::item::Item;
 use crate::keeper::{Desired, Done, Work, digest, manager};
 use crate::managed;
 use crate::names::LIFECYCLE_MANAGER;
+use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
 use crate::policy::{Creation, Deletion};
@@ -83,7 +84,7 @@ impl Work<'_> {
         .await;
         match outcome {
             Ok(done) => Done { writes: done.writes + total.into_inner(), ..done },
-            Err(error) => self.failed(item, &format!("applying object failed: {error}")),
+            Err(error) => self.request_failed(item, "applying object failed", &error),
         }
     }
 
@@ -126,9 +127,9 @@ impl Work<'_> {
         let live = match self.cluster.get(&item.identity).await {
             Ok(live) => live,
             Err(error) if conditional => {
-                return Attempt::done(self.failed(item.clone(), &format!("reading condition target: {error}")));
+                return Attempt::done(self.request_failed(item.clone(), "reading condition target", &error));
             }
-            Err(error) => return Attempt::done(self.failed(item.clone(), &format!("applying object failed: {error}"))),
+            Err(error) => return Attempt::done(self.request_failed(item.clone(), "applying object failed", &error)),
         };
         let live = live.as_ref();
         if let Some(done) = self.hindrance(item, desired, live) {
@@ -173,7 +174,7 @@ impl Work<'_> {
             Err(error) if live.is_none() && !FieldConflict::read(&error).is_empty() && !conditional => {
                 return Attempt::Again(error);
             }
-            Err(error) => return Attempt::done(self.failed(item.clone(), &format!("applying object failed: {error}"))),
+            Err(error) => return Attempt::done(self.request_failed(item.clone(), "applying object failed", &error)),
         };
         let is_changed = live.is_none_or(|live| is_written(live, &written));
         *writes += usize::from(is_changed);
@@ -262,7 +263,7 @@ impl Work<'_> {
         let item = target.item.clone();
         // The mark of who made it as well, which is somebody else: times, of one second each, would not tell.
         if let Err(error) = self.take_fields(target, written).await {
-            return Attempt::done(self.failed(item, &format!("applying object failed: {error}")));
+            return Attempt::done(self.request_failed(item, "applying object failed", &error));
         }
         *writes += 1;
         if self.creation(target, desired, Some(written)) == Creation::Merge {
@@ -309,7 +310,7 @@ impl Work<'_> {
         if !leftovers.is_empty() {
             *writes += 1;
             if let Err(error) = self.patch_tracking(&item.identity, leftovers).await {
-                return self.failed(item, &format!("applying managed metadata failed: {error}"));
+                return self.request_failed(item, "applying managed metadata failed", &error);
             }
         }
         item.state.ready = Some(true);
@@ -343,7 +344,7 @@ impl Work<'_> {
             if !operations.is_empty() {
                 *writes += 1;
                 if let Err(error) = self.patch_tracking(&item.identity, operations).await {
-                    return self.failed(item, &format!("reconciling skipped target policy: {error}"));
+                    return self.request_failed(item, "reconciling skipped target policy", &error);
                 }
             }
             item.state.policy = Some(desired.policy);
@@ -405,7 +406,13 @@ impl Work<'_> {
         Ok(written.unwrap_or_default())
     }
 
-    pub(crate) fn failed(&self, mut item: Item, message: &str) -> Done {
+    /// Marks an item as failed. After a transient error, the run is repeated before the next resync.
+    pub(crate) fn request_failed(&self, item: Item, action: &str, error: &Error) -> Done {
+        let retry_after = is_transient(error).then(|| self.keeper.shared.outages.lock().failed(&self.parent.key));
+        Done { retry_after, ..self.failed(item, &format!("{action}: {error}")) }
+    }
+
+    fn failed(&self, mut item: Item, message: &str) -> Done {
         item.state.ready = Some(false);
         item.state.message = message.to_owned();
         Done::kept(item, 0)

@@ -19,6 +19,7 @@ use crate::identity::{Identity, Kind, ObjectKey};
 use crate::index::{Claim, Index};
 use crate::item::{Item, State};
 use crate::matching::{Matched, match_items};
+use crate::outage::Outages;
 use crate::parent::Parent;
 use crate::plan;
 use crate::policy::{Deletion, Policy};
@@ -138,6 +139,7 @@ pub(crate) struct Shared {
     /// Something drifted.
     pub drifted: Notify,
     pub options: Options,
+    pub outages: Mutex<Outages>,
     prune_rules: Mutex<Rules>,
     /// The number of held objects of each parent that has any.
     held: Mutex<HashMap<String, usize>>,
@@ -157,6 +159,7 @@ impl Keeper {
             watching: Notify::new(),
             drifted: Notify::new(),
             options,
+            outages: Mutex::default(),
             prune_rules: Mutex::default(),
             held: Mutex::default(),
         };
@@ -184,6 +187,12 @@ impl Keeper {
         self.shared.index.lock().restricted.contains(parent)
     }
 
+    /// Returns whether a run was cut short by transient errors, such as timeouts, that began less than a minute ago.
+    #[doc(hidden)]
+    pub fn was_interrupted(&self, parent: &Parent, outcome: &Outcome) -> bool {
+        outcome.apply_failures > 0 && outcome.retry_after.is_some() && self.shared.outages.lock().is_brief(&parent.key)
+    }
+
     /// Sets the rules of the deletion guard.
     #[doc(hidden)]
     pub fn set_prune_rules(&self, rules: Rules) {
@@ -206,6 +215,7 @@ impl Keeper {
     pub fn forget(&self, parent: &str) {
         self.set_restricted(parent, false);
         self.shared.held.lock().remove(parent);
+        self.shared.outages.lock().forget(parent);
         self.shared.index.lock().claim(&Arc::from(parent), Vec::new());
         self.shared.watching.notify_one();
     }

@@ -41,6 +41,7 @@ pub mod managed;
 pub mod matching;
 mod migration;
 mod names;
+mod outage;
 mod parent;
 pub mod plan;
 mod policy;

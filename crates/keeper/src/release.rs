@@ -52,7 +52,7 @@ impl Work<'_> {
             (Deletion::Remove, true) => "pruning failed",
             (Deletion::Remove, false) => "disowning failed",
         };
-        let failed = self.failed(item, &format!("{what}: {why}"));
+        let failed = self.request_failed(item, what, &why);
         Done { writes, ..failed }
     }
 

@@ -5,6 +5,7 @@ use object::{Value, json, yaml};
 use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::{Duration, Instant};
+use trace::record::{Action, Request};
 
 const FLAGS: [&str; 6] = [
     "--manager",
@@ -59,12 +60,16 @@ fn list(scenario: &Value, key: &str) -> Vec<Value> {
     scenario.get(key).unwrap().as_array().unwrap().to_vec()
 }
 
+async fn apply(t: &mut Traced, mut object: Value) {
+    let path = object.remove_at(&["path"]).unwrap().as_str().unwrap().to_owned();
+    object.metadata_mut().insert("name", path.rsplit('/').next());
+    write(t, "APPLY", &path, &json::to_string(&object)).await;
+}
+
 async fn run_scenario(t: &mut Traced) {
     for scenario in ["1", "2"].map(scenario) {
-        for mut object in list(&scenario, "objects") {
-            let path = object.remove_at(&["path"]).unwrap().as_str().unwrap().to_owned();
-            object.metadata_mut().insert("name", path.rsplit('/').next());
-            write(t, "APPLY", &path, &json::to_string(&object)).await;
+        for object in list(&scenario, "objects") {
+            apply(t, object).await;
         }
         wait_for(t, scenario.str_at(&["state"]).unwrap()).await;
     }
@@ -72,7 +77,10 @@ async fn run_scenario(t: &mut Traced) {
         write(t, "DELETE", deletion.str_at(&["path"]).unwrap(), "").await;
         wait_for(t, deletion.str_at(&["state"]).unwrap()).await;
     }
-    let recorded = format!("{:?}", t.requests());
+    let requests = t.requests();
+    let is_read = |request: &&Request| matches!(request.verb.as_str(), "get" | "list" | "watch");
+    assert_eq!(requests.iter().find(|request| request.code == 499 && !is_read(request)), None, "a write was cancelled");
+    let recorded = format!("{requests:?}");
     assert!(!recorded.contains("hunter") && !recorded.contains("aHVudGVy"), "the trace has the value of a Secret");
 }
 
@@ -81,11 +89,11 @@ async fn the_report_has_no_finding_about_the_controllers() {
     let mut t = Traced::start("", &FLAGS);
     run_scenario(&mut t).await;
     let report = Command::new(PROGRAM).args(["trace", "report"]).arg(t.directory()).output().unwrap();
-    if std::env::var_os("KEEP").is_some() {
-        t.scratch.disable_cleanup(true);
-        println!("{}", t.directory().display());
-    }
     assert!(report.status.success(), "{}", String::from_utf8_lossy(&[report.stdout, report.stderr].concat()));
+    // The report tolerates no-op writes that are spread over time. These would come from the server's defaults.
+    let mut effects = t.requests().into_iter().flat_map(|request| request.effects);
+    let has_defaults = |resource: &str| ["limitranges", "networkpolicies"].contains(&resource);
+    assert_eq!(effects.find(|effect| effect.action == Action::Unchanged && has_defaults(&effect.resource)), None);
 }
 
 #[tokio::test]
@@ -94,10 +102,28 @@ async fn the_controllers_converge_under_faults() {
     let faults = object::map! { "seed" => (test_seed::vary(36) % (1 << 62)) as i64, "rules" => rules.clone() };
     let mut t = Traced::start(&json::to_string(&faults.into()), &FLAGS);
     run_scenario(&mut t).await;
-    if std::env::var_os("KEEP").is_some() {
-        t.scratch.disable_cleanup(true);
-        println!("{}", t.directory().display());
-    }
     let fired: BTreeSet<u32> = t.requests().iter().filter_map(|request| Some(request.fault?.rule)).collect();
     assert_eq!(fired.len(), rules.len());
+}
+
+#[tokio::test]
+async fn one_failed_request_neither_fails_a_permit_nor_waits_for_a_resync() {
+    // A permit is applied twice: as a dry run, and when it is activated.
+    let rules = "
+rules:
+- {clients: [capsule], fault: internal-error, verbs: [patch], names: [permit-1], resources: [configmaps], times: 1}
+- {clients: [capsule], fault: lost-response, verbs: [patch], names: [permit-1], resources: [configmaps], times: 1}
+- {clients: [capsule], fault: too-many-requests, names: [replica-1], times: 2}
+";
+    let mut t = Traced::start(rules, &["--manager", "--log-level=error"]);
+    let scenario = scenario("1");
+    let is_tenancy = |line: &str| ["permit", "secrets"].iter().any(|part| line.contains(part));
+    for object in
+        list(&scenario, "objects").into_iter().take_while(|object| object.str_at(&["kind"]) != Some("Application"))
+    {
+        apply(&mut t, object).await;
+    }
+    let lines = scenario.str_at(&["state"]).unwrap().lines().filter(|line| line.contains("solar") && is_tenancy(line));
+    wait_for(&mut t, &lines.collect::<Vec<_>>().join("\n")).await;
+    assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 4);
 }

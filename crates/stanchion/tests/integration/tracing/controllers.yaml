@@ -6,6 +6,7 @@ objects:
   spec:
     owners: [{kind: User, name: alice}]
     resourceQuotas: {scope: Tenant, items: [{hard: {pods: "5VERSION"}}]}
+    networkPolicies: {items: [{podSelector: {}, ingress: [{ports: [{port: 8VERSION}]}]}]}
     limitRanges: {items: [{limits: [{type: Container, default: {cpu: "VERSION"}}]}]}
 - path: /api/v1/namespaces/solar
   apiVersion: v1
@@ -15,6 +16,7 @@ objects:
   apiVersion: capsule.clastix.io/v1beta2
   kind: GlobalTenantResource
   spec:
+    resyncPeriod: 1h
     resources:
     - rawItems:
       - {apiVersion: v1, kind: ConfigMap, metadata: {name: replica}, data: {version: "VERSION"}}
@@ -68,7 +70,8 @@ objects:
   apiVersion: batch/v1
   kind: Job
   spec:
-    completions: 3
+    completionMode: Indexed
+    completions: 2
     parallelism: 2
     template: {spec: {restartPolicy: Never, containers: [{name: migrate, image: migrate}]}}
 
@@ -83,8 +86,7 @@ state: |
   /api/v1/namespaces/solar/secrets metadata.name ["replica-VERSION"]
   /apis/capsule.clastix.io/v1beta2/namespaces/solar/resourcepermits/permit-VERSION status.phase "Active"
   /api/v1/namespaces/solar/configmaps/permit-VERSION kind "ConfigMap"
-  /apis/batch/v1/namespaces/solar/jobs/migrate-VERSION status.succeeded 3
-  /api/v1/namespaces/solar/pods?labelSelector=job-name=migrate-VERSION metadata.finalizers [null,null,null]
+  /apis/batch/v1/namespaces/solar/jobs/migrate-VERSION status.completedIndexes "0,1"
   /apis/core.oam.dev/v1beta1/namespaces/work/applications/shop status.latestRevision.name "shop-vVERSION"
   /apis/core.oam.dev/v1beta1/namespaces/work/applications/shop status.status "running"
   /api/v1/namespaces/work/secrets metadata.name ["settings-VERSION"]

@@ -1,4 +1,4 @@
-//! Request traces and injected faults, on the real binary.
+//! Request traces and injected faults, on the real binary. `STANCHION_KEEP_TRACES` retains the temporary directories.
 
 mod controllers;
 mod faults;
@@ -33,7 +33,8 @@ impl Traced {
         Self::launch(scratch, Server::start, &[&[faults.as_str()], flags].concat())
     }
 
-    fn launch(scratch: TempDir, start: fn(&Path, &[&str]) -> Result<Server, String>, flags: &[&str]) -> Self {
+    fn launch(mut scratch: TempDir, start: fn(&Path, &[&str]) -> Result<Server, String>, flags: &[&str]) -> Self {
+        scratch.disable_cleanup(std::env::var_os("STANCHION_KEEP_TRACES").is_some());
         let trace = format!("--trace={}", scratch.path().join("trace").display());
         let server = start(Path::new(PROGRAM), &[&[trace.as_str()], flags].concat()).unwrap();
         Traced { client: Client::new(server.target.clone()), server, scratch }

@@ -275,6 +275,16 @@ impl Step<'_> {
         }
     }
 
+    /// Returns the problems of a run. A failed permit needs a manual retry, so a brief outage is an error instead.
+    fn verdict(&self, outcome: &Outcome) -> Result<Result<(), String>, Error> {
+        match problems(outcome) {
+            Err(message) if self.shared.keeper.was_interrupted(&parent(self.permit), outcome) => {
+                Err(Error::Transport(message))
+            }
+            verdict => Ok(verdict),
+        }
+    }
+
     fn is_activation(&self, from: Phase) -> bool {
         let retried = self.permit.str_at(&["status", "failure", "stage"]) == Some("Activation");
         from == Phase::Approved || from == Phase::Retrying && retried
@@ -307,7 +317,7 @@ impl Step<'_> {
         };
         let outcome = self.run(desired, Extent::Whole).await?;
         self.writer.inventory(&outcome.items).await?;
-        if let Err(message) = problems(&outcome) {
+        if let Err(message) = self.verdict(&outcome)? {
             return self.trouble(from, Trouble::Fail { reason: "ResourceApplyFailed", message }, Map::new()).await;
         }
         let (mut active, mut more) = (map! { "from" => rfc3339(start) }, Map::new());

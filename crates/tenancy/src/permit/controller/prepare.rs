@@ -1,6 +1,6 @@
 //! What comes before review: from a permit and its template to a snapshot that was tried out.
 
-use super::{Step, Trouble, desired, parent, problems, recorded_account};
+use super::{Step, Trouble, desired, parent, recorded_account};
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
 use crate::permit::record::system;
 use crate::permit::render::{Params, render};
@@ -200,6 +200,6 @@ impl Step<'_> {
         self.shared.keeper.set_restricted(&parent.key, crate::resources::boundary::is_restricted(self.permit));
         let run = Run { parent: &parent, inventory: Vec::new(), desired, extent: Extent::DryRun, verify: true };
         let outcome = self.shared.keeper.reconcile(client, run, self.writer).await?;
-        Ok(problems(&outcome))
+        self.verdict(&outcome)
     }
 }
