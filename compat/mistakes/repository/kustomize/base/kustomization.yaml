@@ -1,0 +1,5 @@
+resources:
+- web.yaml
+- network.yaml
+- database.yaml
+- jobs.yaml
