@@ -49,6 +49,39 @@
     spec: {containers: *containers, volumes: [{name: v, projected: {sources: [{podCertificate: {signerName: example.com/a, keyType: ED25519}}]}}]}
   v37: "422 specify at least one of credentialBundlePath"
 
+# Restarts
+- send: POST /api/v1/namespaces/default/pods
+  body: {metadata: {name: always}, spec: {containers: *containers}}
+  v33: "201"
+- send: &always PATCH /api/v1/namespaces/default/pods/always/status
+  body: {status: {containerStatuses: &exited [{name: c, state: &exit {terminated: {exitCode: 42}}}], ephemeralContainerStatuses: *exited}}
+  v33: "200"
+- {send: *always, body: &restarted {status: {containerStatuses: &running [{name: c, state: &run {running: {}}}]}}, v33: "200"}
+- {send: *always, body: {status: {ephemeralContainerStatuses: *running}}, v33: "422 may not be transitioned"}
+- send: POST /api/v1/namespaces/default/pods
+  body:
+    metadata: {name: never}
+    spec:
+      restartPolicy: Never
+      initContainers: [{name: s, image: app, restartPolicy: Always}, {name: i, image: app}]
+      containers: *containers
+  v33: "201"
+- send: &never PATCH /api/v1/namespaces/default/pods/never/status
+  body: {status: {containerStatuses: *exited, initContainerStatuses: [{name: s, state: *exit}, {name: i, state: *exit}]}}
+  v33: "200"
+- {send: *never, body: *restarted, v33: "422 may not be transitioned"}
+- {send: *never, body: {status: {initContainerStatuses: [{name: s, state: *run}, {name: i, state: *exit}]}}, v33: "200"}
+- {send: *never, body: {status: {initContainerStatuses: [{name: s, state: *run}, {name: i, state: *run}]}}, v33: "422 initContainerStatuses[1].state"}
+- send: POST /api/v1/namespaces/default/pods
+  body:
+    metadata: {name: rules}
+    spec:
+      restartPolicy: Never
+      containers: [{name: c, image: app, restartPolicy: Never, restartPolicyRules: [{action: Restart, exitCodes: {operator: In, values: [42]}}]}]
+  v34: "201"
+- {send: &rules PATCH /api/v1/namespaces/default/pods/rules/status, body: {status: {containerStatuses: *exited}}, v34: "200"}
+- {send: *rules, body: *restarted, v34: "422 may not be transitioned", v35: "200"}
+
 # Binding, status and resize
 - {send: POST /api/v1/nodes, body: {metadata: {name: node, labels: {topology.kubernetes.io/zone: west}}}, v33: "201"}
 - {send: PATCH /api/v1/nodes/node/status, body: {status: {declaredFeatures: [B, A]}}, v33: "200", v35: "422 list must be sorted"}

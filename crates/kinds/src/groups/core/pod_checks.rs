@@ -190,8 +190,12 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     if class != before.text("qosClass") {
         out.push(FieldError::invalid(&status.child("qosClass"), class, check::IMMUTABLE));
     }
-    for list in ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"] {
-        restarts(list, new, old, &status.child(list), &mut out);
+    for (list, containers) in [
+        ("containerStatuses", "containers"),
+        ("initContainerStatuses", "initContainers"),
+        ("ephemeralContainerStatuses", "ephemeralContainers"),
+    ] {
+        restarts(list, containers, new, old, &status.child(list), &mut out);
         for (i, container) in value.list(list).iter().enumerate() {
             pod::container_user(container, new.sub("spec"), &status.child(list).index(i), &mut out);
         }
@@ -203,12 +207,13 @@ pub(super) fn validate_status(new: &Value, old: &Value) -> Errors {
     out
 }
 
-/// A container that ended and is not to be started again stays ended.
-fn restarts(list: &str, new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
+/// Rejects the restart of a terminated container that may not run again. `list` has the statuses of the spec's list
+/// `containers`.
+fn restarts(list: &str, containers: &str, new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
     for (i, before) in old.sub("status").list(list).iter().enumerate() {
         let ended = before.sub("state").sub("terminated");
         if ended.is_null()
-            || pod::restart::may_restart(old.sub("spec"), list, before.text("name"), ended.int("exitCode"))
+            || pod::restart::may_restart(old.sub("spec"), containers, before.text("name"), ended.int("exitCode"))
         {
             continue;
         }
