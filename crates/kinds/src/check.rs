@@ -326,7 +326,8 @@ pub(crate) fn template_metadata(meta: &Value, path: &Path<'_>, out: &mut Errors)
     let members = meta.as_object().into_iter().flat_map(Map::iter);
     for (key, value) in members.filter(|(key, _)| !matches!(*key, "annotations" | "labels")) {
         if !value.is_null() && value.as_str() != Some("") {
-            out.push(FieldError::forbidden(&path.child(key), "cannot be set"));
+            // Upstream derives the name from that of the Go field.
+            out.push(FieldError::forbidden(&path.child(if key == "uid" { "uID" } else { key }), "cannot be set"));
         }
     }
 }

@@ -194,7 +194,7 @@ pub(super) fn pod_certificate<'v>(
     files
 }
 
-/// Validates `resourceClaims` and the containers' references to them.
+/// Validates `resourceClaims` and the references to them.
 pub(super) fn resource_claims(spec: &Value, path: &Path<'_>, out: &mut Errors) {
     const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
     let (list, mut declared) = (path.child("resourceClaims"), BTreeSet::new());
@@ -219,6 +219,7 @@ pub(super) fn resource_claims(spec: &Value, path: &Path<'_>, out: &mut Errors) {
         let claims = container.sub("resources").list("claims");
         claim_references(claims, &declared, &path.child(list).index(i).child("resources.claims"), out);
     }
+    claim_references(spec.sub("resources").list("claims"), &declared, &path.child("resources.claims"), out);
 }
 
 fn claim_references(claims: &[Value], declared: &BTreeSet<&str>, path: &Path<'_>, out: &mut Errors) {

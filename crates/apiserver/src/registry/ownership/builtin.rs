@@ -196,8 +196,9 @@ impl Conversion {
             Type::String | Type::Bytes => scalar(Scalar::String),
             Type::Int32 | Type::Int64 | Type::Double => scalar(Scalar::Numeric),
             Type::Bool => scalar(Scalar::Boolean),
-            Type::DateTime | Type::IntOrString | Type::Quantity => scalar(Scalar::Untyped),
-            Type::Any => {
+            Type::DateTime => scalar(Scalar::Untyped),
+            // OpenAPI v3 gives these no single type, so a list or a map fails only when the result is decoded.
+            Type::Any | Type::IntOrString | Type::Quantity => {
                 let element = self.builder.deduced();
                 Atom {
                     scalar: Some(Scalar::Untyped),

@@ -9,8 +9,10 @@ use crate::{gostruct, pod};
 use object::field::{FieldError, Path};
 use object::internal::version::Behavior;
 use object::{Value, go, names};
+use std::collections::HashMap;
 
 const MAX_VALUE_BYTES: usize = 64;
+const MAX_COUNTERS: usize = 32;
 /// The fields of an attribute that hold one value, and those that hold a list.
 const SCALARS: [&str; 4] = ["bool", "int", "string", "version"];
 const LISTS: [&str; 4] = ["bools", "ints", "strings", "versions"];
@@ -53,6 +55,10 @@ pub(super) fn validate(slice: &Value, old: Option<&Value>) -> Errors {
     });
     unique(devices, "name", &path.child("devices"), &mut out);
     counter_sets(spec, "sharedCounters", "name", 8, &path, &mut out);
+    if !is_revised() {
+        counter_totals(spec, &path, &mut out);
+        counter_references(spec, &path, &mut out);
+    }
     out
 }
 
@@ -179,12 +185,16 @@ fn abbreviated(key: &str) -> String {
 
 /// Validates a list of counter sets that the field `name` identifies.
 fn counter_sets(parent: &Value, key: &str, name: &str, max: usize, path: &Path<'_>, out: &mut Errors) {
-    let max = if is_revised() { max } else { common::MAX_ITEMS };
+    let (max, max_counters) = if is_revised() { (max, MAX_COUNTERS) } else { (usize::MAX, usize::MAX) };
     let sets = each(parent, key, max, path, out, |set, at, out| {
-        check::required_name(names::dns1123_label, set, name, at, out);
+        if is_revised() || name == "name" {
+            check::required_name(names::dns1123_label, set, name, at, out);
+        } else {
+            check::required(set, name, at, out);
+        }
         match set.members("counters").len() {
             0 => out.push(FieldError::required(&at.child("counters"), "")),
-            count @ 33.. => check::at_most(count, 32, &at.child("counters"), out),
+            count if count > max_counters => check::at_most(count, max_counters, &at.child("counters"), out),
             _ => {
                 let name =
                     |name: &str, at: &Path<'_>, out: &mut Errors| check::name(names::dns1123_label, name, at, out);
@@ -193,6 +203,45 @@ fn counter_sets(parent: &Value, key: &str, name: &str, max: usize, path: &Path<'
         }
     });
     unique(sets, name, &path.child(key), out);
+}
+
+/// Limits the counters of each device and of the whole slice. The revised rules limit those of each set instead.
+fn counter_totals(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let count = |parent: &Value, key| parent.list(key).iter().map(|set| set.members("counters").len()).sum::<usize>();
+    let mut limit = |what: &str, count: usize, max: usize, at: &Path<'_>| {
+        let why = || format!("the total number of {what} must not exceed {max}");
+        out.extend((count > max).then(|| FieldError::invalid(at, count as i64, why())));
+    };
+    let (devices, mut consumed) = (path.child("devices"), 0);
+    for (i, device) in spec.list("devices").iter().enumerate() {
+        let own = count(device, "consumesCounters");
+        limit("counters", own, MAX_COUNTERS, &devices.index(i));
+        consumed += own;
+    }
+    limit("counters in devices", consumed, 1024, &devices);
+    limit("shared counters", count(spec, "sharedCounters"), MAX_COUNTERS, &path.child("sharedCounters"));
+}
+
+/// Validates that devices consume only counters of their own slice. The revised rules put counters in other slices.
+fn counter_references(spec: &Value, path: &Path<'_>, out: &mut Errors) {
+    let shared: HashMap<_, _> =
+        spec.list("sharedCounters").iter().map(|set| (set.text("name"), set.members("counters"))).collect();
+    let mut reject = |key: &str, what: &str, name: &str| {
+        let why = format!("must reference a {what} defined in the ResourceSlice sharedCounters");
+        out.push(FieldError::invalid(&path.child(key), name, why));
+    };
+    for (i, device) in spec.list("devices").iter().enumerate() {
+        for (j, set) in device.list("consumesCounters").iter().enumerate() {
+            let at = format!("devices[{i}].consumesCounters[{j}]");
+            let Some(defined) = shared.get(set.text("counterSet")) else {
+                reject(&format!("{at}.counterSet"), "counterSet", set.text("counterSet"));
+                continue;
+            };
+            for name in set.members("counters").keys().filter(|name| !defined.contains_key(name)) {
+                reject(&format!("{at}.counters"), "counter", name);
+            }
+        }
+    }
 }
 
 fn attribute(attribute: &Value, path: &Path<'_>, out: &mut Errors) {

@@ -223,6 +223,19 @@ fn beta_mutating_policies_are_served_on_request_and_share_their_objects() {
 }
 
 #[test]
+fn the_fields_of_an_enabled_alpha_gate_are_validated_or_dropped() {
+    let slice = "{metadata: {name: a}, spec: {driver: a.io, allNodes: true, pool: {name: p, resourceSliceCount: 1},
+        sharedCounters: [{name: gpu, counters: {memory: {value: 8}}}],
+        devices: [{name: d, consumesCounters: [{counterSet: gpu, counters: {cores: {value: 4}}}]}]}}";
+    let supported = start(34, &["--feature-gates=DRAPartitionableDevices=true"]);
+    let (code, error) = supported.send("POST", "/apis/resource.k8s.io/v1/resourceslices", &to_json(slice));
+    assert!(code == 422 && error.contains("must reference a counter defined in the ResourceSlice"), "{error}");
+    let unsupported = start(36, &["--feature-gates=GenericWorkload=true"]);
+    let pod = "{metadata: {name: p}, spec: {schedulingGroup: {podGroupName: '?'}, containers: [{name: c, image: i}]}}";
+    assert!(!post(&unsupported, PODS, pod).sub("spec").has("schedulingGroup"));
+}
+
+#[test]
 fn an_upgrade_restarts_no_workload() {
     let simulated = ["--workloads=simulated", "--simulated-nodes=1", "--simulated-pod-start=0s"];
     let mut cluster = start(33, &simulated);
