@@ -129,3 +129,24 @@ items:
       capacity:
         bandwidth: {value: "10", requestPolicy: {default: "2", validRange: {min: "2", max: "8", step: "2"}}}
         queues: {value: "8", requestPolicy: {default: "1", validValues: ["1", "4"]}}
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceSlice
+  metadata: {name: partitioned}
+  spec:
+    driver: gpu.example.com
+    allNodes: true
+    pool: {name: q, generation: 1, resourceSliceCount: 1}
+    sharedCounters: [{name: gpu, counters: {memory: {value: 8Gi}}}]
+    devices: [{name: half, consumesCounters: [{counterSet: gpu, counters: {memory: {value: 4Gi}}}]}]
+# These need --feature-gates=MutatingAdmissionPolicy=true and --runtime-config=admissionregistration.k8s.io/v1beta1=true.
+- apiVersion: admissionregistration.k8s.io/v1beta1
+  kind: MutatingAdmissionPolicy
+  metadata: {name: beta}
+  spec:
+    reinvocationPolicy: Never
+    matchConstraints: {resourceRules: [{apiGroups: [example.com], apiVersions: [v1], operations: [CREATE], resources: [widgets]}]}
+    mutations: [{patchType: JSONPatch, jsonPatch: {expression: "[JSONPatch{op: 'add', path: '/a', value: 1}]"}}]
+- apiVersion: admissionregistration.k8s.io/v1beta1
+  kind: MutatingAdmissionPolicyBinding
+  metadata: {name: beta}
+  spec: {policyName: beta, paramRef: {name: limits, parameterNotFoundAction: Allow}}

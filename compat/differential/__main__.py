@@ -28,6 +28,7 @@ def diff(args: argparse.Namespace, directory: Path, stack: ExitStack) -> int:
     manifests = list(read(args.paths or [ROOT / "compat" / name for name in samples]))
     binary = built("STANCHION", "-p", "stanchion")
     flags = [f"--feature-gates={args.feature_gates}"] if args.feature_gates else []
+    flags += [f"--runtime-config={args.runtime_config}"] if args.runtime_config else []
     own = [*flags, VERSION_FLAG + version]
     pair = servers.reference(stack, directory, flags), servers.stanchion(stack, directory, binary, own)
     install_crds(pair, manifests)
@@ -64,6 +65,7 @@ def main() -> int:
     sub.add_argument("--mutations", type=int, default=56, help="mutated creates per object (default: 56)")
     sub.add_argument("--kinds", default="", help="test only the kinds that match this regular expression")
     sub.add_argument("--feature-gates", help="feature gates for both servers")
+    sub.add_argument("--runtime-config", help="API versions to enable on both servers")
     sub.add_argument("--threshold", type=float, default=98, help="required agreement in percent (default: 98)")
     sub.add_argument("--show", type=int, default=1, help="examples to print per group of differences (default: 1)")
     sub.add_argument("--save", type=Path, help="write the differing JSON requests to this file, as cases to record")

@@ -18,8 +18,11 @@ DOCUMENTED = [
     ("TokenReview", r"kubernetes\.default\.svc", r"<absent>"),
     ("ControllerRevision", r"^422 data: .*field is immutable$", r"^(200|422) "),
     ("Pod", r"^500 .*invalid resource name", r"^403 .*RuntimeClass"),
+    ("Pod", r"^500 : resource name may not be empty$", r"^422 spec\.runtimeClassName"),
     ("Pod", r"overlapping paths: (\S+ \(\w+\)) with \1", r""),
 ]
+# The kinds and maps for which kube-apiserver rejects `{}` in place of an absent map, which is listed there too.
+EMPTY_MAPS = r"(StorageClass \S+: .* parameters|(ConfigMap|Secret) \S+: .* (data|binaryData)) = \{\}"
 
 
 class Finding(NamedTuple):
@@ -30,6 +33,8 @@ class Finding(NamedTuple):
 
     def is_documented(self) -> bool:
         _, _, reference, candidate = self.difference
+        if re.fullmatch(EMPTY_MAPS, self.about) and reference.startswith("422 ") and candidate == "200 ":
+            return True
         return any(k == self.kind and re.search(a, reference) and re.search(b, candidate) for k, a, b in DOCUMENTED)
 
     def group(self) -> tuple[int, str, str]:

@@ -56,7 +56,7 @@ class Server:
             "User-Agent": "kcompat/1.0",
         }
         body = step.get("body")
-        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        data = body if body is None or isinstance(body, bytes) else compact(body)
         try:
             self.connection.request(method, path, data, headers)
             response = self.connection.getresponse()
@@ -67,6 +67,11 @@ class Server:
 
     def get(self, path: str) -> Response:
         return self.send({"send": f"GET {path}"})
+
+
+def compact(body: object) -> bytes:
+    """Return JSON without spaces, as Go clients send it. kube-apiserver compares embedded JSON byte by byte."""
+    return json.dumps(body, separators=(",", ":")).encode()
 
 
 def built(variable: str, *target: str) -> str:
