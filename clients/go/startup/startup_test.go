@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
@@ -56,15 +57,19 @@ func TestMistakesAppearInTheOutputOfTheSuite(t *testing.T) {
 		{"STANCHION_WORKLOAD=simulated", "did you mean STANCHION_WORKLOADS?", false},
 		{suiteFlag + "=workload=simulated", "did you mean --workloads?", false},
 	} {
-		suite := exec.Command(os.Args[0])
-		suite.Env = append(os.Environ(), suiteFlag+"=", "STANCHION_TEST_SERVERS_DIR="+t.TempDir()+"/servers", mistake.setting)
-		bytes, err := suite.CombinedOutput()
-		output := string(bytes)
-		// envtest uses these words only if the process exited before the timeout.
-		exited := strings.Contains(output, "stopped unexpectedly before becoming ready")
-		if strings.Count(output, mistake.message) != 1 || (err != nil) != mistake.fails || exited != mistake.fails {
-			t.Errorf("%s: %v\n%s", mistake.setting, err, output)
-		}
+		name, _, _ := strings.Cut(strings.TrimPrefix(mistake.setting, suiteFlag+"="), "=")
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			suite := exec.Command(os.Args[0])
+			suite.Env = append(os.Environ(), suiteFlag+"=", "STANCHION_TEST_SERVERS_DIR="+t.TempDir()+"/servers", mistake.setting)
+			bytes, err := suite.CombinedOutput()
+			output := string(bytes)
+			// envtest uses these words only if the process exited before the timeout.
+			exited := strings.Contains(output, "stopped unexpectedly before becoming ready")
+			if strings.Count(output, mistake.message) != 1 || (err != nil) != mistake.fails || exited != mistake.fails {
+				t.Errorf("%s: %v\n%s", mistake.setting, err, output)
+			}
+		})
 	}
 }
 
@@ -102,10 +107,12 @@ func TestTheListedKubeconfigReachesTheServer(t *testing.T) {
 
 	config, err := clientcmd.BuildConfigFromFlags("", list.Servers[0].Kubeconfig)
 	check(err)
-	nodes, err := kubernetes.NewForConfigOrDie(config).CoreV1().Nodes().Watch(context.Background(), metav1.ListOptions{TimeoutSeconds: &[]int64{30}[0]})
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	nodes, err := kubernetes.NewForConfigOrDie(config).CoreV1().Nodes().Watch(ctx, metav1.ListOptions{})
 	check(err)
 	defer nodes.Stop()
-	if _, exists := <-nodes.ResultChan(); !exists {
+	if event := <-nodes.ResultChan(); event.Type != "ADDED" {
 		t.Error("no simulated node was created")
 	}
 }
