@@ -38,6 +38,13 @@ impl Diagnostic {
     pub fn new(severity: Severity, field: &str, message: impl Into<String>) -> Self {
         Diagnostic { severity, field: field.to_owned(), message: message.into() }
     }
+
+    /// Returns a validation error. That of a `oneOf` or a similar keyword names its field only in the detail.
+    pub fn invalid(field: &str, detail: &str) -> Self {
+        let quoted = detail.strip_prefix("Invalid value: \"\": \"").and_then(|rest| rest.split_once("\" must "));
+        let named = quoted.filter(|_| field == "<nil>").map_or(field, |(path, _)| path);
+        Diagnostic::new(Severity::Error, named, format!("{field}: {detail}"))
+    }
 }
 
 /// A message about a place in the input. Strings that do not apply are empty.
@@ -74,12 +81,6 @@ impl Finding {
     pub(crate) fn is_unknown_field(&self) -> bool {
         let is_of_other_version = self.message.starts_with("field ") && self.message.contains(" exists in Kubernetes ");
         self.severity == Severity::Warning && (self.message.starts_with("unknown field ") || is_of_other_version)
-    }
-
-    /// Returns whether this is the parser's warning about a repeated key.
-    pub(crate) fn is_duplicate_field(&self) -> bool {
-        let is_repeated = self.message.ends_with("already set in map") || self.message.contains("duplicate field \"");
-        self.severity == Severity::Warning && self.field.is_empty() && is_repeated
     }
 }
 

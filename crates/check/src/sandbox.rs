@@ -194,7 +194,7 @@ fn errors(status: &Value, code: http::StatusCode) -> Vec<Diagnostic> {
     }
     let error = |cause: &Value| match ["field", "message"].map(|key| cause.str_at(&[key]).unwrap_or_default()) {
         ["", message] => Diagnostic::new(Severity::Error, "", message),
-        [field, message] => Diagnostic::new(Severity::Error, field, format!("{field}: {message}")),
+        [field, message] => Diagnostic::invalid(field, message),
     };
     causes.iter().map(error).collect()
 }

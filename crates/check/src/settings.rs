@@ -12,7 +12,7 @@ pub struct Settings {
     pub options: Options,
     /// Directories, files and path templates with CRDs, admission policies and JSON schemas.
     pub schemas: Vec<PathBuf>,
-    /// How unknown and duplicate fields are reported.
+    /// How unknown fields are reported.
     pub validation: FieldValidation,
     /// The Kubernetes versions that the user named, in ascending order.
     pub versions: Vec<Version>,
@@ -21,7 +21,7 @@ pub struct Settings {
 /// The modes of kubectl's `--validate`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FieldValidation {
-    /// An unknown or duplicate field is an error.
+    /// An unknown field is an error.
     Strict,
     /// It is a warning.
     #[default]

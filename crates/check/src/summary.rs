@@ -19,10 +19,10 @@ pub fn summarize(findings: &[Finding]) -> Vec<Finding> {
     shown.collect()
 }
 
-/// Returns the part of a message that all objects of a kind without a schema share.
+/// Returns the part of a message that names a kind and version without a schema.
 fn missing_schema(finding: &Finding) -> Option<&str> {
     let start = (finding.severity == Severity::Unchecked).then(|| finding.message.find(NO_MATCHES))??;
-    finding.message.get(start..)
+    finding.message.get(start..)?.split(": ").next()
 }
 
 /// Returns a sentence about the objects that pass the check, but that kubectl would reject.

@@ -95,10 +95,8 @@ fn values(input: Option<&Input>) -> Vec<&Value> {
 /// Applies `--validate` to a finding. A strict request would hide the object's other errors, so none is sent.
 fn validate_fields(finding: Finding, validation: FieldValidation) -> Option<Finding> {
     match validation {
-        FieldValidation::Strict if finding.is_unknown_field() || finding.is_duplicate_field() => {
-            Some(Finding { severity: Severity::Error, ..finding })
-        }
-        FieldValidation::Ignore if finding.is_unknown_field() || finding.is_duplicate_field() => None,
+        FieldValidation::Strict if finding.is_unknown_field() => Some(Finding { severity: Severity::Error, ..finding }),
+        FieldValidation::Ignore if finding.is_unknown_field() => None,
         _ => Some(finding),
     }
 }

@@ -70,7 +70,12 @@ impl Place {
     pub fn line(&self, path: &[String]) -> usize {
         let Document { source, lines, positions } = &*self.document;
         let positions = positions.get_or_init(|| yaml::Positions::of(source.lines(lines.clone()), lines.start));
-        positions.line(&[&self.prefix, path].concat()).unwrap_or(lines.start)
+        let line = positions.line(&[&self.prefix, path].concat()).unwrap_or(lines.start);
+        // A block starts below its key.
+        let text = |line: usize| source.lines(line..line + 1).split('#').next().unwrap_or_default().trim();
+        let key = |line| text(line).strip_suffix(':').map(|key| key.trim_start_matches("- ").trim_matches(['"', '\'']));
+        let above = (lines.start..line).rfind(|line| !text(*line).is_empty());
+        above.filter(|above| path.last().is_some_and(|last| key(*above) == Some(last))).unwrap_or(line)
     }
 
     /// Returns the position of YAML that is embedded here as the string `text`. Only a literal block has lines of its own.

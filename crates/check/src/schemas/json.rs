@@ -96,8 +96,8 @@ fn validate_structural(version: &schema::Version, requires_status: bool, mut obj
         object.set_at(&["metadata", "name"], "generated".into());
     }
     let errors = version.validate(&object).errors.into_iter().map(|error| error.to_string()).map(|message| {
-        let field = message.split_once(": ").map_or("", |(field, _)| field);
-        Diagnostic::new(Severity::Error, field, &message)
+        let (field, detail) = message.split_once(": ").unwrap_or(("<nil>", &message));
+        Diagnostic::invalid(field, detail)
     });
     unknown.iter().map(|field| unknown_field(field)).chain(errors).collect()
 }

@@ -2,13 +2,16 @@
 
 use ::check::{Finding, Options, Severity, internal, report};
 use application::internal::review::{Review, UnknownProperty};
-use application::ops::{self, FIELD_MANAGER};
+use application::ops;
 use client::{Patch, PatchParams};
 use object::Value;
 
 use super::commands::Session;
 use crate::cluster::Failure;
 use crate::terminal::note;
+
+/// It owns no fields, so its dry run removes none.
+const DRY_RUN_MANAGER: &str = "stanchion-check";
 
 /// Validates the rendered Applications, prints the warnings, and fails with the errors.
 pub fn offline(reviewed: &[(&Value, Review)], files: &[Value], namespace: &str) -> Result<(), Failure> {
@@ -70,7 +73,7 @@ impl Session {
         let [api_version, kind] = ["apiVersion", "kind"].map(|key| object.str_at(&[key]).unwrap_or_default());
         let Ok(Some(resource)) = self.client.resource_of(api_version, kind).await else { return false };
         let namespace = if resource.namespaced { object.namespace() } else { "" };
-        let apply = Patch::Apply { object: object.clone(), manager: FIELD_MANAGER.to_owned(), force: true };
+        let apply = Patch::Apply { object: object.clone(), manager: DRY_RUN_MANAGER.to_owned(), force: true };
         let dry_run = PatchParams { dry_run: true, ..PatchParams::default() };
         self.client.api(&resource).patch(namespace, object.name(), &apply, &dry_run).await.is_ok()
     }
