@@ -4,10 +4,10 @@ use super::{Common, Output, Selection, counted, joined, print_json, warn_if_inco
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, say};
 use ::trace::Reader;
-use ::trace::analysis::report::{self, DEFAULT_THRESHOLD, Finding, Ignore, Kind, Options, Report};
+use ::trace::analysis::report::{self, DEFAULT_THRESHOLD, Finding, Ignore, Kind, NoOpSource, Options, Report};
 
-/// The number of objects that the text lists for a finding.
-const MAX_OBJECTS: usize = 5;
+/// The number of a finding's objects, and of notes, that the text lists.
+const MAX_LISTED: usize = 5;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "The exit code is 0 without findings, 1 with findings, and 2 if the trace cannot be analyzed.")]
@@ -35,10 +35,16 @@ pub(super) fn run(args: Args) -> Result<bool, Failure> {
     for pattern in &report.unused_ignores {
         note!("warning: --ignore {pattern} matches no finding");
     }
+    for rule in &report.unused_faults {
+        note!("warning: the {} rule on line {} of the faults file injected nothing", rule.kind.name(), rule.line);
+    }
     if args.common.output == Output::Json {
         print_json(&report)?;
     } else {
         report.findings.iter().for_each(|finding| print(&text(finding, Style::of_stdout())));
+        for NoOpSource { client, verb, resource, count } in report.no_op_sources.iter().take(MAX_LISTED) {
+            say!("note: {}", escape(&format!("{verb} {resource} by {client} changed nothing {count} times")));
+        }
         say!("{}", summary(&report));
     }
     Ok(report.findings.is_empty())
@@ -47,7 +53,7 @@ pub(super) fn run(args: Args) -> Result<bool, Failure> {
 fn text(finding: &Finding, style: Style) -> String {
     let kind = style.paint(Colour::Red, finding.kind.name());
     let mut out = format!("{kind}: {}\n", escape(&joined(&finding.clients, " and ")));
-    for affected in finding.objects.iter().take(MAX_OBJECTS) {
+    for affected in finding.objects.iter().take(MAX_LISTED) {
         let count = match finding.kind {
             Kind::DuplicateCreate => String::new(),
             Kind::ContestedField => format!(", {}", counted(affected.count, "revert")),
@@ -56,8 +62,8 @@ fn text(finding: &Finding, style: Style) -> String {
         };
         out += &format!("  object: {}{count}\n", escape(&affected.object.to_string()));
     }
-    if finding.objects.len() > MAX_OBJECTS {
-        out += &format!("  and {}\n", counted((finding.objects.len() - MAX_OBJECTS) as u64, "other object"));
+    if finding.objects.len() > MAX_LISTED {
+        out += &format!("  and {}\n", counted((finding.objects.len() - MAX_LISTED) as u64, "other object"));
     }
     for field in &finding.fields {
         out += &format!("  field: {}\n", escape(field));

@@ -21,7 +21,13 @@ impl Traced {
     fn start() -> Traced {
         let directory = tempfile::tempdir().unwrap();
         let trace = format!("--trace={}", directory.path().join("trace").display());
-        Traced { server: Server::start(Path::new(PROGRAM), &[&trace]).unwrap(), directory }
+        let faults = directory.path().join("faults.yaml");
+        std::fs::write(&faults, "rules:\n- {fault: internal-error, clients: [unlucky]}\n").unwrap();
+        let faults = format!("--faults={}", faults.display());
+        Traced {
+            server: Server::start(Path::new(PROGRAM), &[&trace, &faults, "--log-level=error"]).unwrap(),
+            directory,
+        }
     }
 
     /// Sends `METHOD PATH [YAML]` as a user, and returns the status and the body.
@@ -172,7 +178,18 @@ async fn show_explains_cascading_deletions() {
 async fn report_fails_on_findings_that_are_not_ignored() {
     let traced = Traced::start();
     traced.ok("test", &format!("POST {MAPS} {{metadata: {{name: settings}}}}")).await;
-    traced.expect("report trace", 0, &["0 findings"]);
+    traced.expect(
+        "report trace",
+        0,
+        &["0 findings", "the internal-error rule on line 2 of the faults file injected nothing"],
+    );
+    traced.send("admin", "unlucky", &format!("DELETE {MAPS}/settings")).await;
+    assert!(!traced.run("report trace").1.contains("warning"));
+    traced.expect(
+        "show trace settings",
+        0,
+        &["delete by unlucky (user admin): failed with 500", "[injected: internal-error]"],
+    );
     for agent in ["left", "right"].repeat(8) {
         traced.ok(agent, &format!("PATCH {MAPS}/settings {{data: {{side: {agent}}}}}")).await;
     }

@@ -1,6 +1,7 @@
 //! Analyses of a trace. Each reads the entries once, performs no I/O, and returns serializable data.
 
 mod client;
+mod faults;
 pub mod history;
 mod object;
 pub mod overview;
@@ -8,6 +9,7 @@ pub mod rbac;
 pub mod report;
 
 pub use client::{Client, ClientFilter};
+pub use faults::FaultActivity;
 pub use glob::Pattern;
 pub use object::{ObjectQuery, ObjectRef};
 

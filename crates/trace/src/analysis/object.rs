@@ -53,7 +53,7 @@ impl ObjectRef {
 
     /// Returns `RESOURCE[.GROUP]`.
     pub fn qualified_resource(&self) -> String {
-        qualified(&self.resource, &self.group)
+        qualified(&self.resource, &self.group, "")
     }
 }
 
@@ -64,8 +64,10 @@ impl fmt::Display for ObjectRef {
     }
 }
 
-pub(super) fn qualified(resource: &str, group: &str) -> String {
-    if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") }
+/// Returns `RESOURCE[.GROUP][/SUBRESOURCE]`.
+pub(super) fn qualified(resource: &str, group: &str, subresource: &str) -> String {
+    let separator = |separator, part: &str| if part.is_empty() { "" } else { separator };
+    [resource, separator(".", group), group, separator("/", subresource), subresource].concat()
 }
 
 /// The objects that a user asks for: `NAME`, `TYPE/NAME` or `TYPE/NAMESPACE/NAME`. Names can have wildcards.

@@ -1,10 +1,11 @@
 //! A summary of a trace: its clients, its most written objects, its failed requests and its injected faults.
 
 use super::client::{Clients, Identity};
+use super::faults::{FaultActivity, FaultCounts, is_injected_error};
 use super::object::qualified;
 use super::{Client, ClientFilter, Coverage, Entries, ObjectRef, Visitor, visit};
 use crate::ReadError;
-use crate::record::{Action, FaultKind, Request, Run};
+use crate::record::{Action, Request, Run};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -67,17 +68,6 @@ pub struct Failure {
     pub count: u64,
 }
 
-/// The faults that one rule injected.
-#[derive(Debug, Serialize)]
-pub struct FaultActivity {
-    /// The rule's line in the faults file.
-    pub line: u32,
-    /// The fault.
-    pub kind: FaultKind,
-    /// The number of requests that it affected.
-    pub count: u64,
-}
-
 /// Summarizes a trace.
 pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
     let everyone = ClientFilter::default();
@@ -86,7 +76,7 @@ pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
         activity: BTreeMap::new(),
         objects: HashMap::new(),
         failures: BTreeMap::new(),
-        faults: BTreeMap::new(),
+        faults: FaultCounts::default(),
     };
     let coverage = visit(entries, &mut counter)?;
     let mut clients: Vec<_> = counter.activity.into_values().collect();
@@ -96,7 +86,7 @@ pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
     objects.sort_by(|a, b| b.writes.cmp(&a.writes).then_with(|| a.object.cmp(&b.object)));
     let mut failures: Vec<_> = counter.failures.into_values().collect();
     failures.sort_by_key(|failure| Reverse(failure.count));
-    Ok(Overview { coverage, clients, objects, failures, faults: counter.faults.into_values().collect() })
+    Ok(Overview { coverage, clients, objects, failures, faults: counter.faults.into_rules().collect() })
 }
 
 struct Counter<'a> {
@@ -104,15 +94,12 @@ struct Counter<'a> {
     activity: BTreeMap<Identity, ClientActivity>,
     objects: HashMap<ObjectRef, u64>,
     failures: BTreeMap<(Identity, String, String, u16), Failure>,
-    faults: BTreeMap<(u32, &'static str), FaultActivity>,
+    faults: FaultCounts,
 }
 
 impl Visitor for Counter<'_> {
     fn start_run(&mut self, run: &Run) {
-        for rule in &run.fault_rules {
-            let activity = FaultActivity { line: rule.line, kind: rule.kind, count: 0 };
-            self.faults.entry((rule.rule, rule.kind.name())).or_insert(activity);
-        }
+        self.faults.start_run(run);
     }
 
     fn request(&mut self, request: &Request) {
@@ -128,11 +115,8 @@ impl Visitor for Counter<'_> {
                 _ => activity.changes += 1,
             }
         }
-        if let Some(rule) = request.fault.and_then(|fault| self.faults.get_mut(&(fault.rule, fault.kind.name()))) {
-            rule.count += 1;
-        }
-        let is_injected = request.fault.is_some_and(|fault| fault.kind != FaultKind::Delay);
-        if request.code >= 400 && !is_injected && !(request.code == 404 && request.verb == "get") {
+        self.faults.request(request);
+        if request.code >= 400 && !is_injected_error(request) && !(request.code == 404 && request.verb == "get") {
             activity.failures += 1;
             self.count_failure(identity, request);
         }
@@ -141,10 +125,9 @@ impl Visitor for Counter<'_> {
 
 impl Counter<'_> {
     fn count_failure(&mut self, identity: Identity, request: &Request) {
-        let resource = match (qualified(&request.resource, &request.group), request.subresource.as_str()) {
-            _ if request.resource.is_empty() => request.path.clone(),
-            (resource, "") => resource,
-            (resource, subresource) => format!("{resource}/{subresource}"),
+        let resource = match request.resource.as_str() {
+            "" => request.path.clone(),
+            resource => qualified(resource, &request.group, &request.subresource),
         };
         let key = (identity, request.verb.clone(), resource.clone(), request.code);
         let failure = self.failures.entry(key).or_insert_with(|| Failure {

@@ -143,6 +143,19 @@ fn a_counter_in_the_status_or_a_random_value_in_a_child_is_a_loop() {
 }
 
 #[test]
+fn a_loop_shows_between_the_changes_of_a_busy_suite() {
+    let busy = |value: fn(u32, u32) -> u32| {
+        let script = repeated(10, |script, round| {
+            (0..7).for_each(|n| _ = script.write("suite", "create", &format!("{SETTINGS}{round}{n}"), Action::Created));
+            (0..5).for_each(|n| _ = script.set("suite", CACHE, "status.message", "", value(round, n)));
+        });
+        script.findings()
+    };
+    assert_eq!(busy(|round, step| round * 5 + step), ["update-loop caches.example.com status.message"]);
+    assert_eq!(busy(|_, phase| phase), [""; 0]);
+}
+
+#[test]
 fn heartbeats_are_no_loops() {
     assert_finds(&[], 600, |script, round| {
         script.stamp("coordination.k8s.io/leases/leader", "spec.acquireTime", round);
@@ -153,6 +166,9 @@ fn heartbeats_are_no_loops() {
     assert_finds(&[], 600, |script, round| {
         script.now += 1_000_000;
         script.stamp(CACHE, "status.lastSyncTime", round);
+        if round % 10 == 0 {
+            script.set("suite", SETTINGS, "data.round", round, round + 1);
+        }
     });
 }
 
@@ -226,6 +242,17 @@ fn writes_without_effect_are_found() {
     });
     assert_finds(&[], 100, |s, _| _ = s.reject("suite", "create", "/namespaces/test", "AlreadyExists"));
     assert_finds(&["repeated-conflict configmaps"], 10, |s, _| _ = s.reject("suite", "update", SETTINGS, "Conflict"));
+}
+
+#[test]
+fn a_no_op_write_per_reconciliation_is_only_listed() {
+    let script = repeated(20, |script, round| {
+        script.edit(round);
+        script.write("suite", "update", CACHE, Action::Unchanged).subresource = "status".into();
+    });
+    let report = script.report(&Options::default()).unwrap();
+    let sources: Vec<_> = report.no_op_sources.iter().map(|source| (source.resource.as_str(), source.count)).collect();
+    assert_eq!((report.findings.len(), report.writes, sources), (0, 40, vec![("caches.example.com/status", 20)]));
 }
 
 #[test]

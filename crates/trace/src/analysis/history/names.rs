@@ -31,7 +31,7 @@ impl Names {
         if !self.objects.insert(ObjectRef::of(effect)) {
             return;
         }
-        self.add_aliases(qualified(&effect.resource, &effect.group), [effect.kind.to_lowercase()]);
+        self.add_aliases(qualified(&effect.resource, &effect.group, ""), [effect.kind.to_lowercase()]);
         if effect.resource == "customresourcedefinitions"
             && let Some(names) = effect.changes.iter().find(|change| change.path == "spec.names")
             && let Ok(names) = serde_json::from_str::<CrdNames>(names.new.as_deref().unwrap_or_default())

@@ -23,7 +23,7 @@ pub fn default_rules() -> Vec<Rule> {
         ..Rule::default()
     };
     let paths = "/api /api/* /apis /apis/* /healthz /livez /openapi /openapi/* /readyz /version /version/ \
-                 /.well-known/openid-configuration /openid/v1/jwks";
+                 /.well-known/openid-configuration /.well-known/openid-configuration/ /openid/v1/jwks /openid/v1/jwks/";
     vec![
         Rule { verbs: list("get"), non_resource_urls: list(paths), ..Rule::default() },
         create("authorization.k8s.io", "selfsubjectaccessreviews selfsubjectrulesreviews"),

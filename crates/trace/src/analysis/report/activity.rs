@@ -3,6 +3,7 @@
 use super::Call;
 use super::series::find_or_push;
 use crate::analysis::client::Identity;
+use crate::analysis::faults::is_injected_error;
 use crate::record::FaultKind;
 use std::collections::HashMap;
 
@@ -63,7 +64,7 @@ impl Activity {
                 || Watch { group: request.group.clone(), resource: request.resource.clone(), is_late: false },
             );
             watch.is_late |= fault == Some(FaultKind::LateWatch);
-        } else if is_injected_error(call) {
+        } else if is_injected_error(request) {
             // The client retries the whole reconciliation.
             self.count(Class::Progress, Origin::Edit);
         }
@@ -110,9 +111,4 @@ impl Activity {
         let watches = self.watches.get(&identity)?;
         watches.iter().find(|watch| watch.resource == request.resource && watch.group == request.group)
     }
-}
-
-/// Returns whether the client received an error because of an injected fault.
-pub(super) fn is_injected_error(call: Call<'_>) -> bool {
-    call.request.fault.is_some_and(|fault| fault.kind != FaultKind::Delay)
 }

@@ -3,10 +3,9 @@
 use super::Update;
 use super::activity::{Activity, Origin};
 use super::finding::{Kind, Symptom};
-use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series};
+use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series, hash};
 use crate::analysis::client::{ClientId, Identity};
 use crate::record::{Change, PatchType};
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Bounds the state of an object whose field names keep changing.
 const MAX_FIELDS: usize = 32;
@@ -146,10 +145,4 @@ fn are_rivals(a: Writer, b: Writer) -> bool {
     } else {
         a.client != b.client
     }
-}
-
-fn hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
 }

@@ -92,7 +92,7 @@ pub struct AffectedObject {
     /// The object.
     #[serde(flatten)]
     pub object: ObjectRef,
-    /// The length of the longest series of requests that shows the symptom.
+    /// The number of requests in the series that shows the symptom.
     pub count: u64,
 }
 

@@ -2,6 +2,7 @@
 
 use super::Update;
 use super::activity::{Activity, Class};
+use super::bursts::Bursts;
 use super::finding::{Kind, Symptom};
 use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series, find_or_push};
 use crate::analysis::client::ClientId;
@@ -28,6 +29,7 @@ struct Candidate {
     client: ClientId,
     class: Class,
     series: Series,
+    bursts: Bursts,
     last_write: i64,
     /// The fields that changed when the series reached its peak.
     fields: Vec<String>,
@@ -39,6 +41,7 @@ impl Loops {
         let class = classify(update)?;
         if class == Class::Progress {
             self.writes_since_edit = 0;
+            self.candidates.iter_mut().for_each(|candidate| candidate.bursts.restart());
             return Some(class);
         }
         self.writes_since_edit = self.writes_since_edit.saturating_add(1);
@@ -55,12 +58,24 @@ impl Loops {
         let candidate = find_or_push(
             &mut self.candidates,
             |candidate| candidate.client == client && candidate.class == class,
-            || Candidate { client, class, series: Series::default(), last_write: time, fields: vec![] },
+            || Candidate {
+                client,
+                class,
+                series: Series::default(),
+                bursts: Bursts::default(),
+                last_write: time,
+                fields: vec![],
+            },
         );
         if time.saturating_sub(candidate.last_write) > MAX_INTERVAL {
             candidate.series.interrupt();
+            candidate.bursts.interrupt();
         }
         candidate.last_write = time;
+        // The timestamps of conditions make recurring phases look new.
+        let changes =
+            update.effect.changes.iter().filter(|change| class == Class::StatusTimestamps || !changes_time(change));
+        candidate.bursts.observe(changes, activity.causes_of(class));
         let peak = candidate.series.peak;
         candidate.series.repeat(activity.causes_of(class));
         let paths = update.effect.changes.iter().take(MAX_FIELDS).map(|change| &change.path);
@@ -71,27 +86,34 @@ impl Loops {
 
     /// Returns the loops on an object whose history ended at the time `end`.
     pub fn symptoms(&self, threshold: u64, end: i64) -> Vec<Symptom> {
-        let is_loop = |candidate: &&Candidate| {
-            let factor = match candidate.class {
-                Class::StatusTimestamps => 1,
-                _ if end.saturating_sub(candidate.last_write) < REST => DOUBTFUL,
-                _ => INDISTINGUISHABLE,
-            };
-            candidate.series.peak >= threshold * factor
+        let symptom = |candidate: &Candidate| {
+            let count = candidate.loop_length(threshold, end)?;
+            Some(Symptom {
+                fields: candidate.fields.clone(),
+                ..Symptom::new(Kind::UpdateLoop, candidate.client, count)
+            })
         };
-        let symptom = |candidate: &Candidate| Symptom {
-            fields: candidate.fields.clone(),
-            ..Symptom::new(Kind::UpdateLoop, candidate.client, candidate.series.peak)
+        self.candidates.iter().filter_map(symptom).collect()
+    }
+}
+
+impl Candidate {
+    /// Returns the number of writes in the loop, if there is one.
+    fn loop_length(&self, threshold: u64, end: i64) -> Option<u64> {
+        let factor = match self.class {
+            Class::StatusTimestamps => 1,
+            _ if end.saturating_sub(self.last_write) < REST => DOUBTFUL,
+            _ => INDISTINGUISHABLE,
         };
-        self.candidates.iter().filter(is_loop).map(symptom).collect()
+        let is_loop = self.series.peak >= threshold * factor || self.bursts.peak.bursts * 2 >= threshold;
+        is_loop.then_some(self.series.peak.max(self.bursts.peak.writes))
     }
 }
 
 fn classify(update: &Update<'_>) -> Option<Class> {
     let effect = update.effect;
     let all = |is_match: fn(&Change) -> bool| effect.omitted == 0 && effect.changes.iter().all(is_match);
-    let only_timestamps =
-        all(|change| [&change.old, &change.new].iter().all(|v| v.as_deref().is_some_and(is_timestamp)));
+    let only_timestamps = all(changes_time);
     let only_status = all(|change| change.path.starts_with("status."));
     if only_timestamps && effect.changes.iter().any(is_heartbeat) {
         return None;
@@ -102,6 +124,10 @@ fn classify(update: &Update<'_>) -> Option<Class> {
     // Tests write the status of built-in kinds, in place of the kubelet and the workload controllers.
     let is_managed = if only_status { kinds::in_group(&effect.group).is_empty() } else { !effect.owner.is_empty() };
     Some(if update.is_watching && (is_managed || only_timestamps) { Class::Managed } else { Class::Progress })
+}
+
+fn changes_time(change: &Change) -> bool {
+    [&change.old, &change.new].iter().all(|value| value.as_deref().is_some_and(is_timestamp))
 }
 
 /// Returns whether a JSON value starts like a time in the format of RFC 3339, or of Go's `Time.String`.

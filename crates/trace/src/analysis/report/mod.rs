@@ -5,16 +5,20 @@
 //! test could have made them. The state is per object, and is released when the object is deleted.
 
 mod activity;
+mod bursts;
 mod contests;
 mod duplicates;
 mod finding;
 mod loops;
 mod retries;
 mod series;
+mod totals;
 
 pub use finding::{AffectedObject, Finding, Ignore, Kind};
+pub use totals::NoOpSource;
 
 use super::client::{ClientId, Clients, Identity};
+use super::faults::{FaultActivity, FaultCounts};
 use super::{ClientFilter, Coverage, Entries, Error, ObjectRef, Visitor, visit};
 use crate::record::{Action, Effect, Request, Run};
 use activity::{Activity, Class, Origin};
@@ -25,6 +29,7 @@ use loops::Loops;
 use retries::Retries;
 use serde::Serialize;
 use std::collections::HashMap;
+use totals::Totals;
 
 /// The default of [`Options::threshold`].
 pub const DEFAULT_THRESHOLD: u32 = 10;
@@ -57,12 +62,16 @@ pub struct Report {
     pub writes: u64,
     /// The number of those writes that changed nothing.
     pub no_op_writes: u64,
+    /// The main sources of those writes, whether or not they are findings.
+    pub no_op_sources: Vec<NoOpSource>,
     /// The findings.
     pub findings: Vec<Finding>,
     /// The number of findings that [`Options::ignore`] removed.
     pub ignored: usize,
     /// The entries of [`Options::ignore`] that matched nothing.
     pub unused_ignores: Vec<String>,
+    /// The fault rules that injected nothing, so that the trace proves nothing about them.
+    pub unused_faults: Vec<FaultActivity>,
 }
 
 /// Returns the findings in a trace.
@@ -71,8 +80,8 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
         clients: Clients::new(&options.clients),
         threshold: options.threshold.into(),
         findings: Findings::default(),
-        writes: 0,
-        no_op_writes: 0,
+        totals: Totals::default(),
+        faults: FaultCounts::default(),
         run: RunState::default(),
         key: ObjectRef::default(),
     };
@@ -82,11 +91,13 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
     let (findings, ignored, unused_ignores) = detector.findings.finish(&options.ignore);
     Ok(Report {
         coverage,
-        writes: detector.writes,
-        no_op_writes: detector.no_op_writes,
+        writes: detector.totals.writes,
+        no_op_writes: detector.totals.no_op_writes,
+        no_op_sources: detector.totals.no_op_sources(detector.threshold, &detector.clients),
         findings,
         ignored,
         unused_ignores,
+        unused_faults: detector.faults.into_rules().filter(|rule| rule.count == 0).collect(),
     })
 }
 
@@ -129,16 +140,17 @@ struct Detector<'a> {
     clients: Clients<'a>,
     threshold: u64,
     findings: Findings,
-    writes: u64,
-    no_op_writes: u64,
+    totals: Totals,
+    faults: FaultCounts,
     run: RunState,
     /// The current object, as a reusable buffer.
     key: ObjectRef,
 }
 
 impl Visitor for Detector<'_> {
-    fn start_run(&mut self, _run: &Run) {
+    fn start_run(&mut self, run: &Run) {
         self.finish_run();
+        self.faults.start_run(run);
     }
 
     fn request(&mut self, request: &Request) {
@@ -146,6 +158,7 @@ impl Visitor for Detector<'_> {
         let call = Call { request, client, identity: self.clients.identity(client) };
         self.run.now = self.run.now.max(request.time);
         self.run.activity.observe(call);
+        self.faults.request(request);
         if request.verb == "get" {
             self.read(call);
         } else if request.code == 409 && !is_periodic(&request.group, &request.resource) {
@@ -154,8 +167,7 @@ impl Visitor for Detector<'_> {
         }
         for effect in &request.effects {
             if self.clients.selects(&[client]) {
-                self.writes += 1;
-                self.no_op_writes += u64::from(effect.action == Action::Unchanged);
+                self.totals.count(call, effect);
             }
             if !is_periodic(&effect.group, &effect.resource) {
                 self.write(call, effect);

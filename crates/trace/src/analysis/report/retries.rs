@@ -1,10 +1,11 @@
 //! Repeated writes without effect: no-op writes, conflicts, and creates of an object that exists.
 
 use super::Call;
-use super::activity::{Activity, is_injected_error};
+use super::activity::Activity;
 use super::finding::{Kind, Symptom};
 use super::series::{Series, find_or_push};
 use crate::analysis::client::{ClientId, Identity};
+use crate::analysis::faults::is_injected_error;
 
 /// The ineffective writes to one object.
 #[derive(Default)]
@@ -84,5 +85,5 @@ impl Retries {
 }
 
 fn is_excused(call: Call<'_>, activity: &Activity) -> bool {
-    is_injected_error(call) || activity.has_stale_cache(call)
+    is_injected_error(call.request) || activity.has_stale_cache(call)
 }
