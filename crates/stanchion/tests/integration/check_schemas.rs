@@ -83,7 +83,7 @@ fn a_generated_schema_has_the_effect_of_its_crd() {
     for (spec, code, expected) in [
         ("{note: null, port: http, values: {b: 1}}", 0, &[][..]),
         ("{port: 22}", 1, &["no ssh"]),
-        ("mode: a\n  note: ab", 1, &["a.yaml:6: error", "a.yaml:6: error"]),
+        ("mode: a\n  note: ab", 1, &["a.yaml:6: error", "a.yaml:6: error", "rules were not checked"]),
         ("{nite: a}", 1, &["5: error: Widget w: unknown field \"spec.nite\""]),
         ("{}\nstatos: {}", 1, &["6: error: Widget w: unknown field \"statos\""]),
     ] {

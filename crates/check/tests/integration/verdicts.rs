@@ -1,7 +1,5 @@
 //! Verdicts on files, from reading to findings.
 
-#![allow(clippy::unwrap_used)]
-
 use check::input::{self, Input, Pattern};
 use check::{Options, Outcome, validate};
 
