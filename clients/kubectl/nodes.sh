@@ -81,12 +81,16 @@ refused "attach" "$no_nodes" k attach seen
 refused "port-forward" "$no_nodes" k port-forward pod/seen :80
 refused "copy from a pod" "$no_nodes" k cp seen:/etc/hosts "$work/hosts"
 refused "copy into a pod" "$no_nodes" k cp "$work/events" seen:/tmp/x
-refused "run and attach" "$no_nodes" timeout 30 "$KUBECTL" run -i --rm shell --image=busybox --restart=Never --overrides='{"metadata": {"annotations": {"simulated.stanchion.dev/run-for": "1m"}}}' -- sh
+timeout 60 "$KUBECTL" run -i --rm shell --image=busybox --restart=Never --annotations=simulated.stanchion.dev/run-for=1h -- sh >"$work/run" 2>&1 &
+runner=$!
+works "run falls back to the log" soon grep -q "$no_nodes" "$work/run"
+k annotate --overwrite pod shell simulated.stanchion.dev/run-for=0s >/dev/null
+works "and ends with the container" wait "$runner"
 refused "top of pods" 'Metrics API not available' k top pods
 refused "top of nodes" 'Metrics API not available' k top nodes
 works "debug adds a container" k debug seen --image=busybox --container=debugger
 works "which runs" k wait pod/seen --for=jsonpath='{.status.ephemeralContainerStatuses[0].state.running}' --timeout=120s
-refused "debug and attach" "$no_nodes" timeout 30 "$KUBECTL" debug -i seen --image=busybox --container=second
+says "debug falls back to the log" "$no_nodes" timeout 30 "$KUBECTL" debug -i seen --image=busybox --container=second
 works "debug a copy" k debug seen --image=busybox --copy-to=copy --container=debugger
 works "the copy runs" k wait pod/copy --for=condition=Ready --timeout=120s
 says "debug a node" 'Creating debugging pod node-debugger-node-1-[a-z0-9]+ with container debugger on node node-1' k debug node/node-1 --image=busybox
