@@ -408,7 +408,8 @@ impl Work<'_> {
 
     /// Marks an item as failed. After a transient error, the run is repeated before the next resync.
     pub(crate) fn request_failed(&self, item: Item, action: &str, error: &Error) -> Done {
-        let retry_after = is_transient(error).then(|| self.keeper.shared.outages.lock().failed(&self.parent.key));
+        let retry_after =
+            is_transient(error).then(|| self.keeper.shared.outages.lock().failed(&self.parent.key, &item.identity));
         Done { retry_after, ..self.failed(item, &format!("{action}: {error}")) }
     }
 

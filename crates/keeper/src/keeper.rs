@@ -365,6 +365,10 @@ impl Keeper {
         outcome.items = sorted(std::mem::take(&mut outcome.items));
         let before = sorted(before);
         outcome.is_changed = outcome.items != before;
+        if outcome.retry_after.is_none() {
+            let objects = before.iter().chain(&outcome.items).map(|item| &item.identity);
+            self.shared.outages.lock().passed(&run.parent.key, objects);
+        }
         if !dry_run {
             self.unclaim(run.parent, before.iter().chain(&recorded), &outcome.items);
         }

@@ -67,6 +67,7 @@ pub use resync::jittered;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::outage::is_transient;
     pub use crate::prune;
     pub use crate::slice::{Remainder, Slice};
 }

@@ -1,5 +1,7 @@
 //! Backoff for parents whose requests fail for a reason that is likely to pass.
 
+use crate::cluster::FieldConflict;
+use crate::identity::Identity;
 use client::Error;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,17 +9,15 @@ use tokio::time::Instant;
 
 const SHORTEST_DELAY: Duration = Duration::from_secs(1);
 const LONGEST_DELAY: Duration = Duration::from_secs(60);
-/// An outage is over after this time without a failure.
-const QUIET: Duration = Duration::from_secs(150);
 
 /// Returns whether the same request may succeed later without any change by a user.
-pub(crate) fn is_transient(error: &Error) -> bool {
+pub fn is_transient(error: &Error) -> bool {
     let Some(status) = error.status() else { return matches!(error, Error::Transport(_)) };
     match status.code {
         429 | 502..=504 => true,
         // A manifest that does not fit its schema gets a 500 without a reason too.
         500 => !status.reason.is_empty() || ["etcdserver", "rpc error"].iter().any(|s| status.message.starts_with(s)),
-        409 => error.is_conflict() && crate::cluster::FieldConflict::read(error).is_empty(),
+        409 => error.is_conflict() && FieldConflict::read(error).is_empty(),
         _ => false,
     }
 }
@@ -28,50 +28,57 @@ pub(crate) struct Outages(HashMap<String, Outage>);
 
 #[derive(Debug)]
 struct Outage {
-    first: Instant,
-    last: Instant,
+    since: Instant,
+    /// The object of the latest failure.
+    object: Identity,
 }
 
 impl Outages {
     /// Records a transient failure and returns the delay before the next attempt, which is the age of the outage.
-    pub fn failed(&mut self, parent: &str) -> Duration {
-        let now = Instant::now();
-        let first = self.current(parent).map_or(now, |outage| outage.first);
-        self.0.insert(parent.to_owned(), Outage { first, last: now });
-        (now - first).clamp(SHORTEST_DELAY, LONGEST_DELAY)
+    pub fn failed(&mut self, parent: &str, object: &Identity) -> Duration {
+        let since = self.0.get(parent).map_or_else(Instant::now, |outage| outage.since);
+        self.0.insert(parent.to_owned(), Outage { since, object: object.clone() });
+        since.elapsed().clamp(SHORTEST_DELAY, LONGEST_DELAY)
+    }
+
+    /// Records a run that needs no retry. It ends the outage if it included the failed object; another slice does not.
+    pub fn passed<'a>(&mut self, parent: &str, mut objects: impl Iterator<Item = &'a Identity>) {
+        if self.0.get(parent).is_some_and(|outage| objects.any(|object| *object == outage.object)) {
+            self.forget(parent);
+        }
     }
 
     /// Returns whether a parent has an outage that started less than a minute ago.
     pub fn is_brief(&self, parent: &str) -> bool {
-        self.current(parent).is_some_and(|outage| outage.first.elapsed() < LONGEST_DELAY)
+        self.0.get(parent).is_some_and(|outage| outage.since.elapsed() < LONGEST_DELAY)
     }
 
     pub fn forget(&mut self, parent: &str) {
         self.0.remove(parent);
-    }
-
-    fn current(&self, parent: &str) -> Option<&Outage> {
-        self.0.get(parent).filter(|outage| outage.last.elapsed() < QUIET)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Kind;
     use object::Status;
 
     #[tokio::test(start_paused = true)]
-    async fn the_delay_doubles_until_the_outage_is_over() {
+    async fn the_delay_doubles_until_the_failed_object_passes() {
+        let map =
+            |name: &str| Identity { kind: Kind::new("v1", "ConfigMap"), namespace: "n".into(), name: name.into() };
         let (mut outages, mut delays) = (Outages::default(), Vec::new());
         for _ in 0..9 {
-            let delay = outages.failed("a");
-            delays.push((delay.as_secs(), outages.is_brief("a")));
+            let delay = outages.failed("parent", &map("a"));
+            delays.push((delay.as_secs(), outages.is_brief("parent")));
+            outages.passed("parent", [&map("b")].into_iter());
             tokio::time::advance(delay).await;
         }
         assert_eq!(delays[..7], [1, 1, 2, 4, 8, 16, 32].map(|seconds| (seconds, true)));
         assert_eq!(delays[7..], [(60, false); 2]);
-        tokio::time::advance(QUIET).await;
-        assert_eq!(outages.failed("a"), SHORTEST_DELAY);
+        outages.passed("parent", [&map("a")].into_iter());
+        assert_eq!(outages.failed("parent", &map("a")), SHORTEST_DELAY);
     }
 
     #[test]

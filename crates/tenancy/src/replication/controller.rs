@@ -221,6 +221,9 @@ impl Replications {
         let retry = match self.apply(&job, &executor, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed(message)) => record.status(self.failure(object, &message)).await.map(|()| None)?,
+            Err(Stop::Interrupted(message, delay)) => {
+                record.status(self.failure(object, &message)).await.map(|()| Some(delay))?
+            }
             Err(Stop::Superseded) => Some(Duration::from_secs(1)),
             Err(Stop::Error(error)) => return Err(error),
         };
@@ -251,10 +254,10 @@ impl Replications {
                 urgent.append(&mut shared.pending.take_namespaces(key));
                 std::mem::take(&mut urgent)
             };
-            pass.whole(requested).await?;
+            pass.whole(requested).await.map_err(|stop| pass.classify(stop))?;
             held::expire_decisions(&self.api(object.namespace()), object).await?;
         } else {
-            let is_incomplete = pass.some(urgent).await?;
+            let is_incomplete = pass.some(urgent).await.map_err(|stop| pass.classify(stop))?;
             // Only a whole pass knows whether the other namespaces are ready, and who needs a cluster-scoped object.
             let has_shared_items = store.inventory.lock().in_namespace("").next().is_some();
             if is_incomplete || request.is_change && (has_shared_items || !status::is_ready(object)) {
@@ -283,7 +286,7 @@ impl Replications {
         store.save(fields).await?;
         let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
         let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);
-        Ok(outcome.retry_after.into_iter().chain(retry).min())
+        Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
     }
 
     /// Releases all items of a deleted parent, and then removes its finalizer.

@@ -18,6 +18,7 @@ use kinds::read::Read;
 use object::{Map, Value, json};
 use runtime::status::{generation, is_deleted};
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::time::Duration;
 
 /// The most bytes of cluster-scoped targets, which wait for the last batch.
 const MOST_DEFERRED_BYTES: usize = 64 << 20;
@@ -26,6 +27,8 @@ const MOST_DEFERRED_BYTES: usize = 64 << 20;
 pub enum Stop {
     /// The replication cannot be rendered.
     Failed(String),
+    /// A source could not be read, which is worth repeating after this delay.
+    Interrupted(String, Duration),
     /// The replication was edited or deleted meanwhile.
     Superseded,
     Error(Error),
@@ -173,6 +176,14 @@ impl<'a> Pass<'a> {
             return Err(format!("the cluster-scoped resources exceed {} MiB", MOST_DEFERRED_BYTES >> 20).into());
         }
         Ok(batch)
+    }
+
+    /// Distinguishes a failure that a transient error may have caused.
+    pub fn classify(&self, stop: Stop) -> Stop {
+        match (stop, self.collector.retry_after()) {
+            (Stop::Failed(message), Some(delay)) => Stop::Interrupted(message, delay),
+            (stop, _) => stop,
+        }
     }
 
     fn is_cluster_scoped(&self, object: &Value) -> bool {

@@ -225,6 +225,11 @@ impl<'a> Collector<'a> {
         self.loader.clear();
     }
 
+    /// Returns when to render again because a source could not be read.
+    pub fn retry_after(&self) -> Option<Duration> {
+        self.loader.retry_after()
+    }
+
     /// Returns the first error if every rendering has failed.
     pub fn require_success(&self) -> Result<(), String> {
         self.failures.first().filter(|_| !self.has_succeeded).map_or(Ok(()), Err)

@@ -3,16 +3,20 @@
 use super::block::Reference;
 use super::render::sanitise;
 use client::{Client, Error, ListParams};
+use keeper::internal::is_transient;
 use keeper::{Identity, Kind};
 use object::selector::{Condition, Labels};
 use object::{Map, Value};
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
 use template::fast::{self, Lookup};
 
 /// How many objects come in one piece of a list.
 const PAGE: u32 = 500;
+/// The delay before loading is repeated after a transient error.
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// Loads objects for one run; what was loaded once is not asked for again.
 pub struct Loader {
@@ -20,6 +24,8 @@ pub struct Loader {
     loaded: HashMap<Query, Arc<Vec<Value>>>,
     /// The versions of objects that were looked at by name, empty for those that are not there.
     seen: HashMap<keeper::ObjectKey, String>,
+    /// Whether a request has failed with a transient error.
+    is_interrupted: AtomicBool,
 }
 
 /// A reference after substitution.
@@ -35,7 +41,18 @@ struct Query {
 impl Loader {
     /// Loads through this client.
     pub fn new(client: Client) -> Self {
-        Loader { client, loaded: HashMap::new(), seen: HashMap::new() }
+        Loader { client, loaded: HashMap::new(), seen: HashMap::new(), is_interrupted: AtomicBool::new(false) }
+    }
+
+    /// Returns when to repeat the run, if it has lacked an object because of a transient error.
+    pub(crate) fn retry_after(&self) -> Option<Duration> {
+        self.is_interrupted.load(Relaxed).then_some(RETRY_DELAY)
+    }
+
+    /// Notes a failed request, and returns its message.
+    fn failed(&self, error: &Error) -> String {
+        self.is_interrupted.fetch_or(is_transient(error), Relaxed);
+        error.to_string()
     }
 
     /// Discards the loaded objects, so that they are read again.
@@ -66,7 +83,7 @@ impl Loader {
             })
         };
         let render = |text: &Option<String>| text.as_deref().map(|t| fast::render(t, names)).filter(|t| !t.is_empty());
-        let failed = |e: Error| format!("loading {} {}: {e}", reference.api_version, reference.kind);
+        let failed = |e: Error| format!("loading {} {}: {}", reference.api_version, reference.kind, self.failed(&e));
         let resource = self.client.resource_of(&reference.api_version, &reference.kind).await.map_err(failed)?;
         let Some(resource) = resource else {
             return Err(format!("no matches for kind {:?} in version {:?}", reference.kind, reference.api_version));
@@ -171,7 +188,7 @@ impl Loader {
     /// The server cannot be asked.
     pub async fn is_namespaced(&self, object: &Value) -> Result<Option<bool>, String> {
         let text = |key: &str| object.str_at(&[key]).unwrap_or_default();
-        let resource = self.client.resource_of(text("apiVersion"), text("kind")).await.map_err(|e| e.to_string())?;
+        let resource = self.client.resource_of(text("apiVersion"), text("kind")).await.map_err(|e| self.failed(&e))?;
         Ok(resource.map(|r| r.namespaced))
     }
 }

@@ -114,6 +114,7 @@ rules:
 - {clients: [capsule], fault: internal-error, verbs: [patch], names: [permit-1], resources: [configmaps], times: 1}
 - {clients: [capsule], fault: lost-response, verbs: [patch], names: [permit-1], resources: [configmaps], times: 1}
 - {clients: [capsule], fault: too-many-requests, names: [replica-1], times: 2}
+- {clients: [capsule], fault: internal-error, verbs: [list], resources: [configmaps], namespaces: [default], times: 2}
 ";
     let mut t = Traced::start(rules, &["--manager", "--log-level=error"]);
     let scenario = scenario("1");
@@ -125,5 +126,5 @@ rules:
     }
     let lines = scenario.str_at(&["state"]).unwrap().lines().filter(|line| line.contains("solar") && is_tenancy(line));
     wait_for(&mut t, &lines.collect::<Vec<_>>().join("\n")).await;
-    assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 4);
+    assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 6);
 }

@@ -1,5 +1,9 @@
 # Objects by their paths. The test replaces VERSION with 1, and then with 2.
 objects:
+- path: /api/v1/namespaces/default/configmaps/source
+  apiVersion: v1
+  kind: ConfigMap
+  metadata: {labels: {copy: "yes"}}
 - path: /apis/capsule.clastix.io/v1beta2/tenants/solar
   apiVersion: capsule.clastix.io/v1beta2
   kind: Tenant
@@ -18,7 +22,8 @@ objects:
   spec:
     resyncPeriod: 1h
     resources:
-    - rawItems:
+    - namespacedItems: [{apiVersion: v1, kind: ConfigMap, namespace: default, selector: {matchLabels: {copy: "yes"}}}]
+      rawItems:
       - {apiVersion: v1, kind: ConfigMap, metadata: {name: replica}, data: {version: "VERSION"}}
       - {apiVersion: v1, kind: Secret, metadata: {name: replica-VERSION}, stringData: {password: hunter}}
 - path: /apis/capsule.clastix.io/v1beta2/namespaces/solar/resourcepermittemplates/access
@@ -82,6 +87,7 @@ state: |
   /api/v1/namespaces/solar/resourcequotas status.used.pods ["0"]
   /api/v1/namespaces/solar/limitranges spec.limits [[{"default":{"cpu":"VERSION"},"defaultRequest":{"cpu":"VERSION"},"type":"Container"}]]
   /apis/rbac.authorization.k8s.io/v1/namespaces/solar/rolebindings roleRef.kind ["ClusterRole","ClusterRole"]
+  /api/v1/namespaces/solar/configmaps/source kind "ConfigMap"
   /api/v1/namespaces/solar/configmaps/replica data.version "VERSION"
   /api/v1/namespaces/solar/secrets metadata.name ["replica-VERSION"]
   /apis/capsule.clastix.io/v1beta2/namespaces/solar/resourcepermits/permit-VERSION status.phase "Active"

@@ -105,7 +105,10 @@ impl Step<'_> {
         let may_read = |place: &str| reach.is_none_or(|reach| reach.includes(place));
         let context = match loader.context(&template.context, &Params(&params), namespace, &may_read).await {
             Ok(context) => context,
-            Err(error) => return self.trouble(from, fail("TemplateContextFailed", error), Map::new()).await,
+            Err(error) => {
+                let later = self.trouble(from, fail("TemplateContextFailed", error), Map::new()).await?;
+                return Ok(loader.retry_after().or(later));
+            }
         };
         let mut snapshot = compute(|| render(&template, self.permit, &context, &Moment::at(self.now)));
         if snapshot.blocks.iter().map(|block| json::to_string(block).len()).sum::<usize>() > LARGEST {
