@@ -62,6 +62,9 @@ pub(super) async fn write(api: &Api, set: &Value, mut status: Map, worked: bool)
         return Ok(());
     }
     let mut fresh = api.get(set.namespace(), set.name()).await?;
+    if meta::status(&fresh).as_object() == Some(&status) {
+        return Ok(());
+    }
     fresh.set_at(&["status"], status.into());
     api.update_status(&fresh).await.map(|_| ())
 }

@@ -53,6 +53,9 @@ pub(super) async fn write(api: &Api, set: &Value, mut status: Value) -> Result<(
         return Ok(());
     }
     let fresh = api.get(set.namespace(), set.name()).await?;
+    if *meta::status(&fresh) == status {
+        return Ok(());
+    }
     api.update_status(&with_status(fresh)).await.map(|_| ())
 }
 

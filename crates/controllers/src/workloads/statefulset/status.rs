@@ -6,6 +6,7 @@ use client::{Api, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::{Map, Value, map};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The names of the two revisions of a set, and how often the name of a revision was taken.
@@ -77,18 +78,17 @@ fn differs(set: &Value, status: &Map) -> bool {
 /// Writes a status, if it says something new.
 pub(super) async fn write(api: &Api, set: &Value, mut status: Map) -> Result<()> {
     complete(set, &mut status);
-    if !differs(set, &status) {
-        return Ok(());
-    }
-    let mut set = set.clone();
-    for _ in 0..5 {
-        set.set_at(&["status"], status.clone().into());
+    let (mut set, mut retries) = (Cow::Borrowed(set), 0);
+    // A conflict often means only that the cache lacks this controller's previous write.
+    while differs(&set, &status) {
+        set.to_mut().set_at(&["status"], status.clone().into());
         match api.update_status(&set).await {
-            Err(error) if error.is_conflict() => set = api.get(set.namespace(), set.name()).await?,
+            Err(error) if error.is_conflict() && retries < 5 => retries += 1,
             outcome => return outcome.map(|_| ()),
         }
+        set = Cow::Owned(api.get(set.namespace(), set.name()).await?);
     }
-    api.update_status(&set).await.map(|_| ())
+    Ok(())
 }
 
 #[cfg(test)]
