@@ -5,6 +5,7 @@
 mod load;
 mod objects;
 mod ruled;
+mod tracing;
 mod watch;
 
 use bench::report;
@@ -47,6 +48,8 @@ enum What {
     Rules,
     /// 1,000 watchers of one kind
     Watch,
+    /// Writes with and without --trace
+    Trace,
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -60,12 +63,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 async fn measure(args: Args) -> Result<(), Box<dyn std::error::Error>> {
     let period = Duration::from_secs(args.seconds);
+    let start = if args.in_memory { Server::start } else { Server::start_durable };
     for what in &args.what {
-        let server = if args.in_memory {
-            Server::start(&args.program, &[])?
-        } else {
-            Server::start_durable(&args.program, &[])?
-        };
+        let server = start(&args.program, &[])?;
         let process = server.id();
         match what {
             What::Apply => {
@@ -80,6 +80,7 @@ async fn measure(args: Args) -> Result<(), Box<dyn std::error::Error>> {
                     .await?;
             }
             What::Watch => metered(process, watch::fan_out(&server.target, 1000, 1000, period)).await?,
+            What::Trace => tracing::compare(&args.program, start, args.connections, period).await?,
         }
     }
     Ok(())
