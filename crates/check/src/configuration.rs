@@ -1,7 +1,7 @@
 //! The configuration file of `stanchion check`. Its keys are the names of the flags.
 
 use crate::input::Pattern;
-use crate::repository::{Chart, is_variable_name};
+use crate::repository::{CONFIGURATION_FILES, Chart, is_variable_name};
 use crate::settings::FieldValidation;
 use object::internal::spelling::nearest;
 use object::internal::version::Version;
@@ -12,11 +12,11 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-const FILE_NAMES: [&str; 2] = [".stanchion-check.yaml", ".stanchion-check.yml"];
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
     "build-timeout",
     "charts",
     "exclude",
+    "feature-gates",
     "ignore-missing-schemas",
     "kubernetes-version",
     "namespace",
@@ -43,6 +43,7 @@ pub struct Configuration {
     pub values: Vec<PathBuf>,
     pub charts: Vec<Chart>,
     pub kubernetes_version: Vec<Version>,
+    pub feature_gates: Vec<(String, bool)>,
     pub schemas: Vec<PathBuf>,
     pub namespace: Option<String>,
     pub validate: Option<FieldValidation>,
@@ -70,7 +71,7 @@ pub fn exclusion(text: &str) -> Result<Pattern, String> {
 impl Configuration {
     /// Returns the configuration file of a directory.
     pub fn find(directory: &Path) -> Option<PathBuf> {
-        FILE_NAMES.iter().map(|name| directory.join(name)).find(|path| path.symlink_metadata().is_ok())
+        CONFIGURATION_FILES.iter().map(|name| directory.join(name)).find(|path| path.symlink_metadata().is_ok())
     }
 
     /// Reads a file. The paths in it are relative to its directory.
@@ -96,15 +97,17 @@ impl Configuration {
             true => Ok((name.to_owned(), if node.value.is_null() { String::new() } else { node.text()? })),
             false => Err(node.error("a variable's name consists of letters, digits and underscores")),
         };
-        let (variables, get) = (root.get("variables"), |key| root.get(key));
+        let gate = |(name, node): (&str, Node<'_>)| Ok((name.to_owned(), node.switch()?));
+        let get = |key| root.get(key);
         Ok(Configuration {
             paths: get("paths").list(Node::existing_path)?,
             exclude: get("exclude").list(|node| exclusion(&node.text()?).map_err(|error| node.error(error)))?,
             skip_kinds: get("skip-kinds").list(Node::parse)?,
-            variables: variables.entries()?.map(variable).collect::<Result<_, _>>()?,
+            variables: get("variables").entries()?.map(variable).collect::<Result<_, _>>()?,
             values: get("values").list(Node::existing_path)?,
             charts: get("charts").list(chart)?,
             kubernetes_version: get("kubernetes-version").list(Node::parse)?,
+            feature_gates: get("feature-gates").entries()?.map(gate).collect::<Result<_, _>>()?,
             schemas: get("schemas").list(Node::path)?,
             namespace: get("namespace").optional()?,
             validate: get("validate").optional()?,

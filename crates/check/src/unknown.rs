@@ -14,7 +14,7 @@ const OPENING: &str = "xq";
 const CLOSING: &str = "qx";
 const DIGITS: usize = 4;
 const LENGTH: usize = OPENING.len() + DIGITS + CLOSING.len();
-const NOTE: &str = "not checked: the value is unknown";
+const NOTE: &str = "not checked, because the value is unknown";
 /// Decoding reports few errors at a time, so an object can need many attempts.
 const MAX_ATTEMPTS: usize = 32;
 
@@ -55,7 +55,7 @@ impl Unknowns {
     pub fn explain(&self, mut diagnostic: Diagnostic) -> Diagnostic {
         if self.is_unexpected && diagnostic.message.contains(NOTE) {
             diagnostic.severity = Severity::Warning;
-            diagnostic.message += "; no Flux Kustomization substitutes it, so set it with --variable";
+            diagnostic.message += "; no postBuild of a Flux Kustomization applies, so set it with --variable";
         }
         Diagnostic { message: self.restore(&diagnostic.message), ..diagnostic }
     }
@@ -79,44 +79,55 @@ pub(crate) fn rewrite(value: &mut Value, replace: &mut dyn FnMut(&str) -> Option
     }
 }
 
-/// Validates an object with `submit`. Findings that depend on an unknown value are replaced by a note for its field.
+/// Validates an object with `submit`. Findings that depend on an unknown value are replaced by one note.
 pub(crate) fn validate(object: &Value, submit: impl Fn(&Value) -> Verdict) -> Verdict {
     if !contains_placeholder(object) {
         return submit(object);
     }
     let mut fields = Vec::new();
     collect(object, &mut Vec::new(), "", &mut fields);
-    // Text that few formats allow reveals the fields whose value matters.
-    let mut probe = object.clone();
-    rewrite(&mut probe, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
-    for path in faults(&submit(&probe), object) {
-        fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
-    }
-    let mut verdict = submit(object);
+    let (mut attempt, mut verdict) = (object.clone(), submit(object));
     for _ in 0..MAX_ATTEMPTS {
         let faults = faults(&verdict, object);
         let rejected = fields.iter_mut().filter(|field| faults.iter().any(|path| path.starts_with(&field.path)));
         if rejected.map(Field::advance).filter(|has_advanced| *has_advanced).count() == 0 {
             break;
         }
-        let mut attempt = object.clone();
+        attempt = object.clone();
         fields.iter().for_each(|field| field.apply(&mut attempt));
         verdict = submit(&attempt);
     }
+    // Text that few formats allow reveals the other fields whose value matters.
+    rewrite(&mut attempt, &mut |text| has_placeholder(text).then(|| format!("${{{text}}}").into()));
+    for path in faults(&submit(&attempt), object) {
+        fields.iter_mut().filter(|field| field.path == path).for_each(|field| field.matters = true);
+    }
     verdict.diagnostics.retain(|diagnostic| {
-        let path = path::parse(&diagnostic.field, is_crd(object));
+        let path = subject(diagnostic, object);
         let causes = fields.iter_mut().filter(|field| field.may_cause(&path, diagnostic));
         causes.map(|field| field.matters = true).count() == 0
     });
-    let note = |field: &Field| Diagnostic::new(Severity::Note, &field.name, format!("{}: {NOTE}", field.name));
-    verdict.diagnostics.extend(fields.iter().filter(|field| field.matters).map(note));
+    // This error only accompanies others.
+    let is_follow_up = |diagnostic: &Diagnostic| diagnostic.message.contains("some validation rules were not checked");
+    if verdict.diagnostics.iter().all(|diagnostic| diagnostic.severity != Severity::Error || is_follow_up(diagnostic)) {
+        verdict.diagnostics.retain(|diagnostic| !is_follow_up(diagnostic));
+    }
+    let names: Vec<_> = fields.iter().filter(|field| field.matters).map(|field| field.name.as_str()).collect();
+    let note = |first: &&str| Diagnostic::new(Severity::Note, first, format!("{}: {NOTE}", names.join(", ")));
+    verdict.diagnostics.extend(names.first().map(note));
     verdict
 }
 
 /// Returns the paths of the rejected fields.
 fn faults(verdict: &Verdict, object: &Value) -> Vec<Vec<String>> {
     let errors = verdict.diagnostics.iter().filter(|diagnostic| diagnostic.severity == Severity::Error);
-    errors.map(|error| path::parse(&error.field, is_crd(object))).collect()
+    errors.map(|error| subject(error, object)).collect()
+}
+
+/// Returns the path of a diagnostic's field. An error of `oneOf` or `anyOf` has it only in the message.
+fn subject(diagnostic: &Diagnostic, object: &Value) -> Vec<String> {
+    let quoted = diagnostic.message.split_once("\" must validate ").and_then(|(before, _)| before.rsplit('"').next());
+    path::parse(quoted.unwrap_or(&diagnostic.field), is_crd(object))
 }
 
 /// What is sent in place of an unknown value, in the order of the attempts.
@@ -164,26 +175,23 @@ impl Field {
         child(parent, last).into_iter().for_each(|field| *field = value.clone());
     }
 
-    /// Returns whether a diagnostic is about this field, or about a rule of a nearby field that names it.
+    /// Returns whether a diagnostic is about this field, or is an error of a nearby field that mentions it.
     fn may_cause(&self, path: &[String], diagnostic: &Diagnostic) -> bool {
-        let shared = path.iter().zip(&self.path).take_while(|(a, b)| a == b).count();
+        // The server moves a Secret's `stringData` to `data`.
+        let is_same = |(a, b): &(&String, &String)| a == b || *a == "data" && *b == "stringData";
+        let shared = path.iter().zip(&self.path).take_while(is_same).count();
+        if shared == self.path.len() {
+            return true;
+        }
+        let is_parent = shared == path.len();
+        let is_neighbour = self.stand_in != StandIn::Placeholder && shared + 2 >= self.path.len();
         let key = self.path.iter().rfind(|step| step.parse::<usize>().is_err()).map_or("", String::as_str);
         let detail = diagnostic.message.strip_prefix(&diagnostic.field).unwrap_or(&diagnostic.message);
-        let names_it = || {
-            let mut words = detail.split(|c: char| !c.is_alphanumeric());
-            words.any(|word| word.eq_ignore_ascii_case(key))
-                || path.last().is_some_and(|last| last == key && path.len() != self.path.len())
-        };
-        let is_secret_key =
-            matches!((path, &self.path[..]), ([a, x], [b, y]) if a == "data" && b == "stringData" && x == y);
-        let is_nearby = !path.is_empty() && (shared == path.len() || shared + 2 >= self.path.len() && shared > 0);
-        let is_replaced = self.stand_in != StandIn::Placeholder;
-        shared == self.path.len()
-            || is_secret_key
-            || diagnostic.severity == Severity::Error
-                && is_nearby
-                && names_it()
-                && (is_replaced || shared == path.len())
+        let mentions_key = detail.split(|c: char| !c.is_alphanumeric()).any(|word| word.eq_ignore_ascii_case(key))
+            || path.len() < self.path.len() && path.last().is_some_and(|last| last == key);
+        let is_alternative = is_parent && detail.contains("\" must validate ");
+        let is_related = is_alternative || (is_parent || is_neighbour) && mentions_key;
+        diagnostic.severity == Severity::Error && shared > 0 && is_related
     }
 }
 

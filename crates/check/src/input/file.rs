@@ -23,16 +23,22 @@ pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
     let documents = parse(&name, &bytes).map_err(|finding| {
         // The zero bytes of UTF-16 would hide the words.
         let text = String::from_utf8_lossy(&bytes).replace('\0', "");
-        match file.is_optional && !foreign::mentions_type(&text) {
-            true => skipped("not valid YAML or JSON, and it has no apiVersion or kind"),
-            false => finding,
+        match file.is_optional {
+            true if !foreign::mentions_type(&text) => {
+                skipped("not valid YAML or JSON, and it has no apiVersion or kind")
+            }
+            true if foreign::is_template(&text) => {
+                Finding::in_file(Severity::Warning, &name, 0, "not checked: a template that belongs to no chart")
+            }
+            _ => finding,
         }
     })?;
     // A failed `helm template` leaves an empty pipe or file, even when other files have objects.
     if documents.is_empty() && !file.is_optional {
         return Err(Finding::in_file(Severity::Warning, &name, 0, "no objects found"));
     }
-    match file.is_optional.then(|| foreign::reason(documents.iter().map(|(document, _)| &document.value))).flatten() {
+    let values = documents.iter().map(|(document, _)| &document.value);
+    match file.is_optional.then(|| foreign::reason(&file.path, values)).flatten() {
         Some(reason) => Err(skipped(&reason)),
         None => Ok(expand(documents)),
     }

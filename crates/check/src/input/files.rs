@@ -33,7 +33,7 @@ pub(crate) struct File {
 impl File {
     /// Returns the note about a fragment whose kustomization was not built.
     pub fn unbuilt(&self) -> Finding {
-        finding(Severity::Note, &self.path, "not checked: a kustomization uses this file, and was not built")
+        finding(Severity::Note, &self.path, "not checked: a kustomization uses this file, but no build included it")
     }
 }
 

@@ -1,8 +1,10 @@
 //! Recognizes the files in a directory that belong to other tools.
 
+use super::files::name;
 use super::type_of;
 use crate::unknown::is_encrypted;
-use object::Value;
+use object::{Value, yaml};
+use std::path::Path;
 
 /// The API groups of configuration files that look like objects, but that no cluster serves.
 const TOOL_GROUPS: [&str; 14] = [
@@ -27,8 +29,25 @@ pub(super) fn mentions_type(text: &str) -> bool {
     text.contains("apiVersion") || text.lines().any(|line| line.starts_with("kind:"))
 }
 
+/// Returns whether a text is YAML apart from the actions of a Go or Jinja template.
+pub(super) fn is_template(text: &str) -> bool {
+    // These are Prometheus's templates, which a manifest must quote.
+    if !text.contains("{{") && !text.contains("{%") || text.contains("$labels") || text.contains("$value") {
+        return false;
+    }
+    let statements = text.lines().filter(|line| !["{{", "{%"].iter().any(|start| line.trim_start().starts_with(start)));
+    let without_actions = statements.map(|line| match line.find("{{").zip(line.rfind("}}")) {
+        Some((start, end)) if start < end => format!("{}x{}\n", &line[..start], &line[end + 2..]),
+        _ => format!("{line}\n"),
+    });
+    yaml::documents(without_actions.collect::<String>().as_bytes()).is_ok()
+}
+
 /// Returns why a file with these documents is not meant for an API server.
-pub(super) fn reason<'a>(documents: impl Iterator<Item = &'a Value>) -> Option<String> {
+pub(super) fn reason<'a>(path: &Path, documents: impl Iterator<Item = &'a Value>) -> Option<String> {
+    if is_kubeadm_patch(path) {
+        return Some("a patch for kubeadm".to_owned());
+    }
     let mut reason = "not a Kubernetes manifest".to_owned();
     for document in documents.filter(|document| resembles_object(document)) {
         let (version, kind) = (document.str_at(&["apiVersion"]).unwrap_or_default(), type_of(document).2);
@@ -39,6 +58,13 @@ pub(super) fn reason<'a>(documents: impl Iterator<Item = &'a Value>) -> Option<S
         };
     }
     Some(reason)
+}
+
+/// kubeadm finds the patches of a static Pod by their file names.
+fn is_kubeadm_patch(path: &Path) -> bool {
+    let targets = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+    let target = name(path).split(['.', '+']).next().unwrap_or_default().trim_end_matches(|c: char| c.is_ascii_digit());
+    targets.contains(&target) && path.parent().is_some_and(|directory| name(directory).contains("patches"))
 }
 
 /// Helm values often have one of these keys; a manifest with a mistake still has two.

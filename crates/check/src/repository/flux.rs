@@ -19,8 +19,6 @@ const OWN_SOURCE: &str = "flux-system";
 pub(super) struct Kustomization {
     pub object: Value,
     pub place: Place,
-    /// Whether another one applies it. Otherwise, a parent that is not among the files may patch it.
-    pub has_parent: bool,
 }
 
 /// What the repository says about the objects that Kustomizations refer to.
@@ -93,12 +91,9 @@ fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
 }
 
 impl Kustomization {
-    pub fn of(manifest: &Manifest, has_parent: bool) -> Option<Self> {
-        matches!(type_of(&manifest.value), ("kustomize.toolkit.fluxcd.io", _, "Kustomization")).then(|| Kustomization {
-            object: manifest.value.clone(),
-            place: manifest.place.clone(),
-            has_parent,
-        })
+    pub fn of(manifest: &Manifest) -> Option<Self> {
+        matches!(type_of(&manifest.value), ("kustomize.toolkit.fluxcd.io", _, "Kustomization"))
+            .then(|| Kustomization { object: manifest.value.clone(), place: manifest.place.clone() })
     }
 
     /// Returns the canonical directory of `spec.path`.

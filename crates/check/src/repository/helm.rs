@@ -1,7 +1,7 @@
 //! Renders local charts with the user's `helm`. Dependencies are never downloaded.
 
 use super::process::{self, RunError};
-use super::{Build, Chart, Context, duplicates};
+use super::{Build, Chart, Context, duplicates, paths};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, is_excluded};
 use crate::input::origin::{Layers, Origin};
@@ -10,7 +10,7 @@ use crate::input::{Manifest, file, is_crd};
 use crate::parallel;
 use object::internal::version;
 use object::{Value, yaml};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -115,7 +115,8 @@ impl Release<'_> {
             let path = std::path::absolute(file)?.display().to_string();
             command.arg(format!("--values=\"{}\"", path.replace('"', "\"\"")));
         }
-        command.arg(release.as_deref().unwrap_or("release")).arg(staged);
+        // As a flag's value, the name cannot be taken for another flag.
+        command.arg(format!("--name-template={}", release.as_deref().unwrap_or("release"))).arg(staged);
         process::disable_network(&mut command);
         match process::run(&mut command, self.context.sources.timeout) {
             Err(error) if error.needs_network() => {
@@ -154,13 +155,18 @@ impl Release<'_> {
         let settings = values.iter().filter_map(|path| file::fragments(path, &names.of(path)).ok()).flatten().collect();
         let layers = Arc::new(Layers { label: self.label(), patches: Vec::new(), settings });
         build.covered.extend(values);
-        for manifest in &mut manifests {
+        let mut templates = HashMap::new();
+        manifests.retain_mut(|manifest| {
             // The first step is the chart's name. A packed dependency has no file to point to.
             let template = source_comment(manifest).and_then(|source| Some(root.join(source.split_once('/')?.1)));
             let path = template.filter(|path| path.is_file()).unwrap_or_else(|| root.join("Chart.yaml"));
-            manifest.relocate(template_place(&path, names.of(&path)), Origin::Helm { layers: layers.clone() });
-            build.covered.extend(path.canonicalize());
-        }
+            // The files in `crds` are not templates, and are read like any others.
+            let is_plain = paths::relative(root, &path).iter().find(|name| *name == "crds" || *name == "templates")
+                == Some("crds".as_ref());
+            let place = templates.entry(path).or_insert_with_key(|path| template_place(path, names.of(path)));
+            manifest.relocate(place.clone(), Origin::Helm { layers: layers.clone() });
+            !is_plain
+        });
         manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &self.context.sources.exclude));
         build.findings.extend(duplicates::in_release(&manifests));
         build.manifests = manifests;
@@ -227,14 +233,21 @@ fn stage(chart: &Path, mut metadata: Value, staged: &Path) -> io::Result<Vec<Str
 /// Returns the template that Helm names in the closest comment before an object.
 fn source_comment(manifest: &Manifest) -> Option<&str> {
     let before = manifest.place.source().lines(1..manifest.place.start());
-    before.lines().rev().find_map(|line| line.strip_prefix(SOURCE_COMMENT)).map(str::trim)
+    // Helm repeats the comment for each document of a template.
+    before
+        .lines()
+        .rev()
+        .take_while(|line| !line.starts_with("---"))
+        .find_map(|line| line.strip_prefix(SOURCE_COMMENT))
+        .map(str::trim)
 }
 
 fn template_place(path: &Path, name: String) -> Place {
     Place::document(&Source::new(name, std::fs::read_to_string(path).unwrap_or_default()), 1..1)
 }
 
-/// Points the objects of piped `helm template` output at their templates, if the chart is in a usual place.
+/// Points the objects of piped `helm template` output at their templates. If the chart is not in a usual place, lines
+/// count from the start of the rendered object.
 pub(super) fn locate_piped(manifests: &mut [Manifest]) {
     let is_rendered = manifests.first().is_some_and(|first| first.place.source().text.contains(SOURCE_COMMENT));
     for manifest in manifests.iter_mut().filter(|_| is_rendered) {
@@ -243,7 +256,10 @@ pub(super) fn locate_piped(manifests: &mut [Manifest]) {
         let usual = [source.clone(), format!("charts/{source}"), format!("chart/{inner}"), inner.to_owned()];
         let place = match usual.into_iter().find(|path| Path::new(path).is_file()) {
             Some(path) => template_place(Path::new(&path), path.clone()),
-            None => continue,
+            None => {
+                let rest = manifest.place.source().lines(manifest.place.start()..usize::MAX);
+                Place::document(&Source::new(source, rest.split("\n---").next().unwrap_or_default().to_owned()), 1..1)
+            }
         };
         manifest.relocate(place, Origin::Helm { layers: Arc::default() });
     }

@@ -18,21 +18,21 @@ use std::sync::Arc;
 
 const ORIGIN: &str = "config.kubernetes.io/origin";
 
+/// Returns the user's kustomize, or else kubectl, which contains it.
+pub(super) fn program() -> Option<PathBuf> {
+    process::find("kustomize").or_else(|| process::find("kubectl"))
+}
+
 /// Builds `directory`. `place` is the kustomization or the Flux object that findings about the whole build point to.
-pub(super) fn build(context: &Context<'_>, directory: &Path, plan: &Plan, place: &Place) -> Build {
-    let Some(program) = process::find("kustomize").or_else(|| process::find("kubectl")) else {
-        let message =
-            "not checked: neither kustomize nor kubectl is on PATH, so the resources are validated without patches";
-        return Build::not_run(place.finding(Severity::Warning, message));
-    };
+pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan, place: &Place) -> Build {
     let mut build = Build { covered: plan.inputs.clone(), ..Build::default() };
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
     }
-    let output = run(context, &program, directory, plan);
+    let output = run(context, program, directory, plan);
     let is_partial = !plan.omissions.is_empty();
     build.findings.clone_from(&plan.omissions);
-    let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(&program)));
+    let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
     match output.map(|output| file::output("the output", &output)) {
         Ok(Ok(manifests)) => {
             let mut bases = Bases { context, directory, files: HashMap::new() };

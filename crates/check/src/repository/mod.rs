@@ -8,6 +8,7 @@ mod overlays;
 mod paths;
 mod plan;
 mod process;
+mod unused;
 mod variables;
 
 pub use variables::is_variable_name;
@@ -20,6 +21,9 @@ use crate::parallel;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+/// The names of the configuration file, which is not an input.
+pub(crate) const CONFIGURATION_FILES: [&str; 2] = [".stanchion-check.yaml", ".stanchion-check.yml"];
 
 /// What to read, and how to build it.
 #[derive(Clone, Debug)]
@@ -182,6 +186,8 @@ fn select(sources: &Sources) -> Selection {
         selection.files.retain(|file| !file.is_optional || !is_reserved(&file.path));
         selection.kustomizations.retain(|file| !is_reserved(file));
     }
+    let is_configuration = |file: &File| file.is_optional && CONFIGURATION_FILES.contains(&files::name(&file.path));
+    selection.files.retain(|file| !is_configuration(file));
     selection
 }
 
@@ -195,7 +201,7 @@ fn build(context: &Context<'_>, selection: &Selection, parsed: &[Result<Vec<Mani
     // The Flux objects in a pipe or in a named file are validated, but their paths are not followed.
     let found = selection.files.iter().zip(parsed).filter(|(file, _)| file.is_optional && !file.is_fragment);
     let found: Vec<&Manifest> = found.flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
-    let mut build = overlays::build_all(context, &selection.kustomizations, &found);
+    let mut build = overlays::build_all(context, selection, &found);
     let all: Vec<&Manifest> = parsed.iter().flatten().flatten().collect();
     build.append(helm::render_all(context, &selection.charts, &all));
     build.deduplicate();

@@ -5,9 +5,9 @@
 
 use super::flux::{Kustomization, References};
 use super::plan::{Plan, Planner, implied_resources, kustomization_file};
-use super::{Build, Context, kustomize, variables};
+use super::{Build, Context, kustomize, unused, variables};
 use crate::finding::{Diagnostic, Finding, Severity};
-use crate::input::files::{File, is_excluded};
+use crate::input::files::{File, Selection, is_excluded};
 use crate::input::place::{Fragment, Place, Source};
 use crate::input::{Manifest, file, type_of};
 use crate::parallel;
@@ -27,38 +27,36 @@ struct Job {
     plan: Plan,
 }
 
-/// Builds the kustomizations in `files`, and the paths of the Flux Kustomizations among `manifests`.
-pub(super) fn build_all(context: &Context<'_>, files: &[PathBuf], manifests: &[&Manifest]) -> Build {
-    let flux: Vec<_> = manifests.iter().filter_map(|manifest| Kustomization::of(manifest, false)).collect();
+/// Builds the selected kustomizations, and the paths of the Flux Kustomizations among `manifests`.
+pub(super) fn build_all(context: &Context<'_>, selection: &Selection, manifests: &[&Manifest]) -> Build {
+    let flux: Vec<_> = manifests.iter().copied().filter_map(Kustomization::of).collect();
     let mut run = Run { context, references: References::default(), seen: HashSet::new(), all: Build::default() };
-    if files.is_empty() && flux.is_empty() {
+    if selection.kustomizations.is_empty() && flux.is_empty() {
         return run.all;
     }
     run.references.add(manifests.iter().copied());
-    let planned = parallel::map(files, |file| run.plan_kustomization(file)).into_iter().flatten();
+    let planned = parallel::map(&selection.kustomizations, |file| run.plan_kustomization(file)).into_iter().flatten();
     let (components, mut pending): (Vec<_>, Vec<_>) = planned.partition(Job::is_component);
-    let mut unresolved = Vec::new();
-    for (planned, flux) in parallel::map(&flux, |flux| run.plan_flux(flux)).into_iter().zip(&flux) {
-        match planned {
-            Ok(job) => pending.extend(job),
-            Err(finding) => unresolved.push((canonical(flux.place.file()), finding)),
+    let mut unresolved = run.plan_all(&flux, &mut pending);
+
+    let used = pending.iter().chain(&components).flat_map(|job| &job.plan.inputs).map(PathBuf::as_path).collect();
+    for (path, reason) in unused::files(selection, &used) {
+        run.skip(&path, reason);
+    }
+    pending.retain(|job| !run.all.covered.contains(&job.file));
+    match (pending.first(), kustomize::program()) {
+        (None, _) => run.skip_unused(&components),
+        (Some(_), Some(program)) => {
+            run.build(&program, pending);
+            run.skip_unused(&components);
+        }
+        (Some(first), None) => {
+            let message = "not checked: neither kustomize nor kubectl is on PATH, so no kustomization is built";
+            run.all.findings.push(first.place(context).finding(Severity::Warning, message));
         }
     }
-    let mut included = HashSet::new();
-    while !pending.is_empty() {
-        run.follow(take_roots(&mut pending), &mut included);
-        pending.retain(|job| !included.contains(&job.file));
-    }
-    let unused = components.iter().filter(|job| !included.contains(&job.file));
-    for job in unused {
-        run.all
-            .findings
-            .push(job.place(context).finding(Severity::Note, "skipped: no kustomization uses this component"));
-        run.all.covered.extend(job.plan.inputs.iter().cloned());
-    }
-    let is_alone = |file: &PathBuf| !run.all.covered.contains(file);
-    let unresolved: Vec<_> =
-        unresolved.into_iter().filter(|(file, _)| is_alone(file)).map(|(_, finding)| finding).collect();
+    // A Flux object that a build includes was judged in its final form.
+    unresolved.retain(|finding| !run.all.covered.contains(&canonical(&finding.file)));
     run.all.findings.extend(unresolved);
     run.all
 }
@@ -67,11 +65,9 @@ pub(super) fn build_all(context: &Context<'_>, files: &[PathBuf], manifests: &[&
 fn take_roots(pending: &mut Vec<Job>) -> Vec<Job> {
     let mut includers: HashMap<&Path, Vec<&Job>> = HashMap::new();
     for job in pending.iter() {
-        job.plan
-            .inputs
-            .iter()
-            .filter(|input| **input != job.file)
-            .for_each(|input| includers.entry(input).or_default().push(job));
+        for input in job.plan.inputs.iter().filter(|input| **input != job.file) {
+            includers.entry(input).or_default().push(job);
+        }
     }
     let is_root = |job: &Job| {
         let is_entry_point = |other: &&Job| job.flux.is_some() && job.plan.inputs.contains(&other.file);
@@ -128,30 +124,52 @@ impl Run<'_> {
         Ok(Some(Job { file: canonical(flux.place.file()), directory, flux: Some(flux.clone()), plan }))
     }
 
-    /// Builds `jobs` and their descendants, and adds their files to `included`.
-    fn follow(&mut self, mut jobs: Vec<Job>, included: &mut HashSet<PathBuf>) {
+    /// Adds the job of each Flux Kustomization to `jobs`, and returns findings for those whose path is missing.
+    fn plan_all(&self, flux: &[Kustomization], jobs: &mut Vec<Job>) -> Vec<Finding> {
+        let planned = parallel::map(flux, |flux| self.plan_flux(flux)).into_iter();
+        planned.filter_map(|result| result.map(|job| jobs.extend(job)).err()).collect()
+    }
+
+    fn skip(&mut self, file: &Path, reason: &str) {
+        let name = self.context.names.of(file);
+        self.all.findings.push(Finding::in_file(Severity::Note, &name, 0, format!("skipped: {reason}")));
+        self.all.covered.insert(file.to_owned());
+    }
+
+    fn skip_unused(&mut self, components: &[Job]) {
+        let unused: Vec<_> = components.iter().filter(|job| !self.all.covered.contains(&job.file)).collect();
+        for job in unused {
+            self.skip(&job.file, "no kustomization uses this component");
+            self.all.covered.extend(job.plan.inputs.iter().cloned());
+        }
+    }
+
+    fn build(&mut self, program: &Path, mut pending: Vec<Job>) {
+        while !pending.is_empty() {
+            self.follow(program, take_roots(&mut pending));
+            pending.retain(|job| !self.all.covered.contains(&job.file));
+        }
+    }
+
+    /// Builds `jobs` and their descendants.
+    fn follow(&mut self, program: &Path, mut jobs: Vec<Job>) {
         for _ in 0..MAX_GENERATIONS {
-            included.extend(jobs.iter().flat_map(|job| &job.plan.inputs).cloned());
             jobs.retain(|job| {
                 job.flux.as_ref().is_none_or(|flux| self.seen.insert((job.directory.clone(), settings(flux))))
             });
             let builds = parallel::map(&jobs, |job| {
-                kustomize::build(self.context, &job.directory, &job.plan, &job.place(self.context))
+                kustomize::build(self.context, program, &job.directory, &job.plan, &job.place(self.context))
             });
             self.references.add(builds.iter().flat_map(|build| &build.manifests));
             let mut children = Vec::new();
             for (job, mut build) in jobs.iter().zip(builds) {
                 self.finish(job.flux.as_ref(), &mut build);
-                children.extend(build.manifests.iter().filter_map(|m| Kustomization::of(m, job.flux.is_some())));
+                children.extend(build.manifests.iter().filter_map(Kustomization::of));
                 self.all.append(build);
             }
-            jobs = Vec::new();
-            for planned in parallel::map(&children, |flux| self.plan_flux(flux)) {
-                match planned {
-                    Ok(job) => jobs.extend(job),
-                    Err(finding) => self.all.findings.push(finding),
-                }
-            }
+            jobs.clear();
+            let unresolved = self.plan_all(&children, &mut jobs);
+            self.all.findings.extend(unresolved);
         }
         let message = "not checked: the Flux Kustomizations are nested too deeply";
         self.all.findings.extend(jobs.iter().map(|job| job.place(self.context).finding(Severity::Warning, message)));
@@ -171,15 +189,11 @@ impl Run<'_> {
         build.manifests.retain_mut(|manifest| {
             manifest.unknowns.hide_encrypted(&mut manifest.value);
             flux.inspect(|flux| flux.add_metadata(&mut manifest.value));
-            let result = match &variables {
-                Some(variables) => variables::substitute(manifest, variables),
-                None if flux.is_some_and(|flux| flux.has_parent) => Ok(()),
-                None => {
-                    variables::substitute_cautiously(manifest, own);
-                    Ok(())
-                }
+            let Some(variables) = &variables else {
+                variables::substitute_cautiously(manifest, own);
+                return true;
             };
-            let Err(cause) = result else { return true };
+            let Err(cause) = variables::substitute(manifest, variables) else { return true };
             let message = format!("the object is not valid YAML after substituting variables: {cause}");
             build.findings.push(manifest.finding(Diagnostic::new(Severity::Error, "", message)));
             false

@@ -138,6 +138,10 @@ impl<'a> Planner<'a> {
                 self.depth -= 1;
                 path = base;
             }
+            // A Helm post-renderer writes the chart's output to a file, and then runs kustomize.
+            Err(_) if directory.join("Chart.yaml").exists() => {
+                return self.omit(place, format!("{text} does not exist, and is probably the output of Helm"));
+            }
             _ if self.link(&path, text, place) => {}
             _ => return false,
         }

@@ -1,6 +1,7 @@
 //! `stanchion check`: flags and terminal output.
 
 mod cost;
+mod gates;
 mod schemas;
 mod sources;
 
@@ -10,7 +11,7 @@ use ::check::input::{self, Input};
 use ::check::internal::{Configuration, Settings};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
 use clap::{Args as ClapArgs, ValueEnum};
-use object::internal::version::{self, Version};
+use object::internal::version::Version;
 use std::collections::{BTreeSet, HashSet};
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -29,6 +30,10 @@ pub struct Args {
     /// Kubernetes versions to validate for, separated by commas; with several, each finding lists its versions [default: 1.33]
     #[arg(long, value_name = "VERSION", env = "STANCHION_KUBERNETES_VERSION", value_delimiter = ',')]
     kubernetes_version: Vec<Version>,
+
+    /// Feature gates of the cluster, for example HPAScaleToZero=true
+    #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', value_parser = gates::parse)]
+    feature_gates: Vec<gates::Switch>,
 
     /// Validate the objects that a parent process sends, for one of its versions
     #[arg(long, hide = true)]
@@ -99,7 +104,7 @@ impl Args {
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
     if args.worker {
-        version::select(args.kubernetes_version.first().copied().unwrap_or_default());
+        gates::select(&args.kubernetes_version, &args.feature_gates, false)?;
         internal::serve(std::io::stdin(), std::io::stdout())?;
         return Ok(ExitCode::SUCCESS);
     }
@@ -108,6 +113,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
         Err(error) => return Ok(unusable(&error.to_string())),
     };
     let settings = args.settings(&file);
+    let switches = [&file.feature_gates[..], &args.feature_gates].concat();
     let mut sources = args.sources.merge(file, &settings);
     if sources.paths.is_empty() {
         return Ok(unusable(
@@ -115,8 +121,8 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
         ));
     }
     // With several versions, charts are rendered for the oldest.
-    if let Some(oldest) = settings.versions.first() {
-        version::select(*oldest);
+    if let Err(message) = gates::select(&settings.versions, &switches, true) {
+        return Ok(unusable(&message));
     }
     if args.cost {
         sources.build = false;
@@ -124,7 +130,7 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     }
     let input = internal::read_repository(&sources);
     let previous = (!args.previous.is_empty()).then(|| internal::read_previous(&sources, &args.previous));
-    let (outcome, json) = validate(&input, previous.as_ref(), &settings, args.output)?;
+    let (outcome, json) = validate(&input, previous.as_ref(), &settings, &switches, args.output)?;
     match args.output {
         Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
         Output::Json => print(&json.unwrap_or_else(|| report::json(&outcome))),
@@ -152,6 +158,7 @@ fn validate(
     input: &Input,
     previous: Option<&Input>,
     settings: &Settings,
+    switches: &[gates::Switch],
     output: Output,
 ) -> Result<(Outcome, Option<String>), Failure> {
     if settings.versions.len() <= 1 {
@@ -161,6 +168,7 @@ fn validate(
     let worker = |version: Version| {
         let mut command = Command::new(&program);
         command.args(["check", "--worker", "--kubernetes-version", &version.to_string()]);
+        command.args(switches.iter().map(gates::flag));
         command
     };
     let comparison = internal::compare(input, previous, settings, worker)?;

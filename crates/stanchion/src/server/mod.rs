@@ -24,6 +24,8 @@ mod service_accounts;
 mod testing;
 mod work;
 
+pub(crate) use gates::Gates;
+
 use self::ending::Ending;
 use self::reload::Reload;
 use crate::storage;
@@ -268,7 +270,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let authenticator = Authenticator { tokens: tokens.clone(), anonymous };
     let listener = Listener::over(socket, Some(tls.clone()), authenticator);
     let authorizer = authorization::open(authorizers, &store, &webhooks).await?;
-    let controllers = controllers::Controllers::new(&args.controllers, args.workloads)?.with_kubelet(args.simulated_kubelet)?;
+    let controllers =
+        controllers::Controllers::new(&args.controllers, args.workloads)?.with_kubelet(args.simulated_kubelet)?;
     let managed = args.applications.admission();
     let measured = ::manager::Metrics::default();
     let unmanaged = manager::Unmanaged::default();

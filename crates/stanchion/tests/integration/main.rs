@@ -24,6 +24,7 @@ mod operations;
 mod packaging;
 mod permit;
 mod reference;
+mod repositories;
 mod scenarios;
 mod slow_watchers;
 mod soak;

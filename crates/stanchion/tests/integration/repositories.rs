@@ -1,0 +1,385 @@
+//! `stanchion check` on repositories: builds, GitOps files, other tools' files and the configuration file.
+
+use crate::cli::PROGRAM;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+const DEPLOYMENT: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - name: proxy
+        image: proxy
+      - name: app
+        image: app
+";
+const BASE: [(&str, &str); 2] = [("base/web.yaml", DEPLOYMENT), ("base/kustomization.yaml", "resources: [web.yaml]")];
+const CHART: (&str, &str) = ("shop/Chart.yaml", "apiVersion: v2\nname: shop\nversion: 1.0.0\n");
+const SERVICE_TEMPLATE: (&str, &str) = (
+    "shop/templates/service.yaml",
+    "apiVersion: v1\nkind: Service\nmetadata:\n  name: {{ .Release.Name }}\nspec:\n  ports:\n  - port: {{ .Values.http }}\n",
+);
+const ENCRYPTED: &str = "ENC[AES256_GCM,data:AAAA,iv:AAAA,tag:AAAA,type:str]";
+
+struct Repository {
+    root: tempfile::TempDir,
+    /// Whether `PATH` has only the repository's `bin` directory.
+    is_isolated: bool,
+}
+
+impl Repository {
+    fn new(files: &[(&str, &str)]) -> Self {
+        let repository = Repository { root: tempfile::tempdir().unwrap(), is_isolated: false };
+        files.iter().for_each(|(name, text)| repository.write(name, text));
+        repository
+    }
+
+    fn isolated(files: &[(&str, &str)]) -> Self {
+        Repository { is_isolated: true, ..Repository::new(files) }
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.root.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(&path, text).unwrap();
+        std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
+        command.current_dir(self.root.path());
+        if self.is_isolated {
+            command.env("PATH", self.root.path().join("bin"));
+        }
+        command
+    }
+
+    /// Asserts the exit code, and that each line of the findings contains the corresponding text. Returns the summary.
+    #[track_caller]
+    fn expect(&self, args: &str, code: i32, expected: &[&str]) -> String {
+        expect(self.command(PROGRAM).arg("check").args(args.split_whitespace()), code, expected)
+    }
+}
+
+#[track_caller]
+fn expect(command: &mut Command, code: i32, expected: &[&str]) -> String {
+    let output = command.output().unwrap();
+    let [findings, summary] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    let matches =
+        findings.lines().count() == expected.len() && findings.lines().zip(expected).all(|(a, b)| a.contains(b));
+    assert!(output.status.code() == Some(code) && matches, "{}\n{findings}{summary}", output.status);
+    summary
+}
+
+fn config_map(name: &str) -> String {
+    format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}'}}\n")
+}
+
+fn flux(name: &str, path: &str, spec: &str) -> String {
+    let head = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization";
+    format!(
+        "{head}\nmetadata: {{name: {name}}}\nspec:\n  path: {path}\n  sourceRef: {{kind: GitRepository, name: flux-system}}\n{spec}"
+    )
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn findings_point_to_the_layer_that_set_the_value() {
+    let repository = Repository::new(&BASE);
+    let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  template:\n    spec:\n      containers:\n      - name: app\n        imagePullPolicy: always\n";
+    repository.write("prod/patch.yaml", patch);
+    for (fields, expected) in [
+        (
+            "patches: [{path: patch.yaml}]",
+            "./prod/patch.yaml:9: error: Deployment web: spec.template.spec.containers[0].imagePullPolicy",
+        ),
+        ("replicas:\n- name: web\n  count: -1", "./prod/kustomization.yaml:4: error: Deployment web: spec.replicas"),
+        ("namePrefix: Bad-", "./prod/kustomization.yaml:2: error: Deployment Bad-web: metadata.name"),
+        (
+            "patches:\n- target: {kind: Deployment}\n  patch: |\n    - op: add\n      path: /spec/replicas\n      value: -1",
+            "./prod/kustomization.yaml:7: error: Deployment web: spec.replicas",
+        ),
+        ("configMapGenerator:\n- name: a\n- name: B", "./prod/kustomization.yaml:4: error: ConfigMap B-"),
+        ("patches:\n- path: gone.yaml", "./prod/kustomization.yaml:3: error: gone.yaml: no such file"),
+        ("nameprefixes: a", "unknown field \"nameprefixes\""),
+    ] {
+        repository.write("prod/kustomization.yaml", &format!("resources: [../base]\n{fields}\n"));
+        let exclusion = if fields.contains("patch.yaml") { "" } else { "--exclude patch.yaml" };
+        repository.expect(&format!(". {exclusion}"), 1, &[expected]);
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_base_is_judged_only_through_its_overlays() {
+    let repository = Repository::new(&[
+        ("base/namespace.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: _}}"),
+        ("base/kustomization.yaml", "resources: [namespace.yaml, map.yaml]"),
+        ("base/map.yaml", &config_map("a")),
+        ("a/kustomization.yaml", "{namespace: a, resources: [../base]}"),
+        ("b/kustomization.yaml", "{namespace: b, resources: [../base]}"),
+        (
+            "extra/kustomization.yaml",
+            "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [c.yaml]}",
+        ),
+        ("extra/c.yaml", &config_map("_")),
+    ]);
+    let summary = repository.expect("--strict .", 0, &["no kustomization uses this component"]);
+    assert_eq!(summary, "2 files, 0 definitions, 4 objects: 0 errors, 0 warnings, 1 skipped\n");
+    repository.expect("--no-build base", 1, &["Namespace _: metadata.name", "metadata.labels"]);
+    repository.write("base/map.yaml", &config_map("A"));
+    repository.expect("a", 1, &["base/map.yaml:3: error: ConfigMap A"]);
+    repository.write("base/map.yaml", "apiVersion: v1\nkind: [\n");
+    repository.expect("a", 2, &["base/map.yaml:"]);
+    repository.write("base/kustomization.yaml", "resources: [../a]");
+    repository.expect("a", 1, &["cycle"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn disabled_entries_and_unused_patches_are_skipped() {
+    let partial = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}}";
+    let repository = Repository::new(&[
+        BASE[0],
+        ("base/kustomization.yaml", "resources: [web.yaml]\n#patches:\n#- path: webhook.yaml\n"),
+        ("base/webhook.yaml", partial),
+        ("base/patches/a.yaml", partial),
+        ("base/dispatcher.yaml", &config_map("A")),
+    ]);
+    repository.expect(".", 1, &["no kustomization uses this patch", "is commented out", "dispatcher.yaml:3: error"]);
+}
+
+#[test]
+fn unknown_values_in_custom_resources_cause_no_errors() {
+    let crd =
+        "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gates.example.com},
+  spec: {group: example.com, scope: Namespaced, names: {plural: gates, kind: Gate}, versions: [{name: v1, served: true,
+  storage: true, schema: {openAPIV3Schema: {type: object, properties: {spec: {type: object, required: [mode],
+  x-kubernetes-validations: [{rule: 'true'}], properties: {mode: {type: string, enum: [a]}, open: {type: boolean},
+  size: {type: integer, minimum: 2}, address: {type: string, anyOf: [{format: ipv4}, {format: ipv6}]}}}}}}}]}}";
+    let gate = "apiVersion: example.com/v1\nkind: Gate\nmetadata: {name: a}\nspec:\n  mode: ${M}\n  open: ${O}\n  address: ${A}\n";
+    let repository = Repository::isolated(&[("crd.yaml", crd), ("gate.yaml", &format!("{gate}  size: ${{S}}"))]);
+    repository.expect(".", 0, &["spec.address, spec.mode, spec.open, spec.size: not checked"]);
+    repository.write("gate.yaml", &format!("{gate}  size: 1"));
+    repository.expect(".", 1, &["spec.size: Invalid value: 1", "rules were not checked", "not checked, because"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn remote_bases_and_plugins_are_left_out() {
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/a.yaml", server.local_addr().unwrap());
+    let transformer = format!("{{apiVersion: builtin, kind: PatchTransformer, metadata: {{name: a}}, path: '{url}'}}");
+    let kustomization =
+        format!("Resources: [a.yaml, '{url}']\ngenerators: [plugin.yaml]\ntransformers: [transformer.yaml]");
+    let repository = Repository::new(&[
+        ("kustomization.yaml", &kustomization),
+        ("a.yaml", &config_map("A")),
+        ("transformer.yaml", &transformer),
+        ("plugin.yaml", "{apiVersion: example.com/v1, kind: Secrets, metadata: {name: a}}"),
+    ]);
+    repository.expect(".", 1, &["--remote-bases", "Secrets is a plugin", "transformer.yaml:1: warning", "ConfigMap A"]);
+    server.set_nonblocking(true).unwrap();
+    assert!(server.accept().is_err());
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn flux_kustomizations_are_followed_from_the_top() {
+    let defaults = "  patches:\n  - target: {kind: Kustomization, name: web}\n    patch: |\n      - {op: add, path: /spec/postBuild, value: {substituteFrom: [{kind: ConfigMap, name: settings}]}}";
+    let deployment = DEPLOYMENT
+        .replace("{name: web}", "{name: '${APP}'}")
+        .replace("  selector", "  replicas: ${COUNT:=1}\n  selector");
+    let settings = |count: &str| config_map("settings") + &format!("data: {{APP: shop, COUNT: '{count}'}}");
+    let repository = Repository::new(&[
+        ("cluster/root.yaml", &flux("root", "./cluster", defaults)),
+        ("cluster/web.yaml", &flux("web", "./apps/web", "  targetNamespace: shop\n  components: [../../namespace]")),
+        ("cluster/settings.yaml", &settings("2")),
+        ("apps/web/web.yaml", &deployment),
+        (
+            "namespace/kustomization.yaml",
+            "{apiVersion: kustomize.config.k8s.io/v1alpha1, kind: Component, resources: [a.yaml]}",
+        ),
+        ("namespace/a.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: _}}"),
+    ]);
+    let (args, skipped) = ("--strict --skip-kinds Kustomization .", "all objects of kind Kustomization (2)");
+    assert!(repository.expect(args, 0, &[skipped]).contains("3 objects"));
+    repository.write("cluster/settings.yaml", &settings("-2"));
+    repository.expect(args, 1, &[skipped, "./apps/web/web.yaml:5: error: Deployment shop: spec.replicas"]);
+    repository.write("cluster/settings.yaml", &config_map("settings"));
+    repository.expect(args, 0, &[skipped, "note: Deployment ${APP}: metadata.name: not checked"]);
+    repository.expect(&format!("{args} --variable APP=Bad"), 1, &[skipped, "Deployment Bad: metadata.name"]);
+    repository.write("cluster/root.yaml", &flux("root", "./cluster", ""));
+    repository.expect(args, 1, &[skipped, "warning: Deployment ${APP}: metadata.name, spec.replicas: not checked"]);
+    repository.write("cluster/web.yaml", &flux("web", "./apps/wbe", ""));
+    repository.expect("cluster", 0, &["cluster/web.yaml:5: warning: Kustomization web: not checked: the path", "note"]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn charts_are_rendered_with_their_values() {
+    let budget = "apiVersion: policy/{{ if .Capabilities.APIVersions.Has \"policy/v1/PodDisruptionBudget\" }}v1{{ else }}v1beta1{{ end }}\nkind: PodDisruptionBudget\nmetadata: {name: a}\n";
+    let repository = Repository::new(&[
+        CHART,
+        SERVICE_TEMPLATE,
+        ("shop/templates/budget.yaml", budget),
+        ("shop/values.yaml", "http: 80"),
+    ]);
+    assert!(repository.expect("--strict shop", 0, &[]).contains("2 objects"));
+    repository.write("a,b.yaml", "# Production\nhttp: 80800");
+    let port = "a,b.yaml:2: error: Service release: spec.ports[0].";
+    repository.expect("shop --values a,b.yaml", 1, &[port, "service.yaml:6: error"]);
+    repository.write(".stanchion-check.yaml", "paths: shop\ncharts:\n- {path: shop, release: a.b}");
+    repository.expect("", 1, &["shop/templates/service.yaml:4: error: Service a.b: metadata.name"]);
+    repository.write(".stanchion-check.yaml", "paths: shop");
+    repository.write(CHART.0, &format!("{}dependencies: [{{name: db, version: 1.0.0, repository: ''}}]", CHART.1));
+    assert!(repository.expect("", 0, &["the dependencies db; run `helm dependency build`"]).contains("2 objects"));
+    repository.write(CHART.0, CHART.1);
+    repository.write("shop/templates/budget.yaml", "{{ required \"set a host\" .Values.host }}");
+    repository.expect("", 0, &["values.yaml: note", "the chart needs values"]);
+    repository.write("shop/templates/budget.yaml", "{{ if }}");
+    repository.expect("", 1, &["values.yaml: note", "error: helm failed: parse error"]);
+}
+
+#[test]
+fn a_missing_program_is_reported_and_the_files_are_still_validated() {
+    let repository = Repository::isolated(&[BASE[0], BASE[1], CHART, SERVICE_TEMPLATE]);
+    let expected = ["warning: not checked: neither kustomize nor kubectl", "warning: not checked: helm is not on PATH"];
+    assert!(repository.expect(".", 0, &expected).contains("1 object:"));
+    repository.expect("--strict .", 1, &expected);
+    repository.expect("--strict --no-build base", 0, &[]);
+}
+
+#[test]
+fn a_build_has_a_time_limit() {
+    let repository = Repository::isolated(&[BASE[0], BASE[1], ("bin/kustomize", "#!/bin/sh\nexec /bin/sleep 600\n")]);
+    repository.expect("--build-timeout 1 base", 2, &["kustomize failed: it did not finish in 1 s"]);
+}
+
+#[test]
+fn unknown_values_hide_no_other_error() {
+    let secret = |name: &str| {
+        format!(
+            "apiVersion: v1\nkind: Secret\nmetadata: {{name: {name}}}\ntype: kubernetes.io/dockerconfigjson\nstringData:\n  .dockerconfigjson: {ENCRYPTED}\nsops:\n  mac: {ENCRYPTED}\n"
+        )
+    };
+    let repository = Repository::isolated(&[("a.yaml", &secret("a"))]);
+    repository.expect("--strict .", 0, &["note: Secret a: stringData[.dockerconfigjson]: not checked"]);
+    repository.write("a.yaml", &secret("A"));
+    repository.expect(".", 1, &["error: Secret A: metadata.name", "note"]);
+
+    let limits = "        resources:\n          requests: {memory: 1Gi}\n          limits: {memory: '${LIMIT}'}\n        args: ['echo ${HOME}']\n";
+    let deployment =
+        DEPLOYMENT.replace("  selector", "  replicas: ${COUNT}\n  minReadySeconds: 0\n  selector") + limits;
+    repository.write("a.yaml", &deployment);
+    let unknown =
+        "warning: Deployment web: spec.replicas, spec.template.spec.containers[1].resources.limits.memory: not checked";
+    repository.expect(".", 0, &[unknown]);
+    repository.expect("--strict . --variable COUNT=2 --variable LIMIT=2Gi", 0, &[]);
+    repository.write("a.yaml", &deployment.replace("Seconds: 0", "Seconds: -1"));
+    repository.expect(".", 1, &["a.yaml:6: error: Deployment web: spec.minReadySeconds", unknown]);
+}
+
+#[test]
+fn files_of_other_tools_are_listed_as_skipped() {
+    let pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: etcd}\n";
+    let repository = Repository::isolated(&[
+        ("a.yaml", &config_map("a")),
+        ("kind/patches/etcd+merge.yaml", pod),
+        ("kubeconfig.yaml", "{apiVersion: v1, kind: Config, clusters: []}"),
+        ("settings.json", "{\n  \"a\": 1, // why: because\n  \"b\": 2\n}\n"),
+        ("skaffold.yaml", "{apiVersion: skaffold/v3, kind: Config, metadata: {name: a}}"),
+        ("talos.yaml", "{apiVersion: v1alpha1, kind: HostnameConfig}"),
+    ]);
+    assert!(repository.expect("--strict .", 0, &["note: skipped"; 5]).ends_with(", 5 skipped\n"));
+    repository.expect("skaffold.yaml", 1, &["error"]);
+    repository.write("roles/a.yaml", "apiVersion: v1\n{% if a %}\nkind: {{ kind }}\n{% endif %}\n");
+    repository.expect("roles", 0, &["warning: not checked: a template"]);
+    repository.write("roles/a.yaml", "apiVersion: v1\nsummary: {{ $labels.job }} is down\n");
+    repository.expect("roles", 2, &["error"]);
+    repository.write("broken/a.yaml", "apiVersion: v1\nkind: [\n");
+    repository.write("broken/kustomization.yaml", "resources: [\n");
+    repository.expect("broken", 2, &["a.yaml", "kustomization.yaml"]);
+}
+
+#[test]
+fn duplicate_objects_are_reported() {
+    let map = config_map("a");
+    let repository = Repository::isolated(&[("a/a.yaml", &map), ("a/b.yaml", &map), ("b/a.yaml", &map)]);
+    repository.expect(
+        "--strict .",
+        0,
+        &["./a/b.yaml:1: note: ConfigMap a: duplicate object: it is also defined at ./a/a.yaml:1"],
+    );
+    repository.write("b/a.yaml", &format!("{map}---\n{map}"));
+    repository.expect("--strict b", 1, &["b/a.yaml:5: warning: ConfigMap a: duplicate object"]);
+}
+
+#[test]
+fn piped_helm_output_names_its_templates() {
+    let repository =
+        Repository::isolated(&[("out", &format!("---\n# Source: shop/templates/a.yaml\n{}", config_map("A")))]);
+    let run = |expected| {
+        let output = std::fs::File::open(repository.root.path().join("out")).unwrap();
+        expect(repository.command(PROGRAM).args(["check", "-o", "github", "-"]).stdin(output), 1, &[expected]);
+    };
+    run("::error file=shop/templates/a.yaml,line=3::");
+    repository.write(
+        "charts/shop/templates/a.yaml",
+        "{{ if .Values.a }}\napiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{ .Values.a }}\n",
+    );
+    run("::error file=charts/shop/templates/a.yaml,line=5::");
+}
+
+#[test]
+fn the_configuration_file_sets_flags() {
+    let scaler = "{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: '${APP}'}, spec: {minReplicas: 0, maxReplicas: 1, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: a}, metrics: [{type: External, external: {metric: {name: a}, target: {type: Value, value: 1}}}]}}";
+    let configuration = "paths: [deploy]\nexclude: old\nstrict: true\nvariables: {APP: a}\nfeature-gates: {HPAScaleToZero: true}\nkubernetes-version: [1.33, 1.36]\n";
+    let repository = Repository::isolated(&[
+        (".stanchion-check.yaml", configuration),
+        ("deploy/a.yaml", scaler),
+        ("deploy/old/a.yaml", &config_map("A")),
+    ]);
+    repository.expect("", 0, &[]);
+    repository.expect(".", 0, &[]);
+    repository.expect("--feature-gates HPAScaleToZero=false", 1, &["spec.minReplicas"]);
+    assert!(repository.expect("--feature-gates Nonsense=true", 2, &[]).contains("unrecognized feature gate"));
+    repository.write(".stanchion-check.yaml", "stict: true");
+    assert!(
+        repository.expect(".", 2, &[]).contains(".stanchion-check.yaml:1: stict: unknown key; did you mean strict?")
+    );
+    repository.write(".stanchion-check.yaml", "");
+    assert!(repository.expect("", 2, &[]).contains("name the files"));
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn previous_overlays_are_built_too() {
+    let repository = Repository::new(&[]);
+    for (tree, team) in [("old", "a"), ("new", "b")] {
+        BASE.iter().for_each(|(name, text)| repository.write(&format!("{tree}/{name}"), text));
+        let labels = format!("{{resources: [../base], labels: [{{includeSelectors: true, pairs: {{team: {team}}}}}]}}");
+        repository.write(&format!("{tree}/prod/kustomization.yaml"), &labels);
+    }
+    repository.expect("new --previous old", 1, &["field is immutable"]);
+    repository.write("old/test/kustomization.yaml", "resources: [../base]");
+    repository.expect("new --previous old", 0, &["check each overlay alone"]);
+}
+
+#[test]
+fn the_action_passes_its_inputs() {
+    let action = object::yaml::parse(include_bytes!("../../../../action.yml")).unwrap();
+    let script = action.at(&["runs", "steps"]).unwrap().as_array().unwrap().last().unwrap().str_at(&["run"]).unwrap();
+    let repository = Repository::new(&[("my app/a.yaml", &config_map("A")), ("my app/b.yaml", &config_map("B"))]);
+    let path = format!("{}:/usr/bin:/bin", Path::new(PROGRAM).parent().unwrap().display());
+    let mut shell = repository.command("bash");
+    shell.args(["-eo", "pipefail", "-c", script]).env("PATH", path);
+    shell.env("CHECK_PATHS", "my app\n").env("CHECK_ARGS", "--strict\n--exclude b.*");
+    expect(&mut shell, 1, &["::error file=my app/a.yaml,line=3::"]);
+}
