@@ -126,7 +126,7 @@ fn cluster_state_is_assumed_and_webhooks_are_not_called() {
 
 #[test]
 fn unchecked_and_empty_input_fail_a_strict_check() {
-    for (text, codes) in [(&*foo(1), [0, 1, 0]), ("", [0, 1, 1]), ("a: [", [2, 2, 2])] {
+    for (text, codes) in [(&*foo(1), [0, 1, 0]), ("", [0, 1, 1]), ("apiVersion: v1\nkind: [", [2, 2, 2])] {
         let found = [(false, false), (true, false), (true, true)].map(|(strict, ignore_missing_schemas)| {
             let options = Options { strict, ignore_missing_schemas, ..Options::default() };
             validate(&file(&[text]), None, &options).unwrap().exit_code()
@@ -207,5 +207,5 @@ fn allocated_node_ports_of_the_previous_release_avoid_specified_ones() {
 
 #[test]
 fn documents_separated_by_carriage_returns_name_the_cause() {
-    expect(check(&["a: 1\r---\rb: 2\r"]), &["convert the line endings"]);
+    expect(check(&["apiVersion: v1\rkind: Pod\r---\rb: 2\r"]), &["convert the line endings"]);
 }
