@@ -294,6 +294,11 @@ fn a_second_create_after_a_lost_response_is_a_duplicate() {
         after_loss(|script| ["one", "two"].into_iter().for_each(|name| _ = script.generate(name, "1"))),
         [""; 0]
     );
+    let unwatched = after_loss(|script| {
+        ["one", "two"].into_iter().for_each(|name| _ = script.generate(name, "1"));
+        script.requests.retain(|request| request.verb != "watch");
+    });
+    assert_eq!(unwatched, ["duplicate-create configmaps"]);
     let cleaned_up = after_loss(|script| {
         script.generate("again", "1");
         script.write("suite", "delete", "/configmaps/child-lost", Action::Deleted);

@@ -22,10 +22,11 @@ struct Generated {
     /// The hash of what the client specified.
     content: u64,
     is_acknowledged: bool,
+    is_watched: bool,
 }
 
 impl Duplicates {
-    pub fn created(&mut self, call: Call<'_>, effect: &Effect) {
+    pub fn created(&mut self, call: Call<'_>, effect: &Effect, is_watched: bool) {
         // The Pods of a workload are identical by design, and its controller counts them.
         let is_replica = call.request.builtin && effect.resource == "pods";
         if is_replica || !effect.changes.iter().any(|change| change.path == "metadata.generateName") {
@@ -35,8 +36,13 @@ impl Duplicates {
             self.live_owners.insert(effect.owner.clone());
         }
         let is_acknowledged = call.request.fault.is_none_or(|fault| fault.kind != FaultKind::LostResponse);
-        let generated =
-            Generated { object: ObjectRef::of(effect), client: call.client, content: content(effect), is_acknowledged };
+        let generated = Generated {
+            object: ObjectRef::of(effect),
+            client: call.client,
+            content: content(effect),
+            is_acknowledged,
+            is_watched,
+        };
         self.by_uid.insert(effect.uid.clone(), generated);
     }
 
@@ -54,9 +60,12 @@ impl Duplicates {
         for generated in self.by_uid.values() {
             groups.entry((generated.client, generated.content)).or_default().push(generated);
         }
-        // A client that knowingly created two identical objects wants replicas.
-        let is_unintended =
-            |group: &Vec<&Generated>| group.len() > 1 && group.iter().filter(|g| g.is_acknowledged).count() <= 1;
+        let is_unintended = |group: &Vec<&Generated>| {
+            let acknowledged = group.iter().filter(|generated| generated.is_acknowledged).count();
+            // A client that watches the objects can count them, so if it knowingly creates two, it wants replicas.
+            let wants_replicas = acknowledged > 1 && group.iter().any(|generated| generated.is_watched);
+            group.len() > 1 && acknowledged < group.len() && !wants_replicas
+        };
         let symptom = |g: &Generated| (g.object.clone(), Symptom::new(Kind::DuplicateCreate, g.client, 1));
         groups.into_values().filter(is_unintended).flatten().map(symptom).collect()
     }

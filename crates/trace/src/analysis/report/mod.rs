@@ -192,7 +192,7 @@ impl Detector<'_> {
         match effect.action {
             Action::Created => {
                 activity.count(Class::Progress, Origin::of(call));
-                duplicates.created(call, effect);
+                duplicates.created(call, effect, activity.is_watching(call));
             }
             Action::Deleted => {
                 activity.count(Class::Progress, Origin::of(call));
