@@ -124,6 +124,16 @@ impl Kustomization {
         })
     }
 
+    /// Returns whether it patches the Flux Kustomizations that it applies, as a way to give them defaults.
+    pub fn patches_children(&self) -> bool {
+        list(&self.object, &["spec", "patches"]).iter().any(|patch| text(patch, &["target", "kind"]) == "Kustomization")
+    }
+
+    /// Returns whether it lacks a required field that a parent usually sets.
+    pub fn needs_parent(&self) -> bool {
+        !self.patches_children() && ["interval", "prune"].iter().any(|key| self.object.at(&["spec", key]).is_none())
+    }
+
     /// Returns the fields that Flux adds to the kustomization of `directory`.
     pub fn additions(&self, directory: &Path) -> Fragment {
         let spec = self.object.get("spec").and_then(Value::as_object).into_iter().flat_map(Map::iter);

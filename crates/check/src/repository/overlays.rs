@@ -55,6 +55,9 @@ pub(super) fn build_all(context: &Context<'_>, selection: &Selection, manifests:
             run.all.findings.push(first.place(context).finding(Severity::Warning, message));
         }
     }
+    if flux.iter().any(Kustomization::patches_children) {
+        run.skip_orphans(&flux);
+    }
     // A Flux object that a build includes was judged in its final form.
     unresolved.retain(|finding| !run.all.covered.contains(&canonical(&finding.file)));
     run.all.findings.extend(unresolved);
@@ -141,6 +144,15 @@ impl Run<'_> {
         for job in unused {
             self.skip(&job.file, "no kustomization uses this component");
             self.all.covered.extend(job.plan.inputs.iter().cloned());
+        }
+    }
+
+    /// Skips the Flux objects that depend on a parent's patches, but that no parent applies.
+    fn skip_orphans(&mut self, flux: &[Kustomization]) {
+        for file in flux.iter().filter(|flux| flux.needs_parent()).map(|flux| canonical(flux.place.file())) {
+            if !self.all.covered.contains(&file) {
+                self.skip(&file, "no Flux Kustomization applies this file and completes it with its patches");
+            }
         }
     }
 

@@ -210,6 +210,9 @@ fn flux_kustomizations_are_followed_from_the_top() {
     ]);
     let (args, skipped) = ("--strict --skip-kinds Kustomization .", "all objects of kind Kustomization (2)");
     assert!(repository.expect(args, 0, &[skipped]).contains("3 objects"));
+    repository.write("retired.yaml", &flux("retired", "./retired", ""));
+    repository.expect(args, 0, &["retired.yaml: note: skipped: no Flux Kustomization applies this file", skipped]);
+    repository.write("retired.yaml", &config_map("retired"));
     repository.write("cluster/settings.yaml", &settings("-2"));
     repository.expect(args, 1, &[skipped, "./apps/web/web.yaml:5: error: Deployment shop: spec.replicas"]);
     repository.write("cluster/settings.yaml", &config_map("settings"));
