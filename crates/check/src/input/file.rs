@@ -13,6 +13,15 @@ pub(crate) const STANDARD_INPUT: &str = "(standard input)";
 
 /// Returns the objects of a file, or why it is skipped or unreadable.
 pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
+    read(file, file.is_optional)
+}
+
+/// Like [`manifests`], but every syntax error makes the file unreadable, as [`super::read`] promises.
+pub(super) fn well_formed_manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
+    read(file, false)
+}
+
+fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
     let is_stdin = file.path == Path::new("-");
     let name = if is_stdin { STANDARD_INPUT.to_owned() } else { file.path.display().to_string() };
     let mut piped = Vec::new();
@@ -23,7 +32,7 @@ pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
     let documents = parse(&name, &bytes).map_err(|finding| {
         // The zero bytes of UTF-16 would hide the words.
         let text = String::from_utf8_lossy(&bytes).replace('\0', "");
-        match file.is_optional {
+        match may_be_malformed {
             true if !foreign::mentions_type(&text) => {
                 skipped("not valid YAML or JSON, and it has no apiVersion or kind")
             }

@@ -41,14 +41,14 @@ pub struct Manifest {
 }
 
 /// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
-/// kustomizations are not built and charts are not rendered.
+/// kustomizations are not built and charts are not rendered. Any file with a syntax error is unreadable.
 pub fn read(paths: &[PathBuf], exclude: &[Pattern]) -> Input {
     let selection = files::select(paths, exclude);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     input.findings.extend(selection.charts.iter().filter_map(|chart| files::unrendered(chart)));
     let (fragments, files): (Vec<_>, Vec<_>) = selection.files.into_iter().partition(|file| file.is_fragment);
     input.findings.extend(fragments.iter().map(files::File::unbuilt));
-    parallel::map(&files, file::manifests).into_iter().for_each(|result| input.add(result));
+    parallel::map(&files, file::well_formed_manifests).into_iter().for_each(|result| input.add(result));
     input.warn_if_empty(paths);
     input
 }

@@ -126,7 +126,7 @@ fn cluster_state_is_assumed_and_webhooks_are_not_called() {
 
 #[test]
 fn unchecked_and_empty_input_fail_a_strict_check() {
-    for (text, codes) in [(&*foo(1), [0, 1, 0]), ("", [0, 1, 1]), ("apiVersion: v1\nkind: [", [2, 2, 2])] {
+    for (text, codes) in [(&*foo(1), [0, 1, 0]), ("", [0, 1, 1]), ("a: [", [2, 2, 2])] {
         let found = [(false, false), (true, false), (true, true)].map(|(strict, ignore_missing_schemas)| {
             let options = Options { strict, ignore_missing_schemas, ..Options::default() };
             validate(&file(&[text]), None, &options).unwrap().exit_code()
