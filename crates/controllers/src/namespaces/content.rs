@@ -3,7 +3,7 @@
 use crate::context::Context;
 use apiserver::catalogue;
 use client::{Api, DeleteParams, ListParams, Resource, Result};
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use store::Range;
@@ -68,7 +68,9 @@ impl Kind {
         let names: Vec<String> = objects.iter().filter(|o| needs_deletion(o)).map(|o| o.name().to_owned()).collect();
         drop(objects);
         let deletions = stream::iter(names).map(|object| delete(api.clone(), name.to_owned(), object));
-        deletions.buffer_unordered(AT_ONCE).try_collect::<()>().await?;
+        // Stopping at the first error would take many passes, and each lengthens the backoff.
+        let results: Vec<Result<()>> = deletions.buffer_unordered(AT_ONCE).collect().await;
+        results.into_iter().collect::<Result<()>>()?;
         let left = api.list(name, &ListParams { metadata_only: true, ..ListParams::default() }).await?.items;
         Ok(self.remaining(name, &left, grace))
     }

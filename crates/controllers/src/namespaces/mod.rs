@@ -41,6 +41,7 @@ pub struct Namespaces {
 impl Controller for Namespaces {
     const NAME: &'static str = "namespace-controller";
     const WORKERS: usize = 10;
+    const LONGEST_WAIT: Duration = Duration::from_secs(60);
 
     fn new(wiring: &mut Wiring) -> Self {
         let namespaces = wiring.cache(&NAMESPACES);
