@@ -56,11 +56,19 @@ pub(crate) fn rendering(application: &Value, review: &Review) -> Rendering {
         }
         Err(error) => {
             let cause = error.to_string();
+            for warning in rendering.diagnostics.iter_mut().filter(|warning| rejects(&cause, &warning.field)) {
+                warning.message = warning.message.replace(" and ignores it", "");
+            }
             let field = origin_of_failure(application, &cause).unwrap_or_else(|| "spec".to_owned());
             rendering.diagnostics.push(Diagnostic::new(Severity::Error, &field, cause));
         }
     }
     rendering
+}
+
+/// Returns whether a rendering error says that the property at `field` is not allowed.
+fn rejects(cause: &str, field: &str) -> bool {
+    field.split_once(".properties").is_some_and(|(_, path)| cause.contains(&format!("properties{path}: not allowed")))
 }
 
 /// Returns the field of an Application that a field of a rendered object comes from: the only property with that

@@ -79,9 +79,20 @@ impl Finding {
 
     /// Returns whether this is the server's warning about a field that the object's type lacks.
     pub(crate) fn is_unknown_field(&self) -> bool {
-        let is_of_other_version = self.message.starts_with("field ") && self.message.contains(" exists in Kubernetes ");
-        self.severity == Severity::Warning && (self.message.starts_with("unknown field ") || is_of_other_version)
+        self.severity == Severity::Warning && names_unknown_field(&self.message)
     }
+
+    /// Like [`Self::is_unknown_field`], but also for an Application's properties and the objects that it renders.
+    pub(crate) fn is_dropped_field(&self) -> bool {
+        let of_rendered = self.message.strip_prefix("rendered ").and_then(|rest| rest.split_once(": "));
+        let message = of_rendered.map_or(self.message.as_str(), |(_, message)| message);
+        self.severity == Severity::Warning
+            && (names_unknown_field(message) || message.contains(" has no such property"))
+    }
+}
+
+fn names_unknown_field(message: &str) -> bool {
+    message.starts_with("unknown field ") || message.starts_with("field ") && message.contains(" exists in Kubernetes ")
 }
 
 /// All findings of a check.

@@ -19,6 +19,7 @@ pub mod report;
 mod repository;
 mod sandbox;
 mod schemas;
+mod scopes;
 mod settings;
 mod summary;
 mod unknown;

@@ -114,6 +114,30 @@ enum Stage {
     Independent,
 }
 
+impl Stage {
+    /// `parameters` are the groups and kinds that policies use as parameters.
+    fn of(object: &Value, parameters: &HashSet<(&str, &str)>) -> Stage {
+        match type_of(object) {
+            _ if is_crd(object) => Stage::Crd,
+            ("", _, "Namespace")
+            | ("scheduling.k8s.io", _, "PriorityClass")
+            | ("node.k8s.io", _, "RuntimeClass")
+            | ("storage.k8s.io", _, "StorageClass")
+            | ("networking.k8s.io", _, "IngressClass") => Stage::Cluster,
+            ("", _, "LimitRange") => Stage::Configuration,
+            ("admissionregistration.k8s.io", _, kind) if kind.contains("AdmissionPolicy") => Stage::Policy,
+            (group, _, kind) if parameters.contains(&(group, kind)) => Stage::Configuration,
+            _ => Stage::Independent,
+        }
+    }
+}
+
+/// Returns a test of whether an object can change the verdicts on the other objects of a job.
+pub(crate) fn affects_others<'a>(job: &Job<'a>) -> impl Fn(&Value) -> bool + use<'a> {
+    let parameters = parameter_kinds(&[&job.objects[..], &job.context].concat());
+    move |object| Stage::of(object, &parameters) != Stage::Independent || platform::is_definition(object)
+}
+
 /// A stored previous version, or why it was not stored.
 type Previous<'a> = Result<&'a Value, String>;
 
@@ -129,18 +153,7 @@ struct Run<'a> {
 
 impl<'a> Run<'a> {
     fn stage(&self, object: &Value) -> Stage {
-        match type_of(object) {
-            _ if is_crd(object) => Stage::Crd,
-            ("", _, "Namespace")
-            | ("scheduling.k8s.io", _, "PriorityClass")
-            | ("node.k8s.io", _, "RuntimeClass")
-            | ("storage.k8s.io", _, "StorageClass")
-            | ("networking.k8s.io", _, "IngressClass") => Stage::Cluster,
-            ("", _, "LimitRange") => Stage::Configuration,
-            ("admissionregistration.k8s.io", _, kind) if kind.contains("AdmissionPolicy") => Stage::Policy,
-            (group, _, kind) if self.parameters.contains(&(group, kind)) => Stage::Configuration,
-            _ => Stage::Independent,
-        }
+        Stage::of(object, &self.parameters)
     }
 
     /// Stores the previous versions of `objects`, under the previous CRDs. Previous policies do not apply.

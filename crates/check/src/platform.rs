@@ -41,9 +41,8 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
         }
         object
     };
-    let is_definition = |object: &&&Value| matches!(type_of(object), (KUBEVELA, _, kind) if kind != "Application");
     let definitions: Vec<Value> =
-        context.iter().chain(objects).filter(is_definition).map(|object| placed(object)).collect();
+        context.iter().chain(objects).copied().filter(|object| is_definition(object)).map(placed).collect();
     crate::parallel::map(objects, |object| {
         let compiled = match type_of(object) {
             (KUBEVELA, _, "Application") => return application(sandbox, &placed(object), &definitions),
@@ -56,6 +55,11 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
         };
         compiled.map_or_else(|cause| failure(&cause), |()| Rendering::default())
     })
+}
+
+/// Returns whether Applications can refer to an object, as to a ComponentDefinition.
+pub(crate) fn is_definition(object: &Value) -> bool {
+    matches!(type_of(object), (KUBEVELA, _, kind) if kind != "Application")
 }
 
 fn application(sandbox: &Sandbox, object: &Value, definitions: &[Value]) -> Rendering {

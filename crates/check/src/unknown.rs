@@ -8,6 +8,7 @@ use crate::finding::{Diagnostic, Severity};
 use crate::input::{is_crd, path};
 use crate::sandbox::Verdict;
 use object::Value;
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const OPENING: &str = "xq";
@@ -25,6 +26,8 @@ pub(crate) struct Unknowns {
     originals: Vec<(String, String)>,
     /// Whether the object has variables that nothing is known to substitute.
     pub is_unexpected: bool,
+    /// The variables that Flux would replace with an empty string, because nothing sets them.
+    pub unset: BTreeSet<String>,
 }
 
 impl Unknowns {
@@ -51,11 +54,15 @@ impl Unknowns {
         self.originals.iter().fold(text.to_owned(), |text, (placeholder, shown)| text.replace(placeholder, shown))
     }
 
-    /// Words a diagnostic in terms of the file. A variable that may never be substituted deserves a warning.
+    /// Words a diagnostic in terms of the file. A variable that may never get a value deserves a warning.
     pub fn explain(&self, mut diagnostic: Diagnostic) -> Diagnostic {
         if self.is_unexpected && diagnostic.message.contains(NOTE) {
             diagnostic.severity = Severity::Warning;
             diagnostic.message += "; no postBuild of a Flux Kustomization applies, so set it with --variable";
+        } else if !self.unset.is_empty() && diagnostic.message.contains(NOTE) {
+            let names = self.unset.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            diagnostic.severity = Severity::Warning;
+            diagnostic.message += &format!("; postBuild does not set {names}, so Flux substitutes an empty string");
         }
         Diagnostic { message: self.restore(&diagnostic.message), ..diagnostic }
     }

@@ -1,13 +1,14 @@
 //! Validates the manifests of an input, and locates the results in its files.
 
 use crate::finding::{Diagnostic, Finding, Outcome, Severity};
-use crate::input::{Input, is_crd};
-use crate::parallel;
+use crate::input::{Input, Manifest, is_crd};
 use crate::pipeline::{self, Job, Target};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::settings::{FieldValidation, Settings};
+use crate::{parallel, scopes};
 use object::Value;
+use object::internal::version::{self, Version};
 use std::collections::HashSet;
 
 /// Settings of a check.
@@ -35,7 +36,7 @@ pub fn validate(input: &Input, previous: Option<&Input>, options: &Options) -> R
 /// Like [`validate`], with all settings. It validates for the Kubernetes version of this process.
 pub fn run(input: &Input, previous: Option<&Input>, settings: &Settings) -> Result<Outcome, StartError> {
     let check = Check::new(input, previous, settings);
-    Ok(check.outcome(pipeline::diagnose(&check.job())?))
+    Ok(check.outcome(check.diagnose(version::selected(), pipeline::diagnose)?))
 }
 
 /// The files and the settings of a check.
@@ -52,21 +53,32 @@ impl<'a> Check<'a> {
         Check { input, previous, settings, sources: Sources::read(&settings.schemas) }
     }
 
-    pub fn job(&self) -> Job<'_> {
-        Job {
-            objects: values(Some(self.input)),
+    /// Returns the diagnostics of each manifest on one version, followed by those of the schema locations' objects.
+    pub fn diagnose<E>(
+        &self,
+        version: Version,
+        run: impl Fn(&Job) -> Result<Vec<Vec<Diagnostic>>, E>,
+    ) -> Result<Vec<Vec<Diagnostic>>, E> {
+        let exists = |manifest: &&Manifest| manifest.exists_in(version);
+        let manifests: Vec<_> = self.input.manifests.iter().filter(exists).collect();
+        let old = self.previous.iter().flat_map(|previous| &previous.manifests).filter(exists);
+        let job = Job {
+            objects: manifests.iter().map(|manifest| &manifest.value).collect(),
             context: self.sources.manifests.iter().map(|manifest| &manifest.value).collect(),
-            old: values(self.previous),
+            old: old.map(|manifest| &manifest.value).collect(),
             templates: &self.sources.templates,
             options: &self.settings.options,
             target: if self.settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
-        }
+        };
+        let mut found = scopes::diagnose(&job, &manifests, run)?.into_iter();
+        let all = self.input.manifests.iter().chain(&self.sources.manifests);
+        Ok(all.map(|manifest| exists(&manifest).then(|| found.next()).flatten().unwrap_or_default()).collect())
     }
 
     /// Locates the diagnostics of the job, and adds the findings about files.
     pub fn outcome(&self, mut diagnostics: Vec<Vec<Diagnostic>>) -> Outcome {
         let Check { input, previous, settings: Settings { options, validation, .. }, sources } = self;
-        let objects = values(Some(input));
+        let objects: Vec<&Value> = input.manifests.iter().map(|manifest| &manifest.value).collect();
         let mut findings = [&input.findings[..], &sources.findings].concat();
         for (manifest, diagnostics) in sources.manifests.iter().zip(diagnostics.split_off(objects.len())) {
             findings.extend(diagnostics.into_iter().map(|diagnostic| manifest.finding(diagnostic)));
@@ -88,15 +100,11 @@ impl<'a> Check<'a> {
     }
 }
 
-fn values(input: Option<&Input>) -> Vec<&Value> {
-    input.iter().flat_map(|input| &input.manifests).map(|manifest| &manifest.value).collect()
-}
-
 /// Applies `--validate` to a finding. A strict request would hide the object's other errors, so none is sent.
 fn validate_fields(finding: Finding, validation: FieldValidation) -> Option<Finding> {
     match validation {
-        FieldValidation::Strict if finding.is_unknown_field() => Some(Finding { severity: Severity::Error, ..finding }),
-        FieldValidation::Ignore if finding.is_unknown_field() => None,
+        FieldValidation::Strict if finding.is_dropped_field() => Some(Finding { severity: Severity::Error, ..finding }),
+        FieldValidation::Ignore if finding.is_dropped_field() => None,
         _ => Some(finding),
     }
 }

@@ -46,16 +46,16 @@ pub fn compare(
     input: &Input,
     previous: Option<&Input>,
     settings: &Settings,
-    worker: impl Fn(Version) -> Command,
+    worker: impl Fn(Version) -> Command + Sync,
 ) -> Result<Comparison, WorkerError> {
     let (check, versions) = (Check::new(input, previous, settings), &settings.versions);
-    let job = check.job();
-    let request = worker::request(&job);
-    let (request, count) = (request.as_str(), job.objects.len() + job.context.len());
+    let diagnose = &|version: Version| {
+        check.diagnose(version, |job| {
+            worker::call(worker(version), &worker::request(job), job.objects.len() + job.context.len())
+        })
+    };
     let replies: Vec<_> = std::thread::scope(|scope| {
-        let commands = versions.iter().map(|version| worker(*version));
-        let calls: Vec<_> =
-            commands.map(|command| scope.spawn(move || worker::call(command, request, count))).collect();
+        let calls: Vec<_> = versions.iter().map(|version| scope.spawn(move || diagnose(*version))).collect();
         calls.into_iter().map(|call| call.join().unwrap_or(Err(WorkerError::Malformed))).collect()
     });
     let (mut outcome, mut merged) = (Outcome::default(), Merged::default());

@@ -31,7 +31,7 @@ pub enum WorkerError {
     Start(#[from] StartError),
 }
 
-/// Encodes the request that every worker of a check receives.
+/// Encodes the request for a worker.
 pub(crate) fn request(Job { objects, context, old, templates, options, .. }: &Job) -> String {
     let header = Value::Object(map! {
         "namespace" => options.namespace.as_str(),

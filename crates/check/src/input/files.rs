@@ -3,7 +3,7 @@
 use crate::{Finding, Severity};
 use glob::{MatchOptions, Pattern};
 use object::{Value, yaml};
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The names of a kustomization file.
@@ -17,7 +17,7 @@ pub(crate) struct Selection {
     pub kustomizations: Vec<PathBuf>,
     /// `Chart.yaml` files.
     pub charts: Vec<PathBuf>,
-    /// Directories that cannot be read.
+    /// Directories that cannot be read, and links that are not followed.
     pub findings: Vec<Finding>,
 }
 
@@ -44,15 +44,19 @@ pub(crate) fn unrendered(chart_file: &Path) -> Option<Finding> {
     templates.is_dir().then(|| finding(Severity::Warning, &templates, message))
 }
 
-/// Expands directories in name order. Links to directories are followed only where the user names them.
+/// Expands directories in name order. Links to directories come last, so that a file is read under its own name.
 pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
-    let mut walk = Walk { exclude, found: Selection::default(), fragments: HashSet::new() };
+    let mut walk = Walk { exclude, ..Walk::default() };
     for path in paths.iter().filter(|path| !is_excluded(path, exclude)) {
         if path.is_dir() {
             walk.directory(path);
+            walk.roots.extend(path.canonicalize());
         } else {
             walk.file(path.clone(), name(path).contains("values"));
         }
+    }
+    while let Some(link) = walk.links.pop_front() {
+        walk.follow(&link);
     }
     let Walk { mut found, fragments, .. } = walk;
     for file in found.files.iter_mut().filter(|file| file.is_optional && !fragments.is_empty()) {
@@ -63,33 +67,62 @@ pub(crate) fn select(paths: &[PathBuf], exclude: &[Pattern]) -> Selection {
     found
 }
 
+#[derive(Default)]
 struct Walk<'a> {
     exclude: &'a [Pattern],
     found: Selection,
     /// Patches and generator inputs of kustomizations.
     fragments: HashSet<PathBuf>,
+    /// The canonical paths of the named and the linked directories that have been searched.
+    roots: Vec<PathBuf>,
+    /// The links to directories that are still to be followed.
+    links: VecDeque<PathBuf>,
+    is_following: bool,
 }
 
 impl Walk<'_> {
+    /// Searches the target of a link, unless another search includes it.
+    fn follow(&mut self, link: &Path) {
+        let Ok(target) = link.canonicalize() else { return };
+        let parent = link.parent().and_then(|parent| parent.canonicalize().ok()).unwrap_or_default();
+        // Helm renders a linked dependency as a part of its chart.
+        let is_dependency = name(&parent) == "charts" && parent.with_file_name("Chart.yaml").exists();
+        if is_dependency || self.roots.iter().any(|root| target.starts_with(root)) {
+            return;
+        }
+        if parent.starts_with(&target) {
+            let message = "not checked: a link to a directory above the checked paths";
+            return self.found.findings.push(finding(Severity::Warning, link, message));
+        }
+        self.is_following = true;
+        self.directory(link);
+        self.roots.push(target);
+    }
+
     fn directory(&mut self, directory: &Path) {
+        if self.is_following && directory.canonicalize().is_ok_and(|path| self.roots.contains(&path)) {
+            return;
+        }
         let entries = std::fs::read_dir(directory).and_then(|entries| {
-            entries.map(|entry| entry.and_then(|entry| Ok((entry.path(), entry.file_type()?.is_dir())))).collect()
+            entries.map(|entry| entry.and_then(|entry| Ok((entry.path(), entry.file_type()?)))).collect()
         });
-        let mut entries: Vec<(PathBuf, bool)> = match entries {
+        let mut entries: Vec<(PathBuf, std::fs::FileType)> = match entries {
             Ok(entries) => entries,
             Err(error) => {
                 return self.found.findings.push(finding(Severity::Unreadable, directory, &error.to_string()));
             }
         };
-        entries.sort();
+        entries.sort_by(|(a, _), (b, _)| a.cmp(b));
         let is_chart = entries.iter().any(|(path, _)| name(path) == "Chart.yaml");
-        for (path, is_directory) in entries {
+        for (path, file_type) in entries {
+            let is_directory = file_type.is_dir() || file_type.is_symlink() && path.is_dir();
             let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
             let is_data = ["yaml", "yml", "json"].iter().any(|known| extension == *known);
             match name(&path) {
                 _ if is_excluded(&path, self.exclude) => {}
                 ".git" => {}
                 "templates" if is_chart && is_directory => {}
+                _ if is_directory && file_type.is_symlink() => self.links.push_back(path),
                 _ if is_directory => self.directory(&path),
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
                 _ => {}

@@ -13,6 +13,7 @@ use crate::finding::{Diagnostic, Finding, Severity};
 use crate::parallel;
 use crate::unknown::Unknowns;
 use object::Value;
+use object::internal::version::Version;
 use origin::Origin;
 use place::{Fragment, Place, Source};
 use std::path::PathBuf;
@@ -36,6 +37,10 @@ pub struct Manifest {
     pub(crate) place: Place,
     pub(crate) origin: Origin,
     pub(crate) unknowns: Unknowns,
+    /// The overlays, Flux clusters and chart releases that contain it; empty for a plain file.
+    pub(crate) builds: Vec<String>,
+    /// The Kubernetes versions for which a chart renders it; empty if it does not depend on the version.
+    pub(crate) versions: Vec<Version>,
     /// Warnings about duplicate keys, each starting with its line.
     duplicates: Vec<String>,
 }
@@ -87,7 +92,18 @@ pub fn is_crd(object: &Value) -> bool {
 
 impl Manifest {
     pub(crate) fn new(Fragment { value, place }: Fragment) -> Self {
-        Manifest { value, place, origin: Origin::File, unknowns: Unknowns::default(), duplicates: Vec::new() }
+        let (unknowns, builds, versions, duplicates) = Default::default();
+        Manifest { value, place, origin: Origin::File, unknowns, builds, versions, duplicates }
+    }
+
+    /// Returns the names of the sets of objects that it is applied with: its builds, or else its directory.
+    pub(crate) fn scopes(&self) -> impl Iterator<Item = &str> {
+        let directory = self.file().rsplit_once('/').map_or(".", |(directory, _)| directory);
+        self.builds.iter().map(String::as_str).chain(self.builds.is_empty().then_some(directory))
+    }
+
+    pub(crate) fn exists_in(&self, version: Version) -> bool {
+        self.versions.is_empty() || self.versions.contains(&version)
     }
 
     /// Returns the name of the file. For a built or rendered object, that is its base or its template.

@@ -1,7 +1,7 @@
 //! Flux's Kustomization objects: the directory that each one builds, and what it changes.
 
 use super::paths::{self, Names};
-use super::variables::Variables;
+use super::variables::{PostBuild, Variables};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, type_of};
@@ -19,13 +19,24 @@ const OWN_SOURCE: &str = "flux-system";
 pub(super) struct Kustomization {
     pub object: Value,
     pub place: Place,
+    /// The name of the top of its tree of Kustomizations, which stands for its cluster.
+    pub cluster: String,
+}
+
+/// An object that Kustomizations can refer to.
+struct Referent {
+    object: Value,
+    /// The canonical path of its file.
+    file: PathBuf,
+    /// The cluster whose build contains it.
+    cluster: Option<String>,
 }
 
 /// What the repository says about the objects that Kustomizations refer to.
 #[derive(Default)]
 pub(super) struct References {
     /// ConfigMaps, Secrets and ArtifactGenerators by kind and name. Several clusters can each have their own.
-    objects: HashMap<(String, String), Vec<Value>>,
+    objects: HashMap<(String, String), Vec<Referent>>,
 }
 
 impl References {
@@ -36,31 +47,34 @@ impl References {
                 ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
                 _ => continue,
             };
-            self.objects.entry((manifest.kind().to_owned(), name.to_owned())).or_default().push(manifest.value.clone());
+            let (file, cluster) = (paths::canonical(manifest.file()), manifest.builds.first().cloned());
+            let referent = Referent { object: manifest.value.clone(), file, cluster };
+            self.objects.entry((manifest.kind().to_owned(), name.to_owned())).or_default().push(referent);
         }
     }
 
-    fn get(&self, kind: &str, name: &str) -> &[Value] {
+    fn get(&self, kind: &str, name: &str) -> &[Referent] {
         self.objects.get(&(kind.to_owned(), name.to_owned())).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the variables in the ConfigMap or Secret that `reference` names. Conflicting values are unknown.
-    fn variables(&self, reference: &Value, namespace: &str) -> Variables {
-        let is_visible = |o: &&Value| o.namespace() == namespace || o.namespace().is_empty() || namespace.is_empty();
-        let mut variables = Variables::new();
-        for object in self.get(text(reference, &["kind"]), text(reference, &["name"])).iter().filter(is_visible) {
-            for (name, value) in data(object) {
-                let known = variables.entry(name.to_owned()).or_insert(value.clone());
-                *known = value.filter(|value| known.as_ref() == Some(value));
-            }
-        }
-        variables
+    /// Returns the copies of the object that `reference` names which are closest to a Kustomization: those that its
+    /// cluster applies, and then those nearest to its file.
+    fn closest(&self, reference: &Value, user: &Kustomization) -> Vec<&Value> {
+        let (namespace, file) = (user.object.namespace(), paths::canonical(user.place.file()));
+        let mut copies: Vec<_> = self.get(text(reference, &["kind"]), text(reference, &["name"])).iter().collect();
+        copies.retain(|copy| namespace.is_empty() || [namespace, ""].contains(&copy.object.namespace()));
+        let closeness =
+            |copy: &Referent| (copy.cluster.as_ref() == Some(&user.cluster), paths::shared_depth(&copy.file, &file));
+        let best = copies.iter().map(|copy| closeness(copy)).max();
+        copies.into_iter().filter(|copy| Some(closeness(copy)) == best).map(|copy| &copy.object).collect()
     }
 
     /// Translates a path in a generated artifact into the paths that may have been copied there.
     fn artifact_sources(&self, name: &str, path: &Path) -> Vec<PathBuf> {
-        let artifacts =
-            self.get("ArtifactGenerator", "").iter().flat_map(|generator| list(generator, &["spec", "artifacts"]));
+        let artifacts = self
+            .get("ArtifactGenerator", "")
+            .iter()
+            .flat_map(|generator| list(&generator.object, &["spec", "artifacts"]));
         let rules = artifacts
             .filter(|artifact| text(artifact, &["name"]) == name)
             .flat_map(|artifact| list(artifact, &["copy"]));
@@ -71,6 +85,16 @@ impl References {
         };
         rules.filter_map(source).collect()
     }
+}
+
+/// Returns the variables in the copies of a ConfigMap or Secret. Conflicting values are unknown.
+fn common_variables(copies: &[&Value]) -> Variables {
+    let mut variables = Variables::new();
+    for (name, value) in copies.iter().flat_map(|copy| data(copy)) {
+        let known = variables.entry(name.to_owned()).or_insert(value.clone());
+        *known = value.filter(|value| known.as_ref() == Some(value));
+    }
+    variables
 }
 
 /// Returns the entries of a ConfigMap or Secret, with the values that are known.
@@ -92,14 +116,14 @@ fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
 
 impl Kustomization {
     pub fn of(manifest: &Manifest) -> Option<Self> {
-        matches!(type_of(&manifest.value), ("kustomize.toolkit.fluxcd.io", _, "Kustomization"))
-            .then(|| Kustomization { object: manifest.value.clone(), place: manifest.place.clone() })
+        matches!(type_of(&manifest.value), ("kustomize.toolkit.fluxcd.io", _, "Kustomization")).then(|| Kustomization {
+            object: manifest.value.clone(),
+            place: manifest.place.clone(),
+            cluster: manifest.scopes().take(1).collect(),
+        })
     }
 
-    /// Returns the canonical directory of `spec.path`.
-    ///
-    /// A source's root is not always the repository's, so each directory above the object's file is tried. A source
-    /// with another name is often another repository.
+    /// Returns the canonical directory of `spec.path`. A source with another name is often another repository.
     pub fn directory(&self, names: &Names, references: &References) -> Result<PathBuf, Finding> {
         let (written, source) =
             (text(&self.object, &["spec", "path"]), text(&self.object, &["spec", "sourceRef", "name"]));
@@ -109,13 +133,7 @@ impl Kustomization {
             _ if source != OWN_SOURCE && path.as_os_str().is_empty() => Vec::new(),
             _ => vec![path],
         };
-        let file = Path::new(self.place.file()).canonicalize().unwrap_or_default();
-        let top = names.top_of(&file);
-        let mut roots: Vec<_> =
-            file.ancestors().skip(1).filter(|root| top.is_some_and(|top| root.starts_with(top))).collect();
-        roots.reverse();
-        let joined = roots.iter().flat_map(|root| candidates.iter().map(|path| root.join(path)));
-        joined.filter_map(|path| path.canonicalize().ok()).find(|path| path.is_dir()).ok_or_else(|| {
+        names.find_directory(self.place.file(), &candidates).ok_or_else(|| {
             let (severity, cause) = match source == OWN_SOURCE && !unknown::has_placeholder(written) {
                 true => (Severity::Warning, "does not exist".to_owned()),
                 false => (Severity::Note, format!("of the source {source} is not in this repository")),
@@ -152,17 +170,17 @@ impl Kustomization {
     }
 
     /// Returns the variables of `spec.postBuild`, or `None` if Flux substitutes nothing.
-    pub fn variables(&self, references: &References) -> Option<Variables> {
+    pub fn variables(&self, references: &References) -> Option<PostBuild> {
         let post_build = self.object.at(&["spec", "postBuild"])?;
-        let sources = list(post_build, &["substituteFrom"]);
-        let mut variables: Variables =
-            sources.iter().flat_map(|source| references.variables(source, self.object.namespace())).collect();
+        let sources: Vec<_> =
+            list(post_build, &["substituteFrom"]).iter().map(|source| references.closest(source, self)).collect();
+        let mut variables: Variables = sources.iter().flat_map(|copies| common_variables(copies)).collect();
         let inline = post_build.get("substitute").and_then(Value::as_object).into_iter().flat_map(Map::iter);
         let known = |value: &Value| value.as_str().filter(|text| !unknown::has_placeholder(text)).map(str::to_owned);
         variables.extend(inline.map(|(name, value)| (name.to_owned(), known(value))));
         let is_active =
             !variables.is_empty() || !sources.is_empty() || text(post_build, &["substituteStrategy"]) == "Always";
-        is_active.then_some(variables)
+        is_active.then_some(PostBuild { variables, is_complete: sources.iter().all(|copies| !copies.is_empty()) })
     }
 
     /// Adds the labels and annotations of `spec.commonMetadata` to a built object.

@@ -8,7 +8,8 @@ use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Place, Source};
 use crate::input::{Manifest, file, is_crd};
 use crate::parallel;
-use object::internal::version;
+use kinds::internal::other_versions;
+use object::internal::version::{self, Version};
 use object::{Value, yaml};
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -40,17 +41,31 @@ pub(super) fn render_all(context: &Context<'_>, chart_files: &[PathBuf], manifes
             });
         }
     }
-    let api_versions = if releases.is_empty() { BTreeSet::new() } else { api_versions(manifests) };
     let mut all = Build::default();
-    let render = |chart| Release { context, chart, api_versions: &api_versions }.render();
-    parallel::map(&releases, render).into_iter().for_each(|build| all.append(build));
+    let versions = match &context.sources.versions[..] {
+        _ if releases.is_empty() => Vec::new(),
+        [] => vec![version::selected()],
+        named => named.to_vec(),
+    };
+    for version in versions {
+        let api_versions = api_versions(version, manifests);
+        let render = |chart| Release { context, chart, version, api_versions: &api_versions }.render();
+        parallel::map(&releases, render).into_iter().for_each(|build| all.append(build));
+    }
+    // A chart's own settings are not manifests, even if it fails to render.
+    let settings =
+        directories.iter().flat_map(|chart| ["values.yaml", "values.schema.json"].map(|name| chart.join(name)));
+    all.covered.extend(settings.filter_map(|path| path.canonicalize().ok()));
     all
 }
 
-/// Returns the entries of `.Capabilities.APIVersions` on a server with the CRDs among `manifests`.
-fn api_versions(manifests: &[&Manifest]) -> BTreeSet<String> {
-    let mut served: Vec<(&str, &str, &str)> =
-        kinds::resources().flat_map(|r| r.versions.iter().map(|version| (r.group, version.name, r.kind))).collect();
+/// Returns the entries of `.Capabilities.APIVersions` on a server of the `target` version with the CRDs among `manifests`.
+fn api_versions(target: Version, manifests: &[&Manifest]) -> BTreeSet<String> {
+    let types = |r: &'static kinds::Resource| r.versions.iter().map(|version| (r.group, version.name, r.kind));
+    let added = other_versions::resources().iter().flat_map(types).filter(|(group, version, kind)| {
+        other_versions::of_kind(group, version, kind).is_some_and(|span| span.contains(target))
+    });
+    let mut served: Vec<(&str, &str, &str)> = kinds::resources().flat_map(types).chain(added).collect();
     for spec in manifests.iter().filter(|m| is_crd(&m.value)).filter_map(|crd| crd.value.get("spec")) {
         let versions = spec.get("versions").and_then(Value::as_array).unwrap_or_default().iter();
         let names =
@@ -65,11 +80,12 @@ fn api_versions(manifests: &[&Manifest]) -> BTreeSet<String> {
     entries.filter(|entry| entry.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./-".contains(&byte))).collect()
 }
 
-/// A chart with one set of values.
+/// A chart with one set of values, on one Kubernetes version.
 struct Release<'a> {
     context: &'a Context<'a>,
     /// Its path is canonical.
     chart: &'a Chart,
+    version: Version,
     api_versions: &'a BTreeSet<String>,
 }
 
@@ -88,8 +104,9 @@ impl Release<'_> {
         let output = staged.and_then(|staged| {
             let missing = stage(&self.chart.path, metadata, staged.path())?;
             if !missing.is_empty() {
+                let names = missing.join(", ");
                 let message =
-                    format!("not checked: the dependencies {}; run `helm dependency build`", missing.join(", "));
+                    format!("not checked: dependencies that are not in charts/ ({names}); run `helm dependency build`");
                 build.findings.push(self.finding(Severity::Warning, message));
             }
             self.template(&helm, staged.path(), &mut build.findings)
@@ -107,7 +124,7 @@ impl Release<'_> {
     fn template(&self, helm: &Path, staged: &Path, findings: &mut Vec<Finding>) -> Result<Vec<u8>, RunError> {
         let Chart { release, namespace, values, .. } = self.chart;
         let mut command = Command::new(helm);
-        command.args(["template", "--include-crds", "--kube-version", version::selected().release()]);
+        command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         command.arg(format!("--namespace={}", namespace.as_ref().unwrap_or(&self.context.sources.namespace)));
         command.args(self.api_versions.iter().map(|entry| format!("--api-versions={entry}")));
         for file in values {
@@ -128,13 +145,13 @@ impl Release<'_> {
         }
     }
 
-    /// Many charts need values, or a dependency's helpers. Only a chart that cannot work gets an error.
+    /// Many charts need values, or a dependency's helpers. A chart states the former with `required`, `fail` or
+    /// its schema; a nil pointer is a mistake in a template.
     fn failure(&self, error: &RunError, is_partial: bool) -> Finding {
         let RunError::Failed(cause) = error else {
             return self.finding(Severity::Unreadable, format!("helm failed: {error}"));
         };
-        let lacks_values =
-            ["execution error at", "nil pointer", "missing propert", "is required"].iter().any(|s| cause.contains(s));
+        let lacks_values = ["execution error at", "missing propert", "is required"].iter().any(|s| cause.contains(s));
         if is_partial {
             self.finding(Severity::Warning, format!("not checked: helm failed without the dependencies: {cause}"))
         } else if lacks_values && self.chart.values.is_empty() {
@@ -155,6 +172,7 @@ impl Release<'_> {
         let settings = values.iter().filter_map(|path| file::fragments(path, &names.of(path)).ok()).flatten().collect();
         let layers = Arc::new(Layers { label: self.label(), patches: Vec::new(), settings });
         build.covered.extend(values);
+        let scope = names.of(root) + &self.label().map(|label| format!(" {label}")).unwrap_or_default();
         let mut templates = HashMap::new();
         manifests.retain_mut(|manifest| {
             // The first step is the chart's name. A packed dependency has no file to point to.
@@ -165,6 +183,7 @@ impl Release<'_> {
                 == Some("crds".as_ref());
             let place = templates.entry(path).or_insert_with_key(|path| template_place(path, names.of(path)));
             manifest.relocate(place.clone(), Origin::Helm { layers: layers.clone() });
+            (manifest.builds, manifest.versions) = (vec![scope.clone()], vec![self.version]);
             !is_plain
         });
         manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &self.context.sources.exclude));

@@ -1,5 +1,6 @@
 //! Reads a repository as it would be applied: kustomizations built, charts rendered and variables substituted.
 
+mod argo;
 mod duplicates;
 mod flux;
 mod helm;
@@ -18,6 +19,7 @@ use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
 use crate::parallel;
+use object::internal::version::Version;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -44,6 +46,8 @@ pub struct Sources {
     pub values: Vec<PathBuf>,
     /// The default namespace of Helm releases.
     pub namespace: String,
+    /// The Kubernetes versions to render charts for; empty for the version of this process.
+    pub versions: Vec<Version>,
     /// Whether to run kustomize and Helm.
     pub build: bool,
     /// Whether kustomize may fetch remote bases.
@@ -100,9 +104,25 @@ impl Build {
     fn deduplicate(&mut self) {
         let mut seen = HashSet::new();
         self.findings.retain(|finding| seen.insert((finding.file.clone(), finding.line, finding.message.clone())));
-        let mut seen = HashSet::new();
-        self.manifests.retain(|m| seen.insert((m.file().to_owned(), object::json::to_string(&m.value))));
+        let mut positions = HashMap::new();
+        for manifest in std::mem::take(&mut self.manifests) {
+            let key = (manifest.file().to_owned(), object::json::to_string(&manifest.value));
+            let position = *positions.entry(key).or_insert(self.manifests.len());
+            match self.manifests.get_mut(position) {
+                Some(first) => {
+                    add_missing(&mut first.builds, manifest.builds);
+                    add_missing(&mut first.versions, manifest.versions);
+                    first.unknowns.unset.extend(manifest.unknowns.unset);
+                }
+                None => self.manifests.push(manifest),
+            }
+        }
     }
+}
+
+fn add_missing<T: PartialEq>(list: &mut Vec<T>, mut items: Vec<T>) {
+    items.retain(|item| !list.contains(item));
+    list.append(&mut items);
 }
 
 /// Returns the objects that applying the repository would send to a cluster.
@@ -146,7 +166,8 @@ pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Input {
     // Overlays for different clusters give one object different content, and only one of them can be stored.
     let mut counts: HashMap<_, usize> = HashMap::new();
     let built = |manifest: &Manifest| {
-        duplicates::identity(manifest).filter(|_| !matches!(manifest.origin, Origin::File)).map(|id| id.join("/"))
+        let identity = duplicates::identity(manifest).filter(|_| !matches!(manifest.origin, Origin::File))?;
+        Some((identity.join("/"), manifest.versions.clone()))
     };
     input.manifests.iter().filter_map(built).for_each(|identity| *counts.entry(identity).or_default() += 1);
     let is_ambiguous = |manifest: &mut Manifest| built(manifest).is_some_and(|identity| counts[&identity] > 1);
@@ -201,9 +222,10 @@ fn build(context: &Context<'_>, selection: &Selection, parsed: &[Result<Vec<Mani
     // The Flux objects in a pipe or in a named file are validated, but their paths are not followed.
     let found = selection.files.iter().zip(parsed).filter(|(file, _)| file.is_optional && !file.is_fragment);
     let found: Vec<&Manifest> = found.flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
-    let mut build = overlays::build_all(context, selection, &found);
     let all: Vec<&Manifest> = parsed.iter().flatten().flatten().collect();
-    build.append(helm::render_all(context, &selection.charts, &all));
+    let rendered = helm::render_all(context, &selection.charts, &all);
+    let mut build = overlays::build_all(context, selection, &found, &rendered.manifests);
+    build.append(rendered);
     build.deduplicate();
     build
 }

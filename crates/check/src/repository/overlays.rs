@@ -1,11 +1,13 @@
 //! Decides which kustomizations to build, and follows Flux Kustomizations from the top down.
 //!
 //! A parent can patch the Flux objects that it applies, so each one is taken from its parent's output. What another
-//! build includes, such as a base, is not built alone.
+//! build includes, such as a base, is not built alone, unless Flux or Argo CD deploys it.
 
 use super::flux::{Kustomization, References};
+use super::paths::canonical;
 use super::plan::{Plan, Planner, implied_resources, kustomization_file};
-use super::{Build, Context, kustomize, unused, variables};
+use super::variables::{self, PostBuild};
+use super::{Build, Context, argo, kustomize, unused};
 use crate::finding::{Diagnostic, Finding, Severity};
 use crate::input::files::{File, Selection, is_excluded};
 use crate::input::place::{Fragment, Place, Source};
@@ -25,10 +27,20 @@ struct Job {
     directory: PathBuf,
     flux: Option<Kustomization>,
     plan: Plan,
+    /// Names the objects that are applied together: the Flux cluster, or else the directory.
+    scope: String,
+    /// Distinguishes two builds of one directory in one scope.
+    settings: String,
 }
 
 /// Builds the selected kustomizations, and the paths of the Flux Kustomizations among `manifests`.
-pub(super) fn build_all(context: &Context<'_>, selection: &Selection, manifests: &[&Manifest]) -> Build {
+/// `rendered` is the output of the charts, which can contain Argo CD Applications.
+pub(super) fn build_all(
+    context: &Context<'_>,
+    selection: &Selection,
+    manifests: &[&Manifest],
+    rendered: &[Manifest],
+) -> Build {
     let flux: Vec<_> = manifests.iter().copied().filter_map(Kustomization::of).collect();
     let mut run = Run { context, references: References::default(), seen: HashSet::new(), all: Build::default() };
     if selection.kustomizations.is_empty() && flux.is_empty() {
@@ -48,6 +60,7 @@ pub(super) fn build_all(context: &Context<'_>, selection: &Selection, manifests:
         (None, _) => run.skip_unused(&components),
         (Some(_), Some(program)) => {
             run.build(&program, pending);
+            run.follow_applications(&program, &manifests.iter().copied().chain(rendered).collect::<Vec<_>>());
             run.skip_unused(&components);
         }
         (Some(first), None) => {
@@ -88,8 +101,8 @@ fn take_roots(pending: &mut Vec<Job>) -> Vec<Job> {
 struct Run<'a> {
     context: &'a Context<'a>,
     references: References,
-    /// The directory and the settings of each Flux Kustomization that was built.
-    seen: HashSet<(PathBuf, String)>,
+    /// The directory, the scope and the settings of each job that was built.
+    seen: HashSet<(PathBuf, String, String)>,
     all: Build,
 }
 
@@ -104,7 +117,18 @@ impl Run<'_> {
         if plan.kustomizations.len() > 1 {
             plan.layers.label = Some(format!("built from {}", self.context.names.of(&directory)));
         }
-        Some(Job { file: canonical(file), directory, flux: None, plan })
+        let scope = self.context.names.of(&directory);
+        Some(Job { file: canonical(file), directory, flux: None, plan, scope, settings: String::new() })
+    }
+
+    /// Returns `None` unless the source is a kustomization that this check includes.
+    fn plan_application(&self, source: &argo::Source) -> Option<Job> {
+        let file = kustomization_file(&source.directory).map(canonical).filter(|it| self.all.covered.contains(it))?;
+        let (directory, additions) = (source.directory.clone(), source.additions());
+        let settings = additions.as_ref().map(|additions| json::to_string(&additions.value)).unwrap_or_default();
+        let mut plan = self.planner().plan(&directory, additions.into_iter().collect());
+        plan.layers.label = Some(format!("built for {} in {}", source.owner, source.place.file()));
+        Some(Job { file, scope: self.context.names.of(&directory), directory, flux: None, plan, settings })
     }
 
     /// Returns `None` if the user has excluded the path.
@@ -124,7 +148,8 @@ impl Run<'_> {
         }
         let mut plan = self.planner().plan(&directory, additions);
         plan.layers.label = Some(format!("built for Kustomization {} in {}", flux.object.name(), flux.place.file()));
-        Ok(Some(Job { file: canonical(flux.place.file()), directory, flux: Some(flux.clone()), plan }))
+        let (file, scope) = (canonical(flux.place.file()), flux.cluster.clone());
+        Ok(Some(Job { file, directory, flux: Some(flux.clone()), plan, scope, settings: settings(flux) }))
     }
 
     /// Adds the job of each Flux Kustomization to `jobs`, and returns findings for those whose path is missing.
@@ -163,14 +188,32 @@ impl Run<'_> {
         }
     }
 
+    /// Builds what Argo CD deploys directly, although an overlay includes it. Like a Flux object, an Application that a
+    /// build includes is taken from that build's output.
+    fn follow_applications(&mut self, program: &Path, manifests: &[&Manifest]) {
+        let names = &self.context.names;
+        let mut sources: Vec<_> = manifests.iter().flat_map(|manifest| argo::sources(manifest, names)).collect();
+        sources.retain(|source| !self.all.covered.contains(&canonical(source.place.file())));
+        let (mut inspected, mut plain) = (0, Vec::new());
+        for _ in 0..MAX_GENERATIONS {
+            sources.extend(self.all.manifests[inspected..].iter().flat_map(|manifest| argo::sources(manifest, names)));
+            inspected = self.all.manifests.len();
+            let jobs = sources.iter().filter_map(|source| self.plan_application(source)).collect();
+            self.follow(program, jobs);
+            plain.extend(sources.drain(..).filter(|source| is_plain(&source.directory)));
+        }
+        self.all.covered.retain(|file| !plain.iter().any(|source| source.applies(file)));
+    }
+
     /// Builds `jobs` and their descendants.
     fn follow(&mut self, program: &Path, mut jobs: Vec<Job>) {
         for _ in 0..MAX_GENERATIONS {
-            jobs.retain(|job| {
-                job.flux.as_ref().is_none_or(|flux| self.seen.insert((job.directory.clone(), settings(flux))))
-            });
+            jobs.retain(|job| self.seen.insert((job.directory.clone(), job.scope.clone(), job.settings.clone())));
             let builds = parallel::map(&jobs, |job| {
-                kustomize::build(self.context, program, &job.directory, &job.plan, &job.place(self.context))
+                let mut build =
+                    kustomize::build(self.context, program, &job.directory, &job.plan, &job.place(self.context));
+                build.manifests.iter_mut().for_each(|manifest| manifest.builds.push(job.scope.clone()));
+                build
             });
             self.references.add(builds.iter().flat_map(|build| &build.manifests));
             let mut children = Vec::new();
@@ -190,8 +233,8 @@ impl Run<'_> {
     /// Does what Flux does between building and applying.
     fn finish(&self, flux: Option<&Kustomization>, build: &mut Build) {
         let own = &self.context.variables;
-        let mut variables = flux.and_then(|flux| flux.variables(&self.references));
-        if let Some(variables) = &mut variables {
+        let mut post_build = flux.and_then(|flux| flux.variables(&self.references));
+        if let Some(PostBuild { variables, .. }) = &mut post_build {
             // The user's values only fill the gaps, because each Kustomization has its own value for a name.
             for (name, value) in own {
                 let known = variables.entry(name.clone()).or_default();
@@ -201,11 +244,11 @@ impl Run<'_> {
         build.manifests.retain_mut(|manifest| {
             manifest.unknowns.hide_encrypted(&mut manifest.value);
             flux.inspect(|flux| flux.add_metadata(&mut manifest.value));
-            let Some(variables) = &variables else {
+            let Some(post_build) = &post_build else {
                 variables::substitute_cautiously(manifest, own);
                 return true;
             };
-            let Err(cause) = variables::substitute(manifest, variables) else { return true };
+            let Err(cause) = variables::substitute(manifest, post_build) else { return true };
             let message = format!("the object is not valid YAML after substituting variables: {cause}");
             build.findings.push(manifest.finding(Diagnostic::new(Severity::Error, "", message)));
             false
@@ -232,12 +275,12 @@ fn settings(flux: &Kustomization) -> String {
     format!("{} {}", flux.object.namespace(), flux.object.get("spec").map(json::to_string).unwrap_or_default())
 }
 
+fn is_plain(directory: &Path) -> bool {
+    kustomization_file(directory).is_none() && !directory.join("Chart.yaml").exists()
+}
+
 /// Returns whether Flux would build a directory or a file. Other files are usually in its `.sourceignore`.
 fn is_resource(path: &Path) -> bool {
     let file = File { path: path.to_owned(), is_optional: true, is_fragment: false };
     path.is_dir() || path.extension().is_some_and(|e| e == "yaml" || e == "yml") && file::manifests(&file).is_ok()
-}
-
-fn canonical(path: impl AsRef<Path>) -> PathBuf {
-    path.as_ref().canonicalize().unwrap_or_default()
 }

@@ -32,9 +32,19 @@ impl Names {
         }
     }
 
+    /// Returns the canonical directory of the first of `paths` that exists. A GitOps source's root is not always the
+    /// repository's, so each directory above `file` is tried, from the top down.
+    pub fn find_directory(&self, file: &str, paths: &[PathBuf]) -> Option<PathBuf> {
+        let file = Path::new(file).canonicalize().ok()?;
+        let top = self.top_of(&file)?;
+        let roots: Vec<_> = file.ancestors().skip(1).filter(|root| root.starts_with(top)).collect();
+        let joined = roots.iter().rev().flat_map(|root| paths.iter().map(|path| root.join(path)));
+        joined.filter_map(|path| path.canonicalize().ok()).find(|path| path.is_dir())
+    }
+
     /// Returns the top of the repository that contains a file: the Git work tree, or else the working directory or
     /// the outermost directory that the user named.
-    pub fn top_of<'p>(&self, file: &'p Path) -> Option<&'p Path> {
+    fn top_of<'p>(&self, file: &'p Path) -> Option<&'p Path> {
         let is_named = |directory: &&Path| self.roots.iter().any(|(root, _)| root == directory);
         let outermost =
             file.ancestors().filter(|directory| *directory == self.working_directory || is_named(directory));
@@ -57,6 +67,16 @@ pub(super) fn clean(path: &Path) -> PathBuf {
 
 /// Returns the path from one absolute path to another.
 pub(super) fn relative(from: &Path, to: &Path) -> PathBuf {
-    let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
+    let shared = shared_depth(from, to);
     from.components().skip(shared).map(|_| Component::ParentDir).chain(to.components().skip(shared)).collect()
+}
+
+/// Returns the number of leading components that two paths have in common.
+pub(super) fn shared_depth(a: &Path, b: &Path) -> usize {
+    a.components().zip(b.components()).take_while(|(a, b)| a == b).count()
+}
+
+/// Returns the canonical form of a path, or an empty path if it does not exist.
+pub(super) fn canonical(path: impl AsRef<Path>) -> PathBuf {
+    path.as_ref().canonicalize().unwrap_or_default()
 }

@@ -11,6 +11,13 @@ const MAX_NESTING: usize = 16;
 /// Values by name. `None` is a variable that is set to an unknown value, so that its default does not apply.
 pub(super) type Variables = BTreeMap<String, Option<String>>;
 
+/// The variables of a Flux Kustomization.
+pub(super) struct PostBuild {
+    pub variables: Variables,
+    /// Whether all their sources are among the files, so that no other variable is set.
+    pub is_complete: bool,
+}
+
 /// Returns whether Flux accepts the name of a variable.
 pub fn is_variable_name(name: &str) -> bool {
     !name.is_empty() && name_length(name) == name.len()
@@ -22,10 +29,16 @@ fn name_length(text: &str) -> usize {
 }
 
 /// Substitutes in the object's YAML text, like Flux. A value that looks like a number therefore becomes one.
-pub(super) fn substitute(manifest: &mut Manifest, variables: &Variables) -> Result<(), String> {
+pub(super) fn substitute(
+    manifest: &mut Manifest,
+    PostBuild { variables, is_complete }: &PostBuild,
+) -> Result<(), String> {
     let text = if is_disabled(&manifest.value) { String::new() } else { yaml::to_string_unfolded(&manifest.value) };
     if text.contains('$') {
         let text = Expansion { variables, unknowns: &mut manifest.unknowns }.text(&text, 0);
+        if !is_complete {
+            manifest.unknowns.unset.clear();
+        }
         manifest.value = yaml::parse(text.as_bytes())?;
     }
     Ok(())
@@ -47,7 +60,10 @@ pub(super) fn substitute_cautiously(manifest: &mut Manifest, variables: &Variabl
         let is_set = text.strip_prefix("${").is_some_and(|rest| variables.contains_key(&rest[..name_length(rest)]));
         Some(match yaml::parse(expanded.as_bytes()) {
             Ok(value @ (Value::Int(_) | Value::Float(_) | Value::Bool(_))) if is_set => value,
-            Ok(Value::Int(_) | Value::Float(_) | Value::Bool(_)) => expansion.unknowns.placeholder(text).into(),
+            Ok(Value::Int(_) | Value::Float(_) | Value::Bool(_)) => {
+                expansion.unknowns.is_unexpected = true;
+                expansion.unknowns.placeholder(text).into()
+            }
             _ => expanded.into(),
         })
     });
@@ -86,7 +102,10 @@ impl Expansion<'_> {
         match (self.variables.get(name).map(Option::as_deref), default) {
             (None | Some(Some("")), Some(default)) if depth < MAX_NESTING => self.text(default, depth + 1),
             (Some(Some(value)), _) if operation.is_empty() || default.is_some() => value.replace('\n', ""),
-            _ => self.unknowns.placeholder(&format!("${{{body}}}")),
+            (value, _) => {
+                self.unknowns.unset.extend(value.is_none().then(|| name.to_owned()));
+                self.unknowns.placeholder(&format!("${{{body}}}"))
+            }
         }
     }
 }

@@ -120,7 +120,6 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
             "name the files to check, as in `stanchion check .`, or set paths in .stanchion-check.yaml",
         ));
     }
-    // With several versions, charts are rendered for the oldest.
     if let Err(message) = gates::select(&settings.versions, &switches, true) {
         return Ok(unusable(&message));
     }

@@ -79,6 +79,7 @@ impl SourceArgs {
             charts: file.charts,
             values: [file.values, self.values].concat(),
             namespace: settings.options.namespace.clone(),
+            versions: settings.versions.clone(),
             build: !(self.no_build || file.no_build),
             remote_bases: self.remote_bases || file.remote_bases,
             timeout: Duration::from_secs(seconds.into()),

@@ -216,6 +216,8 @@ fn flux_kustomizations_are_followed_from_the_top() {
     repository.write("cluster/settings.yaml", &settings("-2"));
     repository.expect(args, 1, &[skipped, "./apps/web/web.yaml:5: error: Deployment shop: spec.replicas"]);
     repository.write("cluster/settings.yaml", &config_map("settings"));
+    repository.expect(args, 1, &[skipped, "postBuild does not set APP, so Flux substitutes an empty string"]);
+    repository.write("cluster/settings.yaml", &config_map("other"));
     repository.expect(args, 0, &[skipped, "note: Deployment ${APP}: metadata.name: not checked"]);
     repository.expect(&format!("{args} --variable APP=Bad"), 1, &[skipped, "Deployment Bad: metadata.name"]);
     repository.write("cluster/root.yaml", &flux("root", "./cluster", ""));
@@ -242,12 +244,14 @@ fn charts_are_rendered_with_their_values() {
     repository.expect("", 1, &["shop/templates/service.yaml:4: error: Service a.b: metadata.name"]);
     repository.write(".stanchion-check.yaml", "paths: shop");
     repository.write(CHART.0, &format!("{}dependencies: [{{name: db, version: 1.0.0, repository: ''}}]", CHART.1));
-    assert!(repository.expect("", 0, &["the dependencies db; run `helm dependency build`"]).contains("2 objects"));
+    assert!(repository.expect("", 0, &["not in charts/ (db); run `helm dependency build`"]).contains("2 objects"));
     repository.write(CHART.0, CHART.1);
     repository.write("shop/templates/budget.yaml", "{{ required \"set a host\" .Values.host }}");
-    repository.expect("", 0, &["values.yaml: note", "the chart needs values"]);
+    repository.expect("", 0, &["the chart needs values"]);
+    repository.write("shop/templates/budget.yaml", "{{ .Values.imgae.tag }}");
+    repository.expect("", 1, &["nil pointer"]);
     repository.write("shop/templates/budget.yaml", "{{ if }}");
-    repository.expect("", 1, &["values.yaml: note", "error: helm failed: parse error"]);
+    repository.expect("", 1, &["error: helm failed: parse error"]);
 }
 
 #[test]
@@ -385,4 +389,139 @@ fn the_action_passes_its_inputs() {
     shell.args(["-eo", "pipefail", "-c", script]).env("PATH", path);
     shell.env("CHECK_PATHS", "my app\n").env("CHECK_ARGS", "--strict\n--exclude b.*");
     expect(&mut shell, 1, &["::error file=my app/a.yaml,line=3::"]);
+}
+
+fn with_replicas(count: &str) -> String {
+    DEPLOYMENT.replace("  selector", &format!("  replicas: {count}\n  selector"))
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn a_base_that_argo_cd_deploys_is_validated_alone() {
+    let overlay = |resource: &str| format!("{{resources: [{resource}], replicas: [{{name: web, count: 2}}]}}");
+    let repository = Repository::new(&[
+        ("base/web.yaml", &with_replicas("-1")),
+        BASE[1],
+        ("prod/kustomization.yaml", &overlay("../base")),
+    ]);
+    let deploy = |kind: &str, spec: &str| {
+        let head = format!("apiVersion: argoproj.io/v1alpha1\nkind: {kind}\nmetadata: {{name: a}}");
+        repository.write("argo.yaml", &format!("{head}\nspec: {spec}"));
+    };
+    let (args, skipped) = ("--skip-kinds Application,ApplicationSet .", "skipped: all objects");
+    deploy("Application", "{source: {path: prod}}");
+    repository.expect(args, 0, &[skipped]);
+    deploy("Application", "{source: {path: base}}");
+    repository.expect(args, 1, &[skipped, "(built for Application a in ./argo.yaml)"]);
+    deploy("Application", "{source: {path: base, kustomize: {replicas: [{name: web, count: '3'}]}}}");
+    repository.expect(args, 0, &[skipped]);
+    deploy("ApplicationSet", "{template: {spec: {sources: [{path: '{{path}}'}, {path: ./base}]}}}");
+    repository.expect(args, 1, &[skipped, "./base/web.yaml:5: error"]);
+    std::fs::remove_file(repository.root.path().join(BASE[1].0)).unwrap();
+    repository.write("prod/kustomization.yaml", &overlay("../base/web.yaml"));
+    repository.expect(args, 1, &[skipped, "./base/web.yaml:5: error"]);
+}
+
+#[test]
+fn links_to_directories_are_followed_once() {
+    let repository = Repository::isolated(&[("apps/a.yaml", &config_map("a")), ("lib/sub/b.yaml", &config_map("B"))]);
+    let link = |name, target| std::os::unix::fs::symlink(target, repository.root.path().join(name)).unwrap();
+    link("apps/first", "../lib/sub");
+    link("apps/second", "../lib");
+    link("lib/sub/cycle", "../../apps");
+    assert!(repository.expect("apps", 1, &["apps/first/b.yaml:3: error"]).starts_with("2 files"));
+    assert!(repository.expect(".", 1, &["./lib/sub/b.yaml:3: error"]).starts_with("2 files"));
+    link("apps/up", "..");
+    repository.expect("apps --exclude first --exclude second", 0, &["apps/up: warning: not checked: a link"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn each_overlay_has_its_own_namespaces() {
+    let pod = "{apiVersion: v1, kind: Pod, metadata: {name: web}, spec: {containers: [{name: a, image: a}]}}";
+    let repository = Repository::new(&[("base/web.yaml", pod), BASE[1]]);
+    for (levels, expected) in
+        [(["restricted", "privileged"], "(built from ./a)"), (["privileged", "restricted"], "(when applied with ./b)")]
+    {
+        for (overlay, level) in ["a", "b"].into_iter().zip(levels) {
+            let metadata = format!("{{name: app, labels: {{pod-security.kubernetes.io/enforce: {level}}}}}");
+            let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {metadata}}}");
+            repository.write(&format!("{overlay}/namespace.yaml"), &namespace);
+            let kustomization = "{namespace: app, resources: [namespace.yaml, ../base]}";
+            repository.write(&format!("{overlay}/kustomization.yaml"), kustomization);
+        }
+        repository.expect(".", 1, &[expected]);
+    }
+}
+
+#[test]
+fn each_directory_has_its_own_crds() {
+    let files = |maximum: u8| {
+        let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gs.x.io},
+  spec: {group: x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [{name: v1, served: true,
+  storage: true, schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer, maximum: MAX}}}}}]}}";
+        crd.replace("MAX", &maximum.to_string()) + "\n---\n{apiVersion: x.io/v1, kind: G, metadata: {name: g}, size: 4}"
+    };
+    let repository = Repository::isolated(&[("a/g.yaml", &files(3)), ("b/g.yaml", &files(9))]);
+    repository.expect(".", 1, &["./a/g.yaml:5: error: G g: size"]);
+    repository.write("b/g.yaml", &files(3));
+    repository.write("a/g.yaml", &files(9));
+    repository.expect("--kubernetes-version 1.33,1.34 .", 1, &["./b/g.yaml:5: error: G g: size"]);
+}
+
+#[test]
+#[ignore = "needs kubectl"]
+fn each_cluster_has_its_own_variables() {
+    let repository = Repository::new(&[("apps/web.yaml", &with_replicas("${COUNT}"))]);
+    let apps = flux("apps", "./apps", "  postBuild: {substituteFrom: [{kind: ConfigMap, name: settings}]}");
+    for (cluster, count) in [("a", 1), ("b", -1)] {
+        repository.write(&format!("{cluster}/apps.yaml"), &apps);
+        let settings = config_map("settings") + &format!("data: {{COUNT: '{count}'}}");
+        repository.write(&format!("{cluster}/settings.yaml"), &settings);
+    }
+    let (args, skipped) = ("--skip-kinds Kustomization .", "skipped: all objects");
+    repository.expect(args, 1, &[skipped, "(built for Kustomization apps in ./b/apps.yaml)"]);
+    repository.write("shared/apps.yaml", &apps);
+    for cluster in ["a", "b"] {
+        repository.write(&format!("{cluster}/apps.yaml"), &flux("shared", "./shared", ""));
+        repository.write(&format!("{cluster}/root.yaml"), &flux("root", cluster, ""));
+    }
+    repository.expect(args, 1, &[skipped, "spec.replicas: Invalid value: -1"]);
+}
+
+#[test]
+fn a_default_without_post_build_is_a_warning() {
+    let repository = Repository::isolated(&[("web.yaml", &with_replicas("${COUNT:=1}"))]);
+    repository.expect("--strict .", 1, &["warning: Deployment web: spec.replicas: not checked"]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn charts_are_rendered_for_each_version() {
+    let only_if = |test: &str, name: &str| format!("{{{{ if {test} }}}}\n{}{{{{ end }}}}", config_map(name));
+    let repository = Repository::new(&[
+        CHART,
+        ("shop/templates/a.yaml", &config_map("A")),
+        ("shop/templates/b.yaml", &only_if("semverCompare \">=1.35-0\" .Capabilities.KubeVersion.Version", "B")),
+        ("shop/templates/c.yaml", &only_if(".Capabilities.APIVersions.Has \"resource.k8s.io/v1/DeviceClass\"", "C")),
+    ]);
+    let summary = repository.expect("--kubernetes-version 1.33,1.36 .", 1, &["[1.33, 1.36]", "[1.36]", "[1.36]"]);
+    assert!(summary.contains("3 objects"));
+}
+
+#[test]
+fn field_validation_covers_applications() {
+    let application = |kind: &str, properties: &str| {
+        let spec = format!("{{components: [{{name: a, type: {kind}, properties: {{{properties}}}}}]}}");
+        format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: a}}, spec: {spec}}}")
+    };
+    let object = "objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: c}, dta: {}}]";
+    let repository = Repository::isolated(&[
+        ("a/a.yaml", &application("k8s-objects", object)),
+        ("b/a.yaml", &application("webservice", "image: a, prots: []")),
+    ]);
+    repository.expect("--validate=strict .", 1, &["error: Application a: rendered ConfigMap c", "error"]);
+    repository.expect("--validate=ignore .", 0, &[]);
+    repository.write("b/a.yaml", &application("webservice", "livenessProbe: {periodSecond: 3}"));
+    repository.expect("b", 1, &["webservice has no such property; did you mean", "periodSecond: not allowed"]);
 }
