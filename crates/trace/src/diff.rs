@@ -1,6 +1,6 @@
 //! Finds the changed fields of an object.
 
-use crate::mask::{Exposure, Masker};
+use crate::mask::{Exposure, Masker, mentions_secret};
 use crate::record::Change;
 use object::{Map, Value, json};
 use std::borrow::Cow;
@@ -206,7 +206,9 @@ fn items(value: Option<&Value>) -> &[Value] {
 /// Returns the items with their values of `key`, up to the first that has none.
 fn identified<'v>(items: &'v [Value], key: &'static str) -> impl Iterator<Item = (Cow<'v, str>, &'v Value)> {
     items.iter().map_while(move |item| match item.get(key)? {
-        Value::String(id) if id.len() < MAX_PATH => Some((Cow::Borrowed(id.as_str()), item)),
+        Value::String(id) if id.len() < MAX_PATH && !mentions_secret(id.as_bytes()) => {
+            Some((Cow::Borrowed(id.as_str()), item))
+        }
         Value::Int(id) => Some((Cow::Owned(id.to_string()), item)),
         _ => None,
     })
@@ -276,6 +278,12 @@ mod tests {
             (format!("{{spec: {{items: [{{name: a, raw: {secret}}}]}}}}"), Exposure::Visible),
             (format!("{{items: [1, {secret}]}}"), Exposure::Visible),
             (format!("{{metadata: {{annotations: {{last: {text}}}}}}}"), Exposure::Visible),
+            (
+                r#"{metadata: {annotations: {last: '{"t":{"stringData":{"p":"VALUE"}}}'}}}"#.to_owned(),
+                Exposure::Visible,
+            ),
+            ("{spec: {values: 'compression: {data: VALUE}'}}".to_owned(), Exposure::Visible),
+            ("{items: [{key: 'stringData: VALUE'}]}".to_owned(), Exposure::Visible),
             ("{spec: {a: {stringData: {k: VALUE}}, compression: {data: VALUE}}}".to_owned(), Exposure::Visible),
             (
                 "{metadata: {annotations: {a: VALUE}}, spec: {l: [{name: VALUE}]}, a: VALUE}".to_owned(),

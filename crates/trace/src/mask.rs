@@ -6,6 +6,8 @@ use std::fmt::Write;
 
 /// The length in bytes at which a value is cut.
 const MAX_VALUE: usize = 512;
+/// The fields that are masked in any object. A ResourceTracker can store its manifests in `compression`.
+const MASKED_FIELDS: [&str; 2] = ["stringData", "compression"];
 
 /// How much of a value a trace may show.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,8 +32,7 @@ impl Exposure {
             (Secret | Encrypted, "metadata") => Metadata,
             (Encrypted, "apiVersion" | "kind") => Visible,
             (Masked | Encrypted, _) | (Secret, "data") | (Metadata, "annotations") => Masked,
-            // A ResourceTracker stores its manifests in `compression`, if that is enabled.
-            (_, "stringData" | "compression") => Masked,
+            _ if MASKED_FIELDS.contains(&key) => Masked,
             _ => Visible,
         }
     }
@@ -43,11 +44,28 @@ impl Exposure {
     }
 }
 
-/// Returns whether a text has the manifest of a Secret in it, as JSON or YAML, with any quoting.
+/// Returns whether a text has a Secret or a masked field in it, as JSON or YAML, with any quoting.
 pub fn mentions_secret(text: &[u8]) -> bool {
+    has_secret_kind(text) || MASKED_FIELDS.iter().any(|field| has_key(text, field))
+}
+
+/// Returns whether a text has a key, or a JSON Patch path through it.
+fn has_key(text: &[u8], key: &str) -> bool {
+    let is_key = |at: usize| {
+        let next = text[at + key.len()..].iter().find(|byte| !is_quoting(byte));
+        next == Some(&b':') || text[..at].ends_with(b"/")
+    };
+    memchr::memmem::find_iter(text, key).any(is_key)
+}
+
+fn is_quoting(byte: &u8) -> bool {
+    br#"\"'"#.contains(byte) || byte.is_ascii_whitespace()
+}
+
+fn has_secret_kind(text: &[u8]) -> bool {
     let is_kind = |at: usize| {
         let (before, after) = (&text[..at], text.get(at + "Secret".len()));
-        let end = before.iter().rposition(|byte| !br#"\"': "#.contains(byte)).map_or(0, |last| last + 1);
+        let end = before.iter().rposition(|byte| *byte != b':' && !is_quoting(byte)).map_or(0, |last| last + 1);
         before[..end].ends_with(b"kind") && !after.is_some_and(u8::is_ascii_alphanumeric)
     };
     memchr::memmem::find_iter(text, "Secret").any(is_kind)
@@ -113,8 +131,8 @@ impl Masker {
 }
 
 fn is_masked(value: &Value, exposure: Exposure) -> bool {
-    /// No shorter string has both a kind and data. The search is the main cost of rendering short strings.
-    const SHORTEST_MANIFEST: usize = 22;
+    /// No shorter string has both a masked field and a value. The search is the main cost of rendering short strings.
+    const SHORTEST_MANIFEST: usize = 12;
     exposure == Exposure::Masked
         || value.as_str().is_some_and(|text| text.len() >= SHORTEST_MANIFEST && mentions_secret(text.as_bytes()))
 }
@@ -133,6 +151,11 @@ mod tests {
             (r#"{"kind":"Pod","imagePullSecrets":[]}"#, false),
             (r#"{"kind":"SecretStore"}"#, false),
             ("Secret", false),
+            ("kind:\n\tSecret", true),
+            (r#"{"kind":"Db","spec":{"t":{"stringData":{"p":"x"}}}}"#, true),
+            (r#"{"a":"{\"compression\" : {}}"}"#, true),
+            (r#"[{"op":"add","path":"/stringData/p","value":"x"}]"#, true),
+            ("compression is enabled", false),
         ] {
             assert_eq!(mentions_secret(text.as_bytes()), expected, "{text}");
         }
