@@ -119,6 +119,13 @@ fn parse_rules(role: &Value) -> Result<Vec<Rule>, (String, String)> {
                 "a rule needs verbs, and either apiGroups and resources or nonResourceURLs".to_owned(),
             ));
         }
+        let names_resources = [&rule.api_groups, &rule.resources, &rule.resource_names].iter().any(|l| !l.is_empty());
+        if !rule.non_resource_urls.is_empty() && names_resources {
+            return Err(invalid("a rule cannot apply to both resources and nonResourceURLs".to_owned()));
+        }
+        if !rule.non_resource_urls.is_empty() && kind(role) == "Role" {
+            return Err(invalid("only a ClusterRole can have nonResourceURLs".to_owned()));
+        }
         Ok(rule)
     };
     rules.iter().enumerate().map(parse).collect()
@@ -142,4 +149,25 @@ fn bound_namespaces(cluster_role: &str, manifests: &[&Value]) -> Option<Vec<Stri
 fn kind(value: &Value) -> &str {
     let is_rbac = value.str_at(&["apiVersion"]).is_some_and(|version| version.starts_with(GROUP));
     value.str_at(&["kind"]).filter(|_| is_rbac).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn non_resource_urls_need_their_own_rule_in_a_cluster_role() {
+        for (kind, fields, expected) in [
+            ("ClusterRole", "", None),
+            ("ClusterRole", "apiGroups: [''], resources: [pods]", Some("both resources and nonResourceURLs")),
+            ("ClusterRole", "resourceNames: [a]", Some("both resources and nonResourceURLs")),
+            ("Role", "", Some("only a ClusterRole")),
+        ] {
+            let rule = format!("{{verbs: [get], nonResourceURLs: [/metrics], {fields}}}");
+            let text = format!("{{apiVersion: {GROUP}v1, kind: {kind}, rules: [{rule}]}}");
+            let error = parse_roles(&[&object::yaml::parse(text.as_bytes()).unwrap()]).err();
+            assert_eq!(error.is_some(), expected.is_some(), "{text}");
+            assert!(error.zip(expected).is_none_or(|(error, part)| error.message.contains(part)), "{text}");
+        }
+    }
 }
