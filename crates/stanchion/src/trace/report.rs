@@ -4,7 +4,9 @@ use super::{Common, Output, Selection, counted, joined, print_json, warn_if_inco
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, say};
 use ::trace::Reader;
-use ::trace::analysis::report::{self, DEFAULT_THRESHOLD, Finding, Ignore, Kind, NoOpSource, Options, Report};
+use ::trace::analysis::report::{
+    self, BusyObject, DEFAULT_THRESHOLD, Finding, Ignore, Kind, NoOpSource, Options, Report,
+};
 
 /// The number of a finding's objects, and of notes, that the text lists.
 const MAX_LISTED: usize = 5;
@@ -18,7 +20,7 @@ pub(super) struct Args {
     #[command(flatten)]
     selection: Selection,
 
-    /// Ignore a known finding: KIND, KIND:RESOURCE or KIND:OBJECT, as the report prints them; * is a wildcard; can be repeated
+    /// Ignore a known finding: KIND, KIND:RESOURCE or KIND:OBJECT, with names as for show; * is a wildcard; can be repeated
     #[arg(long, value_name = "FINDING")]
     ignore: Vec<Ignore>,
 
@@ -32,6 +34,9 @@ pub(super) fn run(args: Args) -> Result<bool, Failure> {
     let options = Options { clients: args.selection.into(), ignore: args.ignore, threshold: args.threshold };
     let report = report::report(Reader::open(&args.common.directory)?, &options)?;
     warn_if_incomplete(report.coverage);
+    if !report.has_clients {
+        note!("warning: the trace has only the server's own requests");
+    }
     for pattern in &report.unused_ignores {
         note!("warning: --ignore {pattern} matches no finding");
     }
@@ -42,6 +47,15 @@ pub(super) fn run(args: Args) -> Result<bool, Failure> {
         print_json(&report)?;
     } else {
         report.findings.iter().for_each(|finding| print(&text(finding, Style::of_stdout())));
+        for busy in report.busy_objects.iter().take(MAX_LISTED) {
+            say!("note: {}", escape(&busy_text(busy)));
+        }
+        if report.busy_objects.len() > MAX_LISTED {
+            say!(
+                "note: -o json lists {}",
+                counted((report.busy_objects.len() - MAX_LISTED) as u64, "more busy object")
+            );
+        }
         for NoOpSource { client, verb, resource, count } in report.no_op_sources.iter().take(MAX_LISTED) {
             say!("note: {}", escape(&format!("{verb} {resource} by {client} changed nothing {count} times")));
         }
@@ -69,6 +83,12 @@ fn text(finding: &Finding, style: Style) -> String {
         out += &format!("  field: {}\n", escape(field));
     }
     out + &format!("  {}\n\n", finding.advice)
+}
+
+fn busy_text(BusyObject { object, client, writes, failures, seconds, is_ongoing }: &BusyObject) -> String {
+    let failed = if *failures > 0 { format!(", {failures} failed") } else { String::new() };
+    let ongoing = if *is_ongoing { ", still going at the end" } else { "" };
+    format!("{writes} writes to {object} by {client} in {seconds:.1} s{failed}{ongoing}")
 }
 
 fn summary(report: &Report) -> String {

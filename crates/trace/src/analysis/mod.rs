@@ -1,5 +1,6 @@
 //! Analyses of a trace. Each reads the entries once, performs no I/O, and returns serializable data.
 
+mod aliases;
 mod client;
 mod faults;
 pub mod history;
@@ -80,6 +81,9 @@ pub enum Error {
     /// The trace is unreadable.
     #[error(transparent)]
     Read(#[from] ReadError),
+    /// The trace is empty, so the absence of findings would prove nothing.
+    #[error("the trace has no requests; check that the tests used the server that recorded it")]
+    NoRequests,
     /// A pattern selects no client, so the result would be empty for the wrong reason.
     #[error("no client matches \"{pattern}\"; the trace has {}", client::list(.clients))]
     UnknownClient {

@@ -338,10 +338,135 @@ fn findings_can_be_selected_and_ignored() {
         ("no-op-write:caches", 1),
         ("no-op-write:caches.example.com/default/w*", 1),
         ("no-op-write:caches/other/web", 2),
+        ("no-op-write:cm", 1),
+        ("no-op-write:ConfigMap/settings", 1),
+        ("no-op-write:caches.example/web", 1),
+        ("no-op-write:web", 1),
+        ("no-op-write:cm/web", 2),
     ] {
         let report = script.report(&Options { ignore: vec![ignore.parse().unwrap()], ..Options::default() }).unwrap();
         assert_eq!((report.findings.len(), report.ignored), (expected, 2 - expected), "{ignore}");
         assert_eq!(report.unused_ignores.len(), usize::from(expected == 2), "{ignore}");
     }
     assert!("noop".parse::<trace::analysis::report::Ignore>().is_err());
+}
+
+/// Returns a trace in which `suite` creates the objects, and `operator` is a separate controller.
+fn with_operator(rounds: u32, round: impl Fn(&mut Script, u32)) -> Script {
+    let mut script = Script::new();
+    script.request("operator", "watch", CACHE);
+    script.request("operator", "watch", CHILD);
+    script.write("suite", "create", CACHE, Action::Created).effects[0].kind = "Cache".into();
+    script.write("operator", "create", CHILD, Action::Created);
+    (0..rounds).for_each(|number| round(&mut script, number));
+    script.now += 3_000_000;
+    script.request("suite", "get", CACHE);
+    script
+}
+
+#[test]
+fn a_separate_controller_loops_on_any_field_at_the_threshold() {
+    for (object, path) in
+        [(CACHE, "status.runs"), (CACHE, "metadata.annotations.seen"), (CACHE, "spec.size"), (CHILD, "data.token")]
+    {
+        for threshold in [2, 3, 4, 10, 30] {
+            let findings = |rounds| {
+                let script = with_operator(rounds, |s, n| _ = s.set("operator", object, path, n, n + 1));
+                script.report(&Options { threshold, ..Options::default() }).unwrap().findings.len()
+            };
+            // The first three writes let the object settle.
+            assert_eq!((findings(threshold + 2), findings(threshold + 3)), (0, 1), "{path} at {threshold}");
+        }
+    }
+}
+
+#[test]
+fn a_separate_controller_that_reads_first_needs_more_repetitions() {
+    let round = |script: &mut Script, round: u32| {
+        script.request("operator", "get", CACHE);
+        script.set("operator", CACHE, "status.runs", round, round + 1);
+    };
+    assert_eq!([52, 53].map(|rounds| with_operator(rounds, round).findings().len()), [0, 1]);
+}
+
+#[test]
+fn a_separate_controller_can_react_and_make_progress() {
+    let assert_none =
+        |rounds, round: fn(&mut Script, u32)| assert_eq!(with_operator(rounds, round).findings(), [""; 0]);
+    assert_none(30, |s, n| _ = s.set("operator", CACHE, &format!("status.steps.s{n}"), 0, 1));
+    assert_none(400, |script, round| {
+        script.edit(round);
+        script.set("operator", CHILD, "data.entries", round, round + 1);
+        script.set("operator", CACHE, "status.entries", round, round + 1);
+    });
+    assert_none(400, |script, round| {
+        script.set("suite", CHILD, "data.entries", round, round + 1);
+        script.set("operator", CACHE, "status.entries", round, round + 1);
+    });
+    assert_none(400, |script, round| {
+        script.generate(&round.to_string(), "1").agent = "operator/v1".into();
+        script.set("operator", CACHE, "status.shards", round, round + 1);
+    });
+}
+
+#[test]
+fn an_annotation_in_any_format_is_a_loop_under_a_shared_agent() {
+    let path = "metadata.annotations.seen";
+    assert_finds(&["update-loop caches.example.com metadata.annotations.seen"], 60, |s, n| {
+        _ = s.set("suite", CACHE, path, n, n + 1)
+    });
+    assert_finds(&[], 400, |script, round| {
+        script.set("suite", CACHE, path, round, round + 1);
+        script.set("suite", CACHE, "status.seen", round, round + 1);
+    });
+}
+
+#[test]
+fn churn_on_another_object_does_not_excuse_a_loop() {
+    let churns: [fn(&mut Script, u32); 2] = [
+        |s, n| _ = s.set("operator", SETTINGS, "data.token", n, n + 1),
+        |s, _| {
+            [Action::Created, Action::Deleted].into_iter().for_each(|a| _ = s.write("operator", "create", SETTINGS, a))
+        },
+    ];
+    for churn in churns {
+        let script = with_operator(70, |script, round| {
+            churn(script, round);
+            script.set("operator", CACHE, "status.version", round, round + 1);
+        });
+        assert_eq!(script.findings(), ["update-loop caches.example.com status.version"]);
+    }
+}
+
+#[test]
+fn long_streaks_without_a_finding_are_listed() {
+    let busy = |script: Script| -> Vec<_> {
+        let objects = script.report(&Options::default()).unwrap().busy_objects;
+        objects.iter().map(|b| format!("{} {} {} {}", b.object.name, b.writes, b.failures, b.is_ongoing)).collect()
+    };
+    let invalid = |script: &mut Script, _| script.reject("a", "create", SETTINGS, "Invalid").code = 422;
+    assert_eq!(busy(repeated(100, invalid)), ["settings 100 100 true"]);
+    assert_eq!(busy(repeated(60, |s, n| _ = s.generate(&n.to_string(), "1"))), ["child-* 60 0 true"]);
+    assert_eq!(busy(with_operator(50, Script::edit)), ["web 51 0 false"]);
+    assert_eq!(busy(repeated(49, invalid)), [""; 0]);
+    assert_eq!(busy(repeated(100, |s, n| _ = s.stamp(CACHE, "status.observedAt", n))), [""; 0], "it is a finding");
+    let timer = repeated(100, |script, round| {
+        script.now += 1_000_000;
+        script.edit(round);
+    });
+    assert_eq!(busy(timer), [""; 0]);
+}
+
+#[test]
+fn a_finding_can_be_ignored_by_the_kind_of_a_custom_resource() {
+    let script = with_operator(20, |s, n| _ = s.set("operator", CACHE, "status.runs", n, n + 1));
+    let options = Options { ignore: vec!["update-loop:cache/web".parse().unwrap()], ..Options::default() };
+    assert_eq!(script.report(&options).unwrap().ignored, 1);
+}
+
+#[test]
+fn a_trace_without_requests_is_an_error() {
+    for entries in [vec![], vec![Ok(Entry::Run(Run::default()))]] {
+        assert!(matches!(report(entries, &Options::default()), Err(Error::NoRequests)));
+    }
 }

@@ -12,6 +12,8 @@ use std::collections::HashMap;
 pub(super) enum Class {
     /// Only timestamps in the status changed.
     StatusTimestamps,
+    /// A controller that is evidently not the test made the change.
+    Controller,
     /// A controller appears to have changed state that it manages.
     Managed,
     /// Any other change.
@@ -45,6 +47,7 @@ struct Watch {
 #[derive(Default)]
 pub(super) struct Activity {
     status_timestamps: u64,
+    controller: u64,
     managed: u64,
     progress: u64,
     /// The parts of `progress` with these origins.
@@ -73,6 +76,7 @@ impl Activity {
     pub fn count(&mut self, class: Class, origin: Origin) {
         match class {
             Class::StatusTimestamps => self.status_timestamps += 1,
+            Class::Controller => self.controller += 1,
             Class::Managed => self.managed += 1,
             Class::Progress => {
                 self.progress += 1;
@@ -84,12 +88,16 @@ impl Activity {
 
     /// Returns the total of the changes that can explain a change of this class.
     pub fn causes_of(&self, class: Class) -> u64 {
-        self.progress + if class == Class::StatusTimestamps { self.managed } else { 0 }
+        match class {
+            Class::StatusTimestamps => self.progress + self.managed + self.controller,
+            Class::Controller => self.progress + self.managed,
+            Class::Managed | Class::Progress => self.progress,
+        }
     }
 
     /// Returns the total of the changes that can explain a write without effect.
     pub fn changes(&self) -> u64 {
-        self.progress + self.managed + self.status_timestamps
+        self.progress + self.managed + self.controller + self.status_timestamps
     }
 
     /// Returns the total of the changes that can explain a revert of this origin.

@@ -1,7 +1,8 @@
 //! Findings, which group the symptoms of one bug across objects, and the patterns that ignore them.
 
+use crate::analysis::aliases::Aliases;
 use crate::analysis::client::{ClientId, Clients};
-use crate::analysis::{Client, ObjectRef, Pattern};
+use crate::analysis::{Client, ObjectQuery, ObjectRef, Pattern};
 use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -102,6 +103,8 @@ pub struct Ignore {
     text: String,
     kind: Pattern,
     object: Option<Pattern>,
+    /// The object as `show` reads it.
+    query: Option<ObjectQuery>,
 }
 
 impl FromStr for Ignore {
@@ -110,7 +113,9 @@ impl FromStr for Ignore {
     fn from_str(text: &str) -> Result<Self, String> {
         let pattern = |text: &str| Pattern::new(text).map_err(|error| error.to_string());
         let (kind, object) = text.split_once(':').map_or((text, None), |(kind, object)| (kind, Some(object)));
-        let ignore = Ignore { text: text.to_owned(), kind: pattern(kind)?, object: object.map(pattern).transpose()? };
+        let query = object.and_then(|object| ObjectQuery::parse(object, None).ok());
+        let ignore =
+            Ignore { text: text.to_owned(), kind: pattern(kind)?, object: object.map(pattern).transpose()?, query };
         if !Kind::ALL.iter().any(|kind| ignore.kind.matches(kind.name())) {
             return Err(format!("unknown kind \"{kind}\"; expected one of {}", Kind::ALL.map(Kind::name).join(", ")));
         }
@@ -119,14 +124,22 @@ impl FromStr for Ignore {
 }
 
 impl Ignore {
-    fn matches(&self, kind: Kind, object: &ObjectRef) -> bool {
+    fn matches(&self, kind: Kind, object: &ObjectRef, aliases: &Aliases) -> bool {
         let matches_object = |pattern: &Pattern| {
             let without_group = ObjectRef { group: String::new(), ..object.clone() };
             [object, &without_group]
                 .iter()
                 .any(|o| pattern.matches(&o.to_string()) || pattern.matches(&o.qualified_resource()))
         };
-        self.kind.matches(kind.name()) && self.object.as_ref().is_none_or(matches_object)
+        let matches_query = |query: &ObjectQuery| {
+            let is_named = query.name.matches(&object.name) && query.matches_namespace(&object.namespace);
+            match &query.resource {
+                Some(resource) => is_named && aliases.denotes(resource, object),
+                None => is_named || aliases.denotes(&query.name.as_str().to_lowercase(), object),
+            }
+        };
+        self.kind.matches(kind.name())
+            && (self.object.as_ref().is_none_or(matches_object) || self.query.as_ref().is_some_and(matches_query))
     }
 }
 
@@ -168,15 +181,20 @@ impl Findings {
         *count = symptom.count.max(*count);
     }
 
+    /// Returns the objects of all findings.
+    pub fn objects(&self) -> BTreeSet<&ObjectRef> {
+        self.0.values().flat_map(BTreeMap::keys).collect()
+    }
+
     /// Returns the findings, the number of ignored ones, and the patterns that matched nothing.
-    pub fn finish(self, ignore: &[Ignore]) -> (Vec<Finding>, usize, Vec<String>) {
+    pub fn finish(self, ignore: &[Ignore], aliases: &Aliases) -> (Vec<Finding>, usize, Vec<String>) {
         let is_used = |pattern: &Ignore| {
-            self.0.iter().any(|(key, objects)| objects.keys().any(|object| pattern.matches(key.kind, object)))
+            self.0.iter().any(|(key, objects)| objects.keys().any(|object| pattern.matches(key.kind, object, aliases)))
         };
         let unused = ignore.iter().filter(|pattern| !is_used(pattern)).map(|pattern| pattern.text.clone()).collect();
         let (mut findings, total) = (Vec::new(), self.0.len());
         for (Key { kind, resource, clients, fields }, mut objects) in self.0 {
-            objects.retain(|object, _| !ignore.iter().any(|pattern| pattern.matches(kind, object)));
+            objects.retain(|object, _| !ignore.iter().any(|pattern| pattern.matches(kind, object, aliases)));
             let mut objects: Vec<_> =
                 objects.into_iter().map(|(object, count)| AffectedObject { object, count }).collect();
             objects.sort_by_key(|object| Reverse(object.count));

@@ -2,9 +2,10 @@
 //!
 //! A test and its controller usually share a user and a user agent, so no detector relies on names. Instead, each
 //! counts the repetitions that no other change explains (see `series`), and demands more of them the more easily a
-//! test could have made them. The state is per object, and is released when the object is deleted.
+//! test could have made them (see `authors`). The state is per object, and is released when the object is deleted.
 
 mod activity;
+mod authors;
 mod bursts;
 mod contests;
 mod duplicates;
@@ -12,23 +13,29 @@ mod finding;
 mod loops;
 mod retries;
 mod series;
+mod streaks;
 mod totals;
 
 pub use finding::{AffectedObject, Finding, Ignore, Kind};
+pub use streaks::BusyObject;
 pub use totals::NoOpSource;
 
+use super::aliases::Aliases;
 use super::client::{ClientId, Clients, Identity};
-use super::faults::{FaultActivity, FaultCounts};
+use super::faults::{FaultActivity, FaultCounts, is_injected_error};
 use super::{ClientFilter, Coverage, Entries, Error, ObjectRef, Visitor, visit};
 use crate::record::{Action, Effect, Request, Run};
 use activity::{Activity, Class, Origin};
+use authors::Authors;
 use contests::Contests;
 use duplicates::Duplicates;
 use finding::{Findings, Symptom};
 use loops::Loops;
 use retries::Retries;
 use serde::Serialize;
+use series::DOUBTFUL;
 use std::collections::HashMap;
+use streaks::Streaks;
 use totals::Totals;
 
 /// The default of [`Options::threshold`].
@@ -64,6 +71,11 @@ pub struct Report {
     pub no_op_writes: u64,
     /// The main sources of those writes, whether or not they are findings.
     pub no_op_sources: Vec<NoOpSource>,
+    /// The objects without a finding that were written many times without a pause, most written first.
+    pub busy_objects: Vec<BusyObject>,
+    /// Whether any request came from outside the server.
+    #[serde(skip)]
+    pub has_clients: bool,
     /// The findings.
     pub findings: Vec<Finding>,
     /// The number of findings that [`Options::ignore`] removed.
@@ -80,20 +92,30 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
         clients: Clients::new(&options.clients),
         threshold: options.threshold.into(),
         findings: Findings::default(),
+        busy_objects: vec![],
+        aliases: Aliases::default(),
         totals: Totals::default(),
         faults: FaultCounts::default(),
         run: RunState::default(),
         key: ObjectRef::default(),
     };
     let coverage = visit(entries, &mut detector)?;
+    if coverage.requests == 0 {
+        return Err(Error::NoRequests);
+    }
     detector.finish_run();
     detector.clients.check_filter()?;
-    let (findings, ignored, unused_ignores) = detector.findings.finish(&options.ignore);
+    let (mut busy_objects, reported) = (detector.busy_objects, detector.findings.objects());
+    busy_objects.retain(|busy| !reported.contains(&busy.object));
+    busy_objects.sort_by(|a, b| (b.writes, &a.object, &a.client).cmp(&(a.writes, &b.object, &b.client)));
+    let (findings, ignored, unused_ignores) = detector.findings.finish(&options.ignore, &detector.aliases);
     Ok(Report {
         coverage,
         writes: detector.totals.writes,
         no_op_writes: detector.totals.no_op_writes,
         no_op_sources: detector.totals.no_op_sources(detector.threshold, &detector.clients),
+        busy_objects,
+        has_clients: !detector.clients.external().is_empty(),
         findings,
         ignored,
         unused_ignores,
@@ -115,6 +137,8 @@ struct Update<'a> {
     effect: &'a Effect,
     /// Whether the client watches the resource, as a controller does.
     is_watching: bool,
+    /// Whether the client watches the resource and is evidently not the test.
+    is_separate: bool,
     /// Whether the client has read the object from the server since it last changed, as a test does.
     has_read: bool,
 }
@@ -131,6 +155,8 @@ struct ObjectState {
 #[derive(Default)]
 struct RunState {
     activity: Activity,
+    authors: Authors,
+    streaks: Streaks,
     objects: HashMap<ObjectRef, ObjectState>,
     duplicates: Duplicates,
     now: i64,
@@ -140,6 +166,8 @@ struct Detector<'a> {
     clients: Clients<'a>,
     threshold: u64,
     findings: Findings,
+    busy_objects: Vec<BusyObject>,
+    aliases: Aliases,
     totals: Totals,
     faults: FaultCounts,
     run: RunState,
@@ -165,6 +193,13 @@ impl Visitor for Detector<'_> {
             self.key.set_to_target(request);
             state(&mut self.run.objects, &self.key).retries.rejected(call, &self.run.activity);
         }
+        if is_failed_write(request) {
+            self.key.set_to_target(request);
+            if self.key.name.is_empty() {
+                self.key.name.push('*');
+            }
+            self.run.streaks.count(call, &self.key, self.threshold * DOUBTFUL);
+        }
         for effect in &request.effects {
             if self.clients.selects(&[client]) {
                 self.totals.count(call, effect);
@@ -188,14 +223,20 @@ impl Detector<'_> {
 
     fn write(&mut self, call: Call<'_>, effect: &Effect) {
         self.key.set_to_effect(effect);
-        let RunState { activity, objects, duplicates, .. } = &mut self.run;
+        // A controller's churn on one object must not excuse its loop on another.
+        let is_churn = self.extend_streak(call, effect) && self.run.authors.is_controller(call);
+        let as_cause = |class| if is_churn && class != Class::StatusTimestamps { Class::Controller } else { class };
+        let RunState { activity, authors, objects, duplicates, .. } = &mut self.run;
         match effect.action {
             Action::Created => {
-                activity.count(Class::Progress, Origin::of(call));
+                activity.count(as_cause(Class::Progress), Origin::of(call));
+                authors.created(call, effect);
+                self.aliases.observe(effect);
                 duplicates.created(call, effect, activity.is_watching(call));
             }
             Action::Deleted => {
-                activity.count(Class::Progress, Origin::of(call));
+                activity.count(as_cause(Class::Progress), Origin::of(call));
+                authors.deleted(effect);
                 duplicates.deleted(call, effect);
                 if let Some((object, state)) = objects.remove_entry(&self.key) {
                     self.finish_object(&object, &state, call.request.time);
@@ -205,15 +246,28 @@ impl Detector<'_> {
             Action::Updated => {
                 let object = state(objects, &self.key);
                 let is_watching = activity.is_watching(call);
-                let update = Update { call, effect, is_watching, has_read: object.readers.contains(&call.identity) };
+                let is_separate = is_watching && authors.updated(call, effect);
+                let has_read = object.readers.contains(&call.identity);
+                let update = Update { call, effect, is_watching, is_separate, has_read };
                 object.readers.clear();
                 object.retries.changed(call);
                 let origin = object.contests.observe(&update, activity);
                 if let Some(class) = object.loops.observe(&update, activity) {
-                    activity.count(class, origin);
+                    activity.count(as_cause(class), origin);
                 }
             }
         }
+    }
+
+    /// Counts a write to the current object, and returns whether that object is in a long streak.
+    fn extend_streak(&mut self, call: Call<'_>, effect: &Effect) -> bool {
+        if call.request.builtin {
+            return false;
+        }
+        let minimum = self.threshold * DOUBTFUL;
+        let Some(prefix) = generated_prefix(effect) else { return self.run.streaks.count(call, &self.key, minimum) };
+        self.run.streaks.count(call, &ObjectRef { name: format!("{prefix}*"), ..self.key.clone() }, minimum);
+        false
     }
 
     /// Records the findings for an object that was deleted, or whose server stopped, at the time `end`.
@@ -235,6 +289,7 @@ impl Detector<'_> {
         for (object, symptom) in run.duplicates.symptoms() {
             self.record(&object, symptom);
         }
+        self.busy_objects.extend(run.streaks.finish(run.now, &self.clients));
     }
 
     fn record(&mut self, object: &ObjectRef, symptom: Symptom) {
@@ -246,6 +301,20 @@ impl Detector<'_> {
 
 fn state<'a>(objects: &'a mut HashMap<ObjectRef, ObjectState>, object: &ObjectRef) -> &'a mut ObjectState {
     objects.entry(object.clone()).or_default()
+}
+
+/// Returns the `generateName` of a new object.
+fn generated_prefix(effect: &Effect) -> Option<&str> {
+    let change = effect.changes.iter().find(|change| change.path == "metadata.generateName")?;
+    Some(change.new.as_deref()?.trim_matches('"')).filter(|_| effect.action == Action::Created)
+}
+
+/// Returns whether an outside client's write failed for a reason other than an injected fault.
+fn is_failed_write(request: &Request) -> bool {
+    request.code >= 400
+        && matches!(request.verb.as_str(), "create" | "update" | "patch" | "delete")
+        && request.effects.is_empty()
+        && !(request.builtin || is_injected_error(request) || is_periodic(&request.group, &request.resource))
 }
 
 /// Returns whether objects of a resource are rewritten by design.

@@ -10,6 +10,11 @@ pub(super) const DOUBTFUL: u64 = 5;
 /// The multiple of the threshold that applies to repetitions that only their number distinguishes from a test.
 pub(super) const INDISTINGUISHABLE: u64 = 50;
 
+/// A longer interval, in microseconds, indicates a timer. The shortest common one is a second.
+pub(super) const MAX_INTERVAL: i64 = 800_000;
+/// The time without a write, in microseconds, after which a client has come to rest.
+pub(super) const REST: i64 = 2_000_000;
+
 /// A leaky bucket: a repetition adds one, and each possible cause since the previous repetition removes some.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Series {
