@@ -6,7 +6,7 @@ use crate::finding::Diagnostic;
 use crate::input::{Manifest, is_crd, type_of};
 use crate::pipeline::{self, Job};
 use object::Value;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 /// Group, kind, namespace and name.
 type Identity<'a> = [&'a str; 4];
@@ -16,6 +16,7 @@ type Copies<'a> = HashMap<Identity<'a>, &'a Value>;
 #[derive(Default)]
 struct Group<'a> {
     scopes: HashSet<&'a str>,
+    /// Their copies of the objects on which other scopes disagree.
     copies: Copies<'a>,
 }
 
@@ -28,7 +29,7 @@ pub(crate) fn diagnose<E>(
     let mut diagnostics = run(job)?;
     let affects_others = pipeline::affects_others(job);
     let shared: Vec<&Manifest> = manifests.iter().copied().filter(|it| affects_others(&it.value)).collect();
-    let groups = groups(&shared);
+    let groups = groups(manifests, &shared);
     // The first run has validated each CRD as an update of the previous copy.
     let is_repeated = |index: &usize| !is_crd(&manifests[*index].value);
     for index in (0..manifests.len()).filter(is_repeated) {
@@ -63,28 +64,42 @@ fn merge(all: &mut Vec<Diagnostic>, mut found: Vec<Diagnostic>, scope: Option<&s
     all.append(&mut found);
 }
 
-/// Partitions the scopes that have their own copy of an object on which the scopes disagree.
-fn groups<'a>(shared: &[&'a Manifest]) -> Vec<Group<'a>> {
+/// Partitions the scopes that have a closest copy of an object on which the scopes disagree.
+fn groups<'a>(manifests: &[&'a Manifest], shared: &[&'a Manifest]) -> Vec<Group<'a>> {
     let mut by_scope: BTreeMap<&str, Copies> = BTreeMap::new();
     for manifest in shared {
         for scope in manifest.scopes() {
             by_scope.entry(scope).or_default().insert(identity(&manifest.value), &manifest.value);
         }
     }
-    let (mut first, mut disputed) = (Copies::new(), HashSet::new());
-    for (identity, copy) in by_scope.values().flatten() {
-        if !has_same_effect(first.entry(*identity).or_insert(*copy), copy) {
-            disputed.insert(*identity);
-        }
+    let mut disputed: HashMap<Identity, Vec<(&str, &Value)>> = HashMap::new();
+    for (scope, copies) in &by_scope {
+        copies.iter().for_each(|(identity, copy)| disputed.entry(*identity).or_default().push((*scope, *copy)));
     }
+    disputed.retain(|_, copies| copies.windows(2).any(|pair| !has_same_effect(pair[0].1, pair[1].1)));
     let mut groups: Vec<Group> = Vec::new();
-    for (scope, copies) in by_scope.into_iter().filter(|(_, copies)| copies.keys().any(|id| disputed.contains(id))) {
+    for scope in manifests.iter().flat_map(|manifest| manifest.scopes()).collect::<BTreeSet<_>>() {
+        let copies: Copies =
+            disputed.iter().filter_map(|(identity, copies)| Some((*identity, closest(scope, copies)?))).collect();
+        if copies.is_empty() {
+            continue;
+        }
         let index = groups.iter().position(|group| group.agrees_with(&copies)).unwrap_or(groups.len());
         groups.resize_with(groups.len().max(index + 1), Group::default);
         groups[index].scopes.insert(scope);
         groups[index].copies.extend(copies);
     }
     groups
+}
+
+/// Returns a scope's own copy, or else that of the scopes with the most similar path, unless those disagree.
+fn closest<'a>(scope: &str, copies: &[(&str, &'a Value)]) -> Option<&'a Value> {
+    let closeness =
+        |other: &str| (other == scope, other.split('/').zip(scope.split('/')).take_while(|(a, b)| a == b).count());
+    let best = copies.iter().map(|(other, _)| closeness(other)).max()?;
+    let mut nearest = copies.iter().filter(|(other, _)| closeness(other) == best).map(|(_, copy)| *copy);
+    let first = nearest.next()?;
+    nearest.all(|copy| has_same_effect(first, copy)).then_some(first)
 }
 
 impl<'a> Group<'a> {

@@ -467,6 +467,9 @@ fn each_directory_has_its_own_crds() {
     repository.write("b/g.yaml", &files(3));
     repository.write("a/g.yaml", &files(9));
     repository.expect("--kubernetes-version 1.33,1.34 .", 1, &["./b/g.yaml:5: error: G g: size"]);
+    repository.write("a/apps/g.yaml", "{apiVersion: x.io/v1, kind: G, metadata: {name: g}, size: 5}");
+    repository.write("b/apps/g.yaml", "{apiVersion: x.io/v1, kind: G, metadata: {name: g}, size: 5}");
+    repository.expect(".", 1, &["./b/apps/g.yaml:1: error: G g: size", "./b/g.yaml:5: error"]);
 }
 
 #[test]
