@@ -102,10 +102,10 @@ impl<'c> Work<'c> {
         let resizes = rolling::of_old(&self.deployment, &new, &found.all(), &active);
         if !resizes.is_empty() {
             for (set, size) in resizes {
-                // A failure is met again at the next look, which the change that caused it brings.
                 if let Err(error) = self.scale(&set, size).await {
-                    tracing::debug!(%error, "failed to scale an old ReplicaSet");
-                    break;
+                    // No event may follow a failure, so it has to be retried.
+                    self.write_rollout(&found).await?;
+                    return Err(error);
                 }
             }
             return self.write_rollout(&found).await;
