@@ -128,3 +128,21 @@ rules:
     wait_for(&mut t, &lines.collect::<Vec<_>>().join("\n")).await;
     assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 6);
 }
+
+#[tokio::test]
+async fn a_rollout_continues_after_a_failed_scale_down() {
+    // The first update of a ReplicaSet scales the old one down, because the new one is created with its size.
+    let rules = "rules: [{clients: ['*/deployment-controller'], fault: internal-error, verbs: [update], resources: [replicasets], times: 5}]";
+    let mut t = Traced::start(rules, &FLAGS[1..]);
+    let path = "/apis/apps/v1/namespaces/default/deployments/web";
+    for (image, generation) in [("web:1", 1), ("web:2", 2)] {
+        let deployment = format!(
+            "{{path: {path}, apiVersion: apps/v1, kind: Deployment, spec: {{selector: {{matchLabels: {{app: web}}}},
+              template: {{metadata: {{labels: {{app: web}}}}, spec: {{containers: [{{name: web, image: '{image}'}}]}}}}}}}}"
+        );
+        apply(&mut t, yaml::parse(deployment.as_bytes()).unwrap()).await;
+        let state = format!("{path} status.observedGeneration {generation}\n{path} status.updatedReplicas 1");
+        wait_for(&mut t, &format!("{state}\n{path} status.replicas 1\n{path} status.availableReplicas 1")).await;
+    }
+    assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 5);
+}
