@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import (
+    MERGE,
     TENANT,
     Cluster,
     Json,
@@ -45,9 +46,10 @@ def test_shared_quotas_hold_in_parallel(c: Cluster) -> None:
     hard = {"requests.cpu": "1"}
     check_shared_limit(c, "summed", resourceQuotas={"items": [{"hard": hard}]})
     check_shared_limit(c, "shared", rules=[{"quota": [{"name": "cpu", "hard": hard}]}])
-    eventually(lambda: c.get("GlobalResourceQuota", "shared-cpu")["status"]["total"]["used"], {"requests.cpu": "900m"})
     lowered = {"spec": {"rules": [{"quota": [{"name": "cpu", "hard": {"requests.cpu": "500m"}}]}]}}
-    assert "while 900m is allocated" in c.patch("Tenant", "shared", lowered).message
+    # The usage drops to 600m between the deletion of one Pod and the creation of the next, and the status follows later.
+    dry_run = f"{path(new('Tenant', 'shared'))}?dryRun=All"
+    eventually(lambda: c.send("PATCH", dry_run, lowered, "", MERGE).message.partition(" while ")[2], "900m is allocated")
 
 
 def test_an_annotation_limits_the_number_of_objects(c: Cluster) -> None:
