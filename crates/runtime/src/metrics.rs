@@ -202,6 +202,12 @@ impl<'a> Gauge<'a> {
 
     /// Adds a sample.
     pub fn sample(&mut self, labels: &[(&str, &str)], value: i64) {
+        self.sample_f64(labels, value as f64);
+    }
+
+    /// Adds a sample that can have a fraction.
+    #[doc(hidden)]
+    pub fn sample_f64(&mut self, labels: &[(&str, &str)], value: f64) {
         let pair = |&(name, value): &(&str, &str)| {
             let mut pair = proto::LabelPair::default();
             pair.set_name(name.to_owned());
@@ -209,7 +215,7 @@ impl<'a> Gauge<'a> {
             pair
         };
         let mut gauge = proto::Gauge::default();
-        gauge.set_value(value as f64);
+        gauge.set_value(value);
         let mut metric = proto::Metric::from_gauge(gauge);
         metric.set_label(labels.iter().map(pair).collect());
         self.0.mut_metric().push(metric);

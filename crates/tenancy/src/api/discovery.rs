@@ -68,6 +68,18 @@ pub async fn find_kind(client: &Client, api_group: &str, kind: &str) -> Result<O
     }
 }
 
+/// Waits until the client is permitted to list a resource. A cache that is opened earlier makes the manager unready.
+pub async fn wait_for_permission(client: &Client, resource: &Resource) {
+    let (api, mut has_warned) = (client.api(resource), false);
+    let params = ListParams { limit: 1, metadata_only: true, ..ListParams::default() };
+    while let Some(error) = api.list("", &params).await.err().filter(Error::is_forbidden) {
+        if !std::mem::replace(&mut has_warned, true) {
+            tracing::warn!(%error, "{} are not enforced until the manager has permissions for them", resource.plural);
+        }
+        tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    }
+}
+
 /// Lists objects with a consistent read, page by page.
 pub async fn list(
     client: &Client,

@@ -41,6 +41,14 @@ pub const RULE_STATUSES: Resource = known("rulestatuses", "RuleStatus", true);
 /// QuantityLedgers.
 pub const LEDGERS: Resource = known("quantityledgers", "QuantityLedger", true);
 
+/// ResourcePools.
+pub(crate) const POOLS: Resource = known("resourcepools", "ResourcePool", false);
+/// ResourcePoolClaims.
+pub(crate) const POOL_CLAIMS: Resource = known("resourcepoolclaims", "ResourcePoolClaim", true);
+
+/// The resources that are newer than the permissions of some installations. The manager runs without them.
+const OPTIONAL: &[&str] = &["resourcepools", "resourcepoolclaims", "customquotas", "globalcustomquotas"];
+
 /// The pages in which large inventories continue.
 pub(crate) const INVENTORY_PAGES: Resource =
     Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
@@ -66,11 +74,24 @@ pub fn definitions() -> Result<Vec<Value>, String> {
 ///
 /// The server rejects a CRD.
 pub async fn install(client: &Client) -> Result<(), Error> {
-    let all = definitions().map_err(Error::Content)?;
-    for inherited in migration::prepare(client, &all).await? {
+    let is_optional = |crd: &Value| crd.name().split_once('.').is_some_and(|(plural, _)| OPTIONAL.contains(&plural));
+    let (optional, required): (Vec<_>, Vec<_>) =
+        definitions().map_err(Error::Content)?.into_iter().partition(is_optional);
+    install_all(client, &required).await?;
+    match install_all(client, &optional).await {
+        Err(error) if error.is_forbidden() => {
+            tracing::warn!(%error, "failed to install the CRDs of resource pools and custom quotas; continuing without them");
+            Ok(())
+        }
+        installed => installed,
+    }
+}
+
+async fn install_all(client: &Client, definitions: &[Value]) -> Result<(), Error> {
+    for inherited in migration::prepare(client, definitions).await? {
         inherited::extend(client, inherited).await?;
     }
-    crds::install(client, &all).await
+    crds::install(client, definitions).await
 }
 
 /// The field manager of what belongs to the manager itself, and to tenants.

@@ -554,6 +554,96 @@ definitions:
                 total: {type: object, properties: {hard: *quantities, used: *quantities, available: *quantities}, description: The sums.}
                 namespaceUsage: {type: object, additionalProperties: {type: object, properties: {used: *quantities}}, description: Usage by namespace.}
 - <<: *crd
+  metadata: {name: resourcepools.capsule.clastix.io}
+  spec:
+    group: capsule.clastix.io
+    scope: Cluster
+    names: {kind: ResourcePool, listKind: ResourcePoolList, plural: resourcepools, singular: resourcepool, shortNames: [quotapool]}
+    versions:
+    - <<: *version
+      additionalPrinterColumns:
+      - {name: Claims, type: integer, jsonPath: .status.claimCount}
+      - {name: Namespaces, type: integer, jsonPath: .status.namespaceCount}
+      - *ready
+      - *message
+      - *age
+      schema:
+        openAPIV3Schema:
+          description: Capacity that the selected namespaces divide among themselves with ResourcePoolClaims.
+          type: object
+          required: [spec]
+          properties:
+            spec:
+              description: The namespaces and the capacity.
+              type: object
+              required: [quota]
+              properties:
+                selectors: {type: array, items: *selector, description: Namespaces that match any selector can claim from the pool.}
+                quota: {type: object, properties: *quotaFields, description: "The capacity that can be claimed, and the scopes of the ResourceQuotas."}
+                defaults: {<<: *quantities, description: Limits that each namespace has without a claim. They do not count against the capacity.}
+                config:
+                  description: Options of the pool.
+                  type: object
+                  default: {}
+                  properties:
+                    defaultsZero: {type: boolean, default: false, description: Sets the default of each resource in quota.hard to zero unless it has one.}
+                    orderedQueue: {type: boolean, default: false, description: A claim that does not fit blocks newer claims for the same resource.}
+                    deleteBoundResources: {type: boolean, default: false, description: Deleting the pool deletes its claims.}
+            status:
+              type: object
+              properties:
+                <<: *statusFields
+                namespaces: {<<: *strings, description: The selected namespaces.}
+                namespaceCount: {type: integer, description: The number of selected namespaces.}
+                claimCount: {type: integer, description: The number of granted claims.}
+                claims:
+                  description: The granted claims of each namespace.
+                  type: object
+                  additionalProperties:
+                    type: array
+                    items: {type: object, properties: {name: {type: string}, namespace: {type: string}, uid: {type: string}, claims: *quantities}}
+                allocation:
+                  description: "The capacity, the sum of the granted claims, and the difference."
+                  type: object
+                  properties: {hard: *quantities, used: *quantities, available: *quantities}
+                exhaustions:
+                  description: The resources that claims wait for.
+                  type: object
+                  additionalProperties: {type: object, properties: {available: *quantity, requesting: *quantity}}
+- <<: *crd
+  metadata: {name: resourcepoolclaims.capsule.clastix.io}
+  spec:
+    group: capsule.clastix.io
+    scope: Namespaced
+    names: {kind: ResourcePoolClaim, listKind: ResourcePoolClaimList, plural: resourcepoolclaims, singular: resourcepoolclaim}
+    versions:
+    - <<: *version
+      additionalPrinterColumns:
+      - {name: Pool, type: string, jsonPath: .status.pool.name}
+      - *ready
+      - {name: Message, type: string, jsonPath: '.status.conditions[?(@.type=="Ready")].message'}
+      - {name: Bound, type: string, jsonPath: '.status.conditions[?(@.type=="Bound")].status'}
+      - {name: Reason, type: string, jsonPath: '.status.conditions[?(@.type=="Bound")].message'}
+      - *age
+      schema:
+        openAPIV3Schema:
+          description: Requests capacity from a ResourcePool for its namespace.
+          type: object
+          required: [spec]
+          properties:
+            spec:
+              description: The pool and the amounts.
+              type: object
+              required: [claim]
+              properties:
+                pool: {type: string, description: The ResourcePool. Defaults to one that selects the namespace and offers the resources.}
+                claim: {<<: *quantities, description: The amounts to add to the namespace's ResourceQuota.}
+            status:
+              type: object
+              properties:
+                <<: *statusFields
+                pool: {type: object, properties: {name: {type: string}, uid: {type: string}}, description: The pool that the claim is assigned to.}
+- <<: *crd
   metadata: {name: rulestatuses.capsule.clastix.io}
   spec:
     group: capsule.clastix.io
