@@ -138,6 +138,28 @@ impl Client {
         self.value(Call::get(target.to_owned())).await
     }
 
+    /// Sends another program's request with this client's identity. Of its headers, only `Accept` and `Content-Type` are
+    /// kept. A response of any code is returned as it is.
+    #[doc(hidden)]
+    pub async fn forward(&self, mut request: http::Request<Bytes>) -> Result<Response> {
+        self.check_identity()?;
+        term::check(request.method())?;
+        let given = std::mem::replace(request.headers_mut(), (*self.headers).clone());
+        for name in [ACCEPT, CONTENT_TYPE] {
+            if let Some(value) = given.get(&name) {
+                request.headers_mut().insert(name, value.clone());
+            }
+        }
+        self.transport.send(request).await
+    }
+
+    fn check_identity(&self) -> Result<()> {
+        if self.invalid_identity {
+            return Err(Error::Content("the user or group to impersonate is not a valid name".to_owned()));
+        }
+        Ok(())
+    }
+
     /// Sends a request and reads the answer. A failure that the server answers is an error.
     pub(crate) async fn value(&self, call: Call<'_>) -> Result<Value> {
         let body = self.bytes(call).await?;
@@ -155,9 +177,7 @@ impl Client {
 
     /// Sends a request; an answer of 400 or more is an error.
     pub(crate) async fn send(&self, call: Call<'_>) -> Result<Response> {
-        if self.invalid_identity {
-            return Err(Error::Content("the user or group to impersonate is not a valid name".to_owned()));
-        }
+        self.check_identity()?;
         call.body.map(decode::check_readable).transpose()?;
         let body = call.body.map(|body| Bytes::from(json::to_vec(body))).unwrap_or_default();
         let mut request = http::Request::builder()
