@@ -51,6 +51,7 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
             (CAPSULE, _, "GlobalTenantResource") => Replication::read(object).map(drop),
             (CAPSULE, _, "ResourcePermitTemplate") => PermitTemplate::read(&placed(object)).map(drop),
             (CAPSULE, _, "GlobalResourcePermitTemplate") => PermitTemplate::read(object).map(drop),
+            (CAPSULE, _, "ResourcePool" | "ResourcePoolClaim") => tenancy::internal::validate_pool_or_claim(object),
             _ => Ok(()),
         };
         compiled.map_or_else(|cause| failure(&cause), |()| Rendering::default())

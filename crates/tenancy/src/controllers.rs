@@ -183,6 +183,7 @@ impl Controllers {
         let mut tasks = JoinSet::new();
 
         run_tenants(&mut tasks, &shared);
+        tasks.spawn(client::internal::in_current_term(crate::pool::controller::run(shared.clone())));
         report_unconfined(&shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.

@@ -3,11 +3,12 @@
 //! * [`api`]: the kinds and their CRDs;
 //! * [`tenant`], [`replication`], [`permit`]: one folder per controller;
 //! * `quota`: limits that several namespaces share;
+//! * `pool`: capacity that namespaces claim;
 //! * [`resources`]: the `resources` blocks that replications and permits share;
 //! * [`admission`]: defaults, validation and the protection of managed objects.
 //!
 //! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `shared`, `status`,
-//! `quota`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
+//! `quota`, `pool`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
 
 pub mod admission;
 pub mod api;
@@ -17,6 +18,7 @@ pub mod index;
 mod metrics;
 pub mod ops;
 pub mod permit;
+mod pool;
 mod quota;
 mod relabel;
 pub mod replication;
@@ -32,6 +34,7 @@ pub use controllers::{Controllers, Options};
 pub mod internal {
     pub use crate::admission::boundary::Boundary;
     pub use crate::admission::unmanaged::Unmanaged;
+    pub use crate::pool::spec::validate as validate_pool_or_claim;
     pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
 }

@@ -138,7 +138,7 @@ mod tests {
             ("subresources apps deployments", false),
             ("application-statuses core.oam.dev applications/status", true),
             ("application-statuses apps deployments/status", false),
-            ("unenforced capsule.clastix.io resourcepools", true),
+            ("pool-claims capsule.clastix.io resourcepoolclaims", true),
         ] {
             assert_eq!(all.iter().any(|it| it == entry), is_selected, "{entry}");
         }

@@ -3,6 +3,7 @@
 //! * `namespaces`: which tenant a namespace belongs to, and who may change it;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
+//! * `pools`: defaults and guards for resource pools and their claims;
 //! * `confinement`: the record that a member has written a replication or a permit template;
 //! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
@@ -14,6 +15,7 @@ mod generated;
 mod namespaces;
 mod nodes;
 mod permits;
+mod pools;
 mod protection;
 mod quota;
 mod rules;
@@ -87,6 +89,9 @@ impl Admission {
         if confinement::concerns(request) {
             changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
         }
+        if pools::concerns(shared, request) {
+            changed |= Box::pin(pools::mutate(shared, request, object)).await?;
+        }
         Ok(changed)
     }
 
@@ -117,6 +122,9 @@ impl Admission {
         }
         if is(request, &rules::collisions::INGRESSES) && !context.dry_run {
             Box::pin(rules::collisions::release(shared, request, object)).await;
+        }
+        if pools::concerns(shared, request) {
+            Box::pin(pools::validate(shared, request, object, context)).await?;
         }
         if let Some(object) = object {
             if request.group == GROUP && request.subresource.is_empty() {

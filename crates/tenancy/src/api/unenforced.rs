@@ -8,7 +8,7 @@ use object::Value;
 use std::collections::HashMap;
 
 /// Capsule's resources that no controller enforces. Their CRDs remain after a migration.
-pub const RESOURCES: [&str; 4] = ["resourcepools", "resourcepoolclaims", "customquotas", "globalcustomquotas"];
+pub const RESOURCES: [&str; 2] = ["customquotas", "globalcustomquotas"];
 
 /// Returns the message for one of [`RESOURCES`].
 pub fn of_resource(plural: &str) -> String {

@@ -17,8 +17,15 @@ use object::{Value, names};
 use runtime::admission::Request;
 
 /// The resources whose status only the controllers and administrators write, because decisions depend on it.
-pub(super) const TRUSTED_STATUSES: [&str; 5] =
-    ["tenantresources", "globaltenantresources", "tenants", "globalresourcequotas", "quantityledgers"];
+pub(super) const TRUSTED_STATUSES: [&str; 7] = [
+    "tenantresources",
+    "globaltenantresources",
+    "tenants",
+    "globalresourcequotas",
+    "quantityledgers",
+    "resourcepools",
+    "resourcepoolclaims",
+];
 
 /// Applies defaults. Returns whether the object changed.
 pub(super) fn mutate(request: &Request<'_>, object: &mut Value) -> bool {

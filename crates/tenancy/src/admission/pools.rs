@@ -1,0 +1,156 @@
+//! Defaults and guards for ResourcePools and ResourcePoolClaims. They read live objects, because a status may be stale.
+
+use super::protection::is_part_of_the_cluster;
+use super::{Context, is};
+use crate::api::{POOL_CLAIMS, POOLS, discovery};
+use crate::pool::allocation::{bound, total};
+use crate::pool::spec::{self, Claim, ClaimId, Pool, is_released, quota_name};
+use crate::pool::status;
+use crate::quota::usage::{amounts, excess};
+use crate::shared::Shared;
+use client::resources::RESOURCE_QUOTAS;
+use client::{Error, ListParams};
+use kinds::read::Read;
+use object::Value;
+use runtime::admission::Request;
+use runtime::status::is_deleted;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns whether a user writes a pool or a claim.
+pub(super) fn concerns(shared: &Shared, request: &Request<'_>) -> bool {
+    (is(request, &POOLS) || is(request, &POOL_CLAIMS))
+        && request.subresource.is_empty()
+        && !shared.is_controller(request.user)
+        && !is_part_of_the_cluster(request.user)
+}
+
+/// Applies defaults. Returns whether the object changed.
+pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+    if is(request, &POOLS) {
+        return Ok(add_zero_defaults(object));
+    }
+    if !object.has("spec") || !object.sub("spec").text("pool").is_empty() {
+        return Ok(false);
+    }
+    let pool = match request.old.map(|old| old.sub("spec").text("pool")).filter(|pool| !pool.is_empty()) {
+        Some(pool) => pool.to_owned(),
+        None => choose_pool(shared, request, object).await.map_err(failed)?.unwrap_or_default(),
+    };
+    // Capsule's CRD requires the field, even if it is empty.
+    object.set_at(&["spec", "pool"], pool.into());
+    Ok(true)
+}
+
+/// Checks a write. `object` is `None` for a delete.
+pub(super) async fn validate(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: Option<&Value>,
+    context: &mut Context<'_>,
+) -> Result<(), String> {
+    // A stored object that is no longer valid can still have its labels and finalizers changed.
+    let changed = object.filter(|object| request.old.is_none_or(|old| old.get("spec") != object.get("spec")));
+    if is(request, &POOLS) {
+        return changed.map_or(Ok(()), |pool| validate_pool(pool, request.old, context));
+    }
+    if let Some(old) = request.old
+        && let Some(action) = guarded_action(old, object)
+        && is_bound(shared, old).await.map_err(failed)?
+    {
+        let pool = old.sub("spec").text("pool");
+        return Err(format!(
+            "the claim cannot be {action} while the namespace uses its share of the ResourcePool {pool}"
+        ));
+    }
+    if let Some(object) = changed {
+        let (claim, name) = (Claim::read(object)?, object.sub("spec").text("pool"));
+        let pool = find_pool(shared, name).await.map_err(failed)?.map(|(_, pool)| pool).unwrap_or_default();
+        context.warnings.extend(pool.accept(name, selects(shared, &pool, request.namespace), &claim).err());
+    }
+    Ok(())
+}
+
+fn add_zero_defaults(pool: &mut Value) -> bool {
+    let spec = pool.sub("spec");
+    let offered = spec.sub("quota").members("hard").keys().filter(|_| spec.sub("config").flag("defaultsZero"));
+    let missing: Vec<String> = offered.filter(|name| !spec.sub("defaults").has(name)).map(str::to_owned).collect();
+    missing.iter().for_each(|name| pool.set_at(&["spec", "defaults", name], "0".into()));
+    !missing.is_empty()
+}
+
+/// Returns the first pool by name that has room for a claim, or else the first that offers its resources.
+async fn choose_pool(shared: &Shared, request: &Request<'_>, claim: &Value) -> Result<Option<String>, Error> {
+    let wanted = amounts(claim.sub("spec").members("claim"));
+    let objects = discovery::list(&shared.client, &POOLS, "", ListParams::default()).await?;
+    let candidates = objects.iter().filter(|object| !is_deleted(object)).filter_map(|object| {
+        let pool = Pool::read(object).ok().filter(|pool| selects(shared, pool, request.namespace))?;
+        let is_full = !excess(&wanted, &excess(&pool.hard, &total(&status::grants(object)))).is_empty();
+        wanted.keys().all(|name| pool.hard.contains_key(name)).then_some((is_full, object.name()))
+    });
+    Ok(candidates.min().map(|(_, name)| name.to_owned()))
+}
+
+/// The API server stores an update only if `old` is still current, so no grant can slip in after this check.
+fn validate_pool(object: &Value, old: Option<&Value>, context: &mut Context<'_>) -> Result<(), String> {
+    spec::validate(object)?;
+    let pool = Pool::read(object)?;
+    context.warnings.extend(spec::warnings(object, &pool));
+    let Some(old) = old else { return Ok(()) };
+    let [before, after] = [old, object].map(|pool| pool.sub("spec").sub("quota"));
+    let scopes = |quota: &Value| quota.strings("scopes").into_iter().map(str::to_owned).collect::<BTreeSet<_>>();
+    if scopes(before) != scopes(after) {
+        return Err("spec.quota.scopes is immutable, as in a ResourceQuota; create another pool".to_owned());
+    }
+    let (granted, lowered) = (total(&status::grants(old)), excess(&amounts(before.members("hard")), &pool.hard));
+    for (name, granted) in granted.iter().filter(|(name, _)| lowered.contains_key(*name)) {
+        let change = match pool.hard.get(name) {
+            Some(limit) if limit >= granted => continue,
+            Some(limit) => format!("reduced to {limit}"),
+            None => "removed".to_owned(),
+        };
+        return Err(format!("spec.quota.hard[{name}] cannot be {change} while {granted} is claimed"));
+    }
+    Ok(())
+}
+
+/// Returns what a write does to a claim, if that is allowed only while it is unused.
+fn guarded_action(old: &Value, new: Option<&Value>) -> Option<&'static str> {
+    let Some(new) = new else { return Some("deleted") };
+    let [before, after] = [old, new].map(|claim| claim.sub("spec"));
+    if before.text("pool") != after.text("pool") {
+        Some("moved")
+    } else if amounts(before.members("claim")) != amounts(after.members("claim")) {
+        Some("resized")
+    } else {
+        (is_released(new) && !is_released(old)).then_some("released")
+    }
+}
+
+/// A claim is never in use in a namespace that is terminating or has left the pool.
+async fn is_bound(shared: &Shared, claim: &Value) -> Result<bool, Error> {
+    let (name, namespace) = (claim.sub("spec").text("pool"), claim.namespace());
+    let Some((object, pool)) = find_pool(shared, name).await?.filter(|(_, pool)| selects(shared, pool, namespace))
+    else {
+        return Ok(false);
+    };
+    let quota = shared.client.api(&RESOURCE_QUOTAS).find(namespace, &quota_name(name)).await?;
+    let quotas = BTreeMap::from_iter(quota.map(|quota| (namespace.to_owned(), status::quota(&quota))));
+    Ok(bound(&pool, &status::grants(&object), &quotas).contains(&ClaimId::of(claim)))
+}
+
+/// Returns a pool that is valid and is not being deleted.
+async fn find_pool(shared: &Shared, name: &str) -> Result<Option<(Value, Pool)>, Error> {
+    if !object::names::dns1123_subdomain(name).is_empty() {
+        return Ok(None);
+    }
+    let object = shared.client.api(&POOLS).find("", name).await?.filter(|object| !is_deleted(object));
+    Ok(object.and_then(|object| Pool::read(&object).ok().map(|pool| (object, pool))))
+}
+
+fn selects(shared: &Shared, pool: &Pool, namespace: &str) -> bool {
+    shared.tenancy.namespace(namespace).is_some_and(|namespace| pool.selectors.select(&namespace))
+}
+
+fn failed(error: Error) -> String {
+    format!("failed to read the state of the ResourcePool: {error}")
+}

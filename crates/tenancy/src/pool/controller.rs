@@ -1,0 +1,314 @@
+//! The controller of pools and their claims. Its keys are the pool names, including those that only a claim mentions.
+
+use super::allocation::{Allocation, State, allocate, bound};
+use super::claims::{self, Report};
+use super::spec::{self, Claim, ClaimId, POOL_LABEL, Pool, Selectors, quota_name, quota_spec};
+use super::{metrics, status};
+use crate::api::labels::FINALIZER;
+use crate::api::{POOL_CLAIMS, POOLS, discovery};
+use crate::generated::{Generated, delete_unchanged, ignore_gone};
+use crate::shared::Shared;
+use crate::status::ready_status;
+use client::cache::Selection;
+use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
+use client::{Cache, Error, ListParams, Patch, PatchParams, Queue};
+use kinds::read::Read;
+use object::{Map, Value, map};
+use runtime::runner::{self, Reconciler};
+use runtime::status::{generation, is_deleted, with_conditions};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::task::JoinSet;
+
+const BY_POOL: &str = "pool";
+const WORKERS: usize = 4;
+/// When to check again on a ResourceQuota that is being lowered. The watch misses one that has lost its labels.
+const RECHECK: Duration = Duration::from_secs(10);
+
+struct Pools {
+    shared: Arc<Shared>,
+    queue: Queue,
+    pools: Arc<Cache>,
+    claims: Arc<Cache>,
+    /// Opened for the first pool.
+    quotas: OnceLock<Generated>,
+}
+
+/// Runs the controller until the future is dropped.
+pub async fn run(shared: Arc<Shared>) {
+    for resource in [&POOLS, &POOL_CLAIMS] {
+        discovery::wait_for_permission(&shared.client, resource).await;
+    }
+    let [pools, claims] = [&POOLS, &POOL_CLAIMS].map(|it| Cache::open(shared.client.api(it), Selection::default()));
+    claims.index(BY_POOL, |claim| vec![pool_of(claim).to_owned()]);
+    pools.synced().await;
+    claims.synced().await;
+    metrics::register(&shared.metrics, &pools, &claims);
+    let controller = Arc::new(Pools { shared, queue: Queue::default(), pools, claims, quotas: OnceLock::new() });
+    controller.subscribe();
+    let mut tasks = JoinSet::new();
+    runner::run(&mut tasks, controller.clone(), &controller.queue, WORKERS, &controller.shared.metrics);
+    while tasks.join_next().await.is_some() {}
+}
+
+fn pool_of(claim: &Value) -> &str {
+    claim.sub("spec").text("pool")
+}
+
+/// The objects that one allocation depends on.
+struct Snapshot {
+    /// The selected namespaces.
+    namespaces: BTreeSet<String>,
+    claims: Vec<Arc<Value>>,
+    /// By namespace.
+    quotas: BTreeMap<String, Arc<Value>>,
+}
+
+/// An allocation with its input.
+struct Plan {
+    claims: Vec<Arc<Value>>,
+    /// The reason for each claim that the pool cannot serve.
+    rejected: BTreeMap<ClaimId, String>,
+    /// The ResourceQuotas in namespaces that are not selected.
+    obsolete: Vec<Arc<Value>>,
+    state: State,
+    allocation: Allocation,
+}
+
+impl Reconciler for Pools {
+    const NAME: &'static str = "resourcepools";
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![&self.pools]
+    }
+
+    async fn sync(&self, name: &str) -> Result<Option<Duration>, Error> {
+        // A cached status could lack the latest grants.
+        let is_name = object::names::dns1123_subdomain(name).is_empty();
+        let found = if is_name { self.shared.client.api(&POOLS).find("", name).await? } else { None };
+        match found {
+            Some(object) if is_deleted(&object) => self.reconcile(object, &Pool::default()).await,
+            Some(object) => match Pool::read(&object) {
+                Ok(pool) => self.reconcile(object, &pool).await,
+                Err(problem) => {
+                    let status = ready_status(&self.shared, &object, &[Error::Content(problem)], &[]);
+                    self.store(object, status).await.map(|_| None)
+                }
+            },
+            None => self.unassign(name).await.map(|()| None),
+        }
+    }
+}
+
+impl Pools {
+    fn subscribe(&self) {
+        let queue = self.queue.clone();
+        self.pools.subscribe(move |change| queue.add(change.key()));
+        let queue = self.queue.clone();
+        self.claims.subscribe(move |change| {
+            [&change.old, &change.new].into_iter().flatten().for_each(|claim| queue.add(pool_of(claim).to_owned()));
+        });
+        let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
+        self.shared.tenancy.namespaces.subscribe(move |change| {
+            for pool in pools.upgrade().map(|pools| pools.list()).unwrap_or_default() {
+                let selectors = Selectors::read(&pool).unwrap_or_default();
+                let is_member = |it: &Option<Arc<Value>>| it.as_ref().is_some_and(|it| selectors.select(it));
+                if is_member(&change.old) != is_member(&change.new) {
+                    queue.add(pool.name().to_owned());
+                }
+            }
+        });
+    }
+
+    fn quotas(&self) -> &Generated {
+        self.quotas.get_or_init(|| Generated::open(&self.shared.client, &RESOURCE_QUOTAS, POOL_LABEL, &self.queue))
+    }
+
+    /// Reconciles a pool. One that is being deleted is passed as a pool without namespaces.
+    async fn reconcile(&self, mut object: Value, pool: &Pool) -> Result<Option<Duration>, Error> {
+        let plan = self.plan(&object, pool).await?;
+        let allocation = &plan.allocation;
+        if !allocation.limits.is_empty() {
+            object = self.set_finalizer(object, true).await?;
+        }
+        let status = status::of_allocation(pool, allocation);
+        if status.get("claims").and_then(Value::as_object) != Some(object.sub("status").members("claims")) {
+            object = self.store(object, status).await?;
+        }
+        let failures = self.write_quotas(&object, allocation).await;
+        let mut errors = Vec::new();
+        for quota in &plan.obsolete {
+            errors.extend(delete_unchanged(&self.shared.client.api(&RESOURCE_QUOTAS), quota).await.err());
+        }
+        errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
+        errors.extend(failures.into_values());
+
+        if is_deleted(&object) && errors.is_empty() && allocation.grants.is_empty() {
+            return ignore_gone(self.set_finalizer(object, false).await).map(|()| None);
+        }
+        self.report(object, pool, allocation, &errors).await?;
+        errors.into_iter().next().map_or(Ok((!allocation.shrinking.is_empty()).then_some(RECHECK)), Err)
+    }
+
+    /// Writes the whole status of a pool.
+    async fn report(&self, object: Value, pool: &Pool, allocation: &Allocation, errors: &[Error]) -> Result<(), Error> {
+        let mut problems: Vec<Error> = errors.iter().filter(|error| !error.is_conflict()).cloned().collect();
+        problems
+            .extend(status::overdraft(pool, &allocation.grants).filter(|_| !is_deleted(&object)).map(Error::Content));
+        let mut status = ready_status(&self.shared, &object, &problems, &spec::warnings(&object, pool));
+        let exhausted = [status::exhausted(allocation)];
+        let conditions = with_conditions(status.get("conditions"), &exhausted, generation(&object), self.shared.now());
+        status.insert("conditions", conditions);
+        status::of_allocation(pool, allocation).into_iter().for_each(|(field, value)| _ = status.insert(field, value));
+        self.store(object, status).await.map(drop)
+    }
+
+    /// Allocates from the caches, but reads a namespace from the server before taking anything from it.
+    async fn plan(&self, object: &Value, pool: &Pool) -> Result<Plan, Error> {
+        let (mut snapshot, mut current) = (self.snapshot(object.name(), pool).await, BTreeSet::new());
+        loop {
+            let plan = snapshot.plan(object, pool);
+            let leaving =
+                plan.obsolete.iter().filter(|_| !is_deleted(object)).map(|quota| quota.namespace().to_owned());
+            let losing = plan.allocation.shrinking.iter().cloned().chain(leaving);
+            let unconfirmed: BTreeSet<String> = losing.filter(|it| !current.contains(it)).collect();
+            if unconfirmed.is_empty() {
+                return Ok(plan);
+            }
+            for namespace in unconfirmed {
+                self.refresh(&mut snapshot, object.name(), pool, &namespace).await?;
+                current.insert(namespace);
+            }
+        }
+    }
+
+    async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
+        let namespaces = self.shared.tenancy.every_namespace();
+        let namespaces = namespaces.iter().filter(|namespace| pool.selectors.select(namespace));
+        let (cache, quota_name) = (&self.quotas().cache, quota_name(name));
+        cache.synced().await;
+        let quotas = cache.list().into_iter().filter(|quota| quota.name() == quota_name);
+        Snapshot {
+            namespaces: namespaces.map(|namespace| namespace.name().to_owned()).collect(),
+            claims: self.claims.indexed(BY_POOL, name),
+            quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
+        }
+    }
+
+    /// Replaces what a snapshot holds of one namespace with its live state.
+    async fn refresh(&self, snapshot: &mut Snapshot, name: &str, pool: &Pool, namespace: &str) -> Result<(), Error> {
+        let client = &self.shared.client;
+        match client.api(&NAMESPACES).find("", namespace).await? {
+            Some(live) if pool.selectors.select(&live) => snapshot.namespaces.insert(namespace.to_owned()),
+            _ => snapshot.namespaces.remove(namespace),
+        };
+        let claims = discovery::list(client, &POOL_CLAIMS, namespace, ListParams::default()).await?;
+        snapshot.claims.retain(|claim| claim.namespace() != namespace);
+        snapshot.claims.extend(claims.into_iter().filter(|claim| pool_of(claim) == name).map(Arc::new));
+        match client.api(&RESOURCE_QUOTAS).find(namespace, &quota_name(name)).await? {
+            Some(quota) => snapshot.quotas.insert(namespace.to_owned(), Arc::new(quota)),
+            None => snapshot.quotas.remove(namespace),
+        };
+        Ok(())
+    }
+
+    /// Writes the ResourceQuotas, and returns the failures by namespace.
+    async fn write_quotas(&self, object: &Value, allocation: &Allocation) -> BTreeMap<String, Error> {
+        let (quotas, name, mut failures) = (self.quotas(), quota_name(object.name()), BTreeMap::new());
+        for (namespace, hard) in &allocation.limits {
+            let mut quota = quotas.object((&POOLS, object), namespace, &name, object.name());
+            quota.set_at(&["spec"], quota_spec(object.sub("spec").sub("quota"), hard));
+            // After a conflict, the change that caused it triggers another reconciliation.
+            if let Some(error) = ignore_gone(quotas.write(&quota).await).err().filter(|error| !error.is_conflict()) {
+                failures.insert(namespace.clone(), error);
+            }
+        }
+        failures
+    }
+
+    async fn update_claims(
+        &self,
+        object: &Value,
+        pool: &Pool,
+        plan: &Plan,
+        failures: &BTreeMap<String, Error>,
+    ) -> Vec<Error> {
+        let Allocation { grants, outcomes, .. } = &plan.allocation;
+        let bound = bound(pool, grants, &plan.state.quotas);
+        let granted: BTreeSet<_> = grants.iter().map(|grant| &grant.id).collect();
+        let deletes = is_deleted(object) && object.sub("spec").sub("config").flag("deleteBoundResources");
+        let mut errors = Vec::new();
+        for claim in &plan.claims {
+            let id = ClaimId::of(claim);
+            if deletes && claim.str_at(&["status", "pool", "uid"]) == Some(object.meta_str("uid")) {
+                errors.extend(claims::delete(&self.shared, claim).await.err());
+                continue;
+            }
+            let report = match plan.rejected.get(&id) {
+                Some(reason) => Report::Unassigned(reason.clone()),
+                None => Report::Assigned {
+                    pool: object,
+                    outcome: outcomes.get(&id),
+                    is_bound: bound.contains(&id),
+                    error: failures.get(&id.namespace),
+                },
+            };
+            errors.extend(claims::update(&self.shared, claim, &report, granted.contains(&id)).await.err());
+        }
+        errors
+    }
+
+    /// Reports on the claims for a pool that does not exist.
+    async fn unassign(&self, name: &str) -> Result<(), Error> {
+        let (report, mut result) = (Report::Unassigned(spec::unavailable(name)), Ok(()));
+        for claim in self.claims.indexed(BY_POOL, name) {
+            result = result.and(claims::update(&self.shared, &claim, &report, false).await);
+        }
+        result
+    }
+
+    /// Sets fields of a pool's status, and returns the stored pool. Fails if the pool changed since it was read.
+    async fn store(&self, mut object: Value, fields: Map) -> Result<Value, Error> {
+        let mut status = object.members("status").clone();
+        fields.into_iter().for_each(|(field, value)| _ = status.insert(field, value));
+        // Capsule's CRD requires the field.
+        status.get_or_insert("conditions", || Value::Array(Vec::new()));
+        if status == *object.members("status") {
+            return Ok(object);
+        }
+        object.set_at(&["status"], status.into());
+        self.shared.client.api(&POOLS).update_status(&object).await
+    }
+
+    async fn set_finalizer(&self, object: Value, is_wanted: bool) -> Result<Value, Error> {
+        let mut finalizers = object.sub("metadata").strings("finalizers");
+        if finalizers.contains(&FINALIZER) == is_wanted {
+            return Ok(object);
+        }
+        finalizers.retain(|finalizer| *finalizer != FINALIZER);
+        finalizers.extend(is_wanted.then_some(FINALIZER));
+        let metadata = map! { "resourceVersion" => object.meta_str("resourceVersion"), "finalizers" => finalizers };
+        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
+        self.shared.client.api(&POOLS).patch("", object.name(), &patch, &PatchParams::default()).await
+    }
+}
+
+impl Snapshot {
+    fn plan(&self, object: &Value, pool: &Pool) -> Plan {
+        let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
+        let mut state =
+            State { namespaces: self.namespaces.clone(), claims: Vec::new(), grants: status::grants(object), quotas };
+        let mut rejected = BTreeMap::new();
+        for claim in &self.claims {
+            let is_selected = self.namespaces.contains(claim.namespace());
+            match Claim::read(claim).and_then(|read| pool.accept(object.name(), is_selected, &read).map(|()| read)) {
+                Ok(claim) => state.claims.push(claim),
+                Err(reason) => _ = rejected.insert(ClaimId::of(claim), reason),
+            }
+        }
+        let obsolete =
+            self.quotas.values().filter(|quota| !self.namespaces.contains(quota.namespace())).cloned().collect();
+        Plan { claims: self.claims.clone(), rejected, obsolete, allocation: allocate(pool, &state), state }
+    }
+}
