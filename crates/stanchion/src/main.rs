@@ -17,6 +17,7 @@ mod process;
 mod schemas;
 mod server;
 mod storage;
+mod tenant;
 mod terminal;
 mod test_servers;
 mod trace;
@@ -63,6 +64,8 @@ enum Command {
     Cluster(clusters::Args),
     /// Request, review and expire permits
     Permit(permit::Args),
+    /// Show the rules and quota usage of a tenant's namespace
+    Tenant(tenant::Args),
     /// Show the field managers of an object, or preview a server-side apply
     Ownership(ownership::Args),
     /// Evaluate CUE, the language of KubeVela definitions
@@ -120,6 +123,7 @@ fn main() -> ExitCode {
         Command::Def(args) => def::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Tenant(args) => tenant::run(args).map(|()| ExitCode::SUCCESS),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cue(args) => cue::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Export(args) => transfer::export(&args).map(|()| ExitCode::SUCCESS),

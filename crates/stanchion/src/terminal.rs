@@ -99,7 +99,9 @@ fn names(value: &Value) -> String {
 /// The bytes of a file, or of standard input for `-`.
 pub fn read_file(file: &Path) -> Result<Vec<u8>, Failure> {
     if file == Path::new("-") {
-        return Ok(std::io::read_to_string(std::io::stdin())?.into_bytes());
+        let mut bytes = Vec::new();
+        std::io::Read::read_to_end(&mut std::io::stdin(), &mut bytes)?;
+        return Ok(bytes);
     }
     std::fs::read(file).map_err(|error| format!("{}: {error}", file.display()).into())
 }

@@ -39,6 +39,7 @@ mod print;
 mod printf;
 mod settings;
 mod tree;
+mod usage;
 mod value;
 mod world;
 pub mod yaml;

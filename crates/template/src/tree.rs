@@ -53,6 +53,28 @@ impl Tree {
     pub fn render(&self, data: &Data<'_>, settings: &Settings) -> Result<Value, Error> {
         budget::scope(|| render(&self.0, data, settings))
     }
+
+    /// Returns the [root fields](Template::root_fields) of all its templates.
+    #[doc(hidden)]
+    pub fn root_fields(&self) -> Vec<&[String]> {
+        let (mut pending, mut fields) = (vec![&self.0], Vec::new());
+        while let Some(node) = pending.pop() {
+            match node {
+                Node::Fixed(_) => {}
+                Node::Leaf(template) => fields.extend(template.root_fields()),
+                Node::Array(items) => pending.extend(items),
+                Node::Object(members) => {
+                    for (key, member) in members {
+                        if let Key::Template(template) = key {
+                            fields.extend(template.root_fields());
+                        }
+                        pending.push(member);
+                    }
+                }
+            }
+        }
+        fields
+    }
 }
 
 fn node(name: &str, value: &Value, functions: Functions) -> Result<Node, Error> {

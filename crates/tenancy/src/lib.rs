@@ -37,4 +37,19 @@ pub mod internal {
     pub use crate::pool::spec::validate as validate_pool_or_claim;
     pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
+
+    /// The operations that the command line and the console share.
+    pub mod ops {
+        pub use crate::api::PERMITS;
+        pub use crate::ops::part::Part;
+        pub use crate::ops::permits::change::{BlockPolicy, Change, Effect};
+        pub use crate::ops::permits::decision::{Reviewed, Verdict, approve_digest, decide, transition};
+        pub use crate::ops::permits::request::{check_parameters, is_unrenderable, withdraw};
+        pub use crate::ops::permits::review::{Review, Secrets, review};
+        pub use crate::ops::permits::summary::{Summary, summary};
+        pub use crate::ops::permits::templates::{Approvals, Parameter, TemplateSummary, Templates, templates};
+        pub use crate::ops::quota::{Amount, Quota, ResourceUsage};
+        pub use crate::ops::usage::{Usage, usage};
+        pub use crate::permit::render::missing_parameter;
+    }
 }

@@ -6,7 +6,7 @@ mod resources;
 pub use client::Connection;
 pub use client::kubeconfig::{Credentials, Kubeconfig};
 pub use connect::{Connections, access};
-pub use resources::{Cluster, Found};
+pub use resources::Cluster;
 
 use clap::Args;
 use client::Client;

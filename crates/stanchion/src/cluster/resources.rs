@@ -26,6 +26,11 @@ pub struct Found {
 }
 
 impl Found {
+    /// Returns `VERSION` or `GROUP/VERSION`.
+    pub fn api_version(&self) -> String {
+        if self.group.is_empty() { self.version.clone() } else { format!("{}/{}", self.group, self.version) }
+    }
+
     /// `/api/v1` or `/apis/GROUP/VERSION`.
     pub fn root(&self) -> String {
         match self.group.as_str() {
@@ -36,6 +41,11 @@ impl Found {
 }
 
 impl Cluster {
+    /// Returns the client.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
     /// Returns the default namespace.
     pub fn namespace(&self) -> &str {
         &self.namespace

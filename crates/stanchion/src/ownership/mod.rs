@@ -1,26 +1,25 @@
 //! `stanchion ownership`: who owns which field of an object, and what an apply would do.
 
-mod schema;
-
-use crate::cluster::{Cluster, ClusterArgs, Failure, Found};
-use crate::terminal::{self, say};
+use crate::cluster::{ClusterArgs, Failure};
+use crate::terminal::{self, read_file, say};
 use clap::{Args as ClapArgs, ValueEnum};
 use fields::explain::{Owners, Plan};
-use fields::managed::{FieldManager, Kind, NoConversion, decode_managers};
+use fields::managed::{FieldManager, Kind, NoConversion};
+use inspect::internal::{ObjectKey, TypedObject};
 use object::{Map, Value, json, map, yaml};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Show who owns each field of an object, or what an apply would do.
 ///
-/// `stanchion ownership deployment web` asks the cluster, `stanchion ownership -f web.yaml` reads a file. With
-/// --apply FILE it tells what a server-side apply of that file by --manager would add, change, take, keep, release,
+/// `stanchion ownership deployment web` reads from the cluster, `stanchion ownership -f web.yaml` from a file. With
+/// --apply FILE it shows what a server-side apply of that file by --manager would add, change, take, keep, release,
 /// remove or conflict with; nothing is changed.
 #[derive(Debug, ClapArgs)]
 #[command(verbatim_doc_comment)]
 pub struct Args {
-    /// Resource type, as for kubectl get: plural, singular, short name or kind, optionally with .GROUP
-    #[arg(required_unless_present = "file", requires = "name")]
+    /// Resource type, as for kubectl get: plural, singular, short name or kind, optionally with .GROUP; or TYPE/NAME
+    #[arg(required_unless_present = "file")]
     resource: Option<String>,
 
     /// Name of the object
@@ -38,6 +37,10 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     manager: Option<String>,
 
+    /// Mask the values of Secrets; with -o json, print every YAML line with its managers
+    #[arg(long, conflicts_with = "apply")]
+    lines: bool,
+
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Output::Text)]
     output: Output,
@@ -54,44 +57,45 @@ enum Output {
     Json,
 }
 
-/// Runs the command. Conflicts of a planned apply are told, and make the program end with an error.
+/// Runs the command. It fails if the previewed apply would conflict.
 pub fn run(args: Args) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(explain(args))
+    let typed = match &args.file {
+        Some(file) => TypedObject::offline(read(file)?),
+        None => tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(load(&args))?,
+    };
+    if let Some(config) = &args.apply {
+        return preview(typed, &read(config)?, &args);
+    }
+    let ownership = if args.lines { typed.masked() } else { typed }.ownership()?;
+    match args.output {
+        Output::Text => terminal::print(&ownership.owners.to_string()),
+        Output::Json if args.lines => say!("{}", json::to_string(&ownership.to_value())),
+        Output::Json => say!("{}", json::to_string(&owners_value(&ownership.owners))),
+    }
+    Ok(())
 }
 
-async fn explain(args: Args) -> Result<(), Failure> {
-    let (object, types) = match (&args.file, &args.resource, &args.name) {
-        (Some(file), ..) => {
-            let object = read(file)?;
-            let types = schema::offline(&object);
-            (object, types)
-        }
-        (None, Some(resource), Some(name)) => {
-            let cluster = args.cluster.cluster()?;
-            let found = cluster.find(resource).await?;
-            let object = get(&cluster, &found, name).await?;
-            let types = schema::of_cluster(&cluster, &found).await?;
-            (object, types)
-        }
-        _ => return Err("specify an object, or a file with -f".into()),
+/// Reads the object that `TYPE NAME` or `TYPE/NAME` specifies.
+async fn load(args: &Args) -> Result<TypedObject, Failure> {
+    let resource = args.resource.as_deref().unwrap_or_default();
+    let (resource, name) = match (resource.split_once('/'), &args.name) {
+        (Some(both), None) => both,
+        (None, Some(name)) => (resource, name.as_str()),
+        _ => return Err("specify the object as TYPE NAME or TYPE/NAME, or a file with -f".into()),
     };
-    let managers = decode_managers(&object).map_err(|e| format!("metadata.managedFields: {e}"))?;
-    let Some(config) = &args.apply else {
-        let owners = Owners::of(&types, &object, &managers);
-        match args.output {
-            Output::Text => terminal::print(&owners.to_string()),
-            Output::Json => say!("{}", json::to_string(&owners_value(&owners))),
-        }
-        return Ok(());
-    };
-    let config = read(config)?;
+    let cluster = args.cluster.cluster()?;
+    let found = cluster.find(resource).await?;
+    let key = ObjectKey::new(&found.api_version(), &found.kind, cluster.namespace(), name);
+    Ok(TypedObject::load(cluster.client(), &key).await?)
+}
+
+fn preview(TypedObject { object, schema }: TypedObject, config: &Value, args: &Args) -> Result<(), Failure> {
     let kind = Kind::of(&object);
     let version = kind.api_version();
     let converter = NoConversion { versions: vec![version.clone()] };
-    let endpoint = FieldManager::new(kind, [(version, Arc::new(types))], Arc::new(converter));
-    let manager = args.manager.unwrap_or_default();
-    let plan = Plan::new(&endpoint, Some(&object), &config, &manager).map_err(|e| e.to_string())?;
+    let endpoint = FieldManager::new(kind, [(version, Arc::new(schema))], Arc::new(converter));
+    let manager = args.manager.as_deref().unwrap_or_default();
+    let plan = Plan::new(&endpoint, Some(&object), config, manager).map_err(|e| e.to_string())?;
     match args.output {
         Output::Text => terminal::print(&plan.to_string()),
         Output::Json => say!("{}", json::to_string(&plan_value(&plan))),
@@ -103,24 +107,9 @@ async fn explain(args: Args) -> Result<(), Failure> {
     }
 }
 
-async fn get(cluster: &Cluster, found: &Found, name: &str) -> Result<Value, Failure> {
-    let namespace = match found.namespaced {
-        true => format!("/namespaces/{}", cluster.namespace()),
-        false => String::new(),
-    };
-    cluster.get(&format!("{}{namespace}/{}/{name}", found.root(), found.plural)).await
-}
-
-/// The first document of a YAML or JSON file.
+/// Reads the first document of a YAML or JSON file.
 fn read(path: &Path) -> Result<Value, Failure> {
-    let text = if path == Path::new("-") {
-        let mut text = Vec::new();
-        std::io::Read::read_to_end(&mut std::io::stdin(), &mut text)?;
-        text
-    } else {
-        std::fs::read(path).map_err(|e| format!("{}: {e}", path.display()))?
-    };
-    let value = yaml::parse(&text).map_err(|e| format!("{}: {e}", path.display()))?;
+    let value = yaml::parse(&read_file(path)?).map_err(|e| format!("{}: {e}", path.display()))?;
     match value {
         Value::Object(_) => Ok(value),
         _ => Err(format!("{}: the file contains no objects", path.display()).into()),

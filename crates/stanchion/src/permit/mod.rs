@@ -1,19 +1,25 @@
-//! `stanchion permit`: asking for permits, reviewing and ending them.
+//! `stanchion permit`: requesting, reviewing and expiring permits.
 
 mod commands;
 mod diff;
+mod errors;
 mod input;
+mod list;
 mod progress;
+mod request;
 mod review;
+mod templates;
 mod view;
 
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{Output, Wait};
 use clap::{Args as ClapArgs, Subcommand};
-use commands::Asked;
+use commands::Session;
 use std::path::PathBuf;
+use tenancy::internal::ops::Secrets;
+use tenancy::permit::Phase;
 
-/// Ask for permits, review them, and end them.
+/// Request, review and expire permits.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
     #[command(subcommand)]
@@ -29,6 +35,8 @@ pub struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// List the templates that you can request, with their parameters, durations and approval rules
+    Templates,
     /// Request a permit from a template
     Request {
         /// Template: NAME, or KIND/NAME with the kind ResourcePermitTemplate (rpt) or GlobalResourcePermitTemplate (grpt)
@@ -37,28 +45,13 @@ enum Command {
         #[arg(long)]
         name: Option<String>,
         #[command(flatten)]
-        ask: Ask,
+        request: Request,
         #[command(flatten)]
         wait: Wait,
     },
     /// List permits
     #[command(visible_aliases = ["ls", "get"])]
-    List {
-        /// Names of permits [default: all]
-        names: Vec<String>,
-        /// List across all namespaces
-        #[arg(short = 'A', long)]
-        all_namespaces: bool,
-        /// Phase to filter on, such as Requested
-        #[arg(long, value_name = "PHASE")]
-        phase: Option<String>,
-        /// Label selector to filter on
-        #[arg(short = 'l', long, value_name = "SELECTOR", default_value = "")]
-        selector: String,
-        /// Watch for changes after listing
-        #[arg(short, long)]
-        watch: bool,
-    },
+    List(list::Args),
     /// Show a permit's request, its rendered objects, and a diff against the cluster
     #[command(visible_alias = "describe")]
     Review {
@@ -67,6 +60,9 @@ enum Command {
         /// Show Secret values
         #[arg(long)]
         show_secrets: bool,
+        /// With -o json or yaml, print the review and its diffs instead of the permit
+        #[arg(long)]
+        diff: bool,
     },
     /// Approve permits
     Approve {
@@ -76,8 +72,8 @@ enum Command {
         /// Reason to record in the permit
         #[arg(short, long, value_name = "TEXT")]
         message: Option<String>,
-        /// Duration to grant, such as 30m, within the template's limits
-        #[arg(long, value_name = "DURATION")]
+        /// Duration to grant, such as 30m or 1d, within the template's limits
+        #[arg(long, value_name = "DURATION", value_parser = input::duration)]
         duration: Option<String>,
         /// Start time in RFC 3339 format
         #[arg(long, value_name = "TIME")]
@@ -129,10 +125,10 @@ enum Command {
     },
 }
 
-/// What a request asks for.
+/// The content of a request.
 #[derive(Debug, ClapArgs)]
-struct Ask {
-    /// Template parameter; can be repeated. VALUE is parsed as JSON, or else used as a string. Dots in KEY address nested fields
+struct Request {
+    /// Template parameter; can be repeated. VALUE is parsed as JSON unless that would change a number, such as 1.10. Dots in KEY address nested fields
     #[arg(short, long = "param", value_name = "KEY=VALUE")]
     params: Vec<String>,
     /// File of parameters, in YAML or JSON; - for standard input
@@ -141,8 +137,8 @@ struct Ask {
     /// Reason to record in the permit
     #[arg(short, long, value_name = "TEXT")]
     reason: Option<String>,
-    /// Duration of the permit, such as 30m [default: the template's]
-    #[arg(long, value_name = "DURATION")]
+    /// Duration of the permit, such as 30m or 1d [default: the template's]
+    #[arg(long, value_name = "DURATION", value_parser = input::duration)]
     duration: Option<String>,
     /// Start time in RFC 3339 format [default: now]
     #[arg(long, value_name = "TIME")]
@@ -154,22 +150,26 @@ pub fn run(args: Args) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (client, namespace) = args.cluster.session()?;
     runtime.block_on(async {
-        let session = commands::Session::new(client, namespace, args.output);
+        let session = Session { client, namespace, output: args.output };
         match args.command {
-            Command::Request { template, name, ask, wait } => session.request(&template, name, ask, wait).await,
-            Command::List { names, all_namespaces, phase, selector, watch } => {
-                let asked = Asked { names: &names, phase: phase.as_deref(), selector, watch };
-                session.list(all_namespaces, asked).await
+            Command::Templates => session.templates().await,
+            Command::Request { template, name, request, wait } => {
+                request::run(&session, &template, name, request, wait).await
             }
-            Command::Review { name, show_secrets } => session.review(&name, show_secrets).await,
+            Command::List(args) => list::run(&session, &args).await,
+            Command::Review { name, show_secrets, diff } => {
+                session.review(&name, if show_secrets { Secrets::Shown } else { Secrets::Masked }, diff).await
+            }
             Command::Approve { names, message, duration, start_time, keep_for, digest, wait } => {
                 let adjusted = [("duration", duration), ("startTime", start_time), ("keepFor", keep_for)];
                 session.approve(&names, message, &adjusted, digest.as_deref(), wait).await
             }
-            Command::Deny { names, message } => session.advance(&names, "Denied", message, None).await,
-            Command::Activate { names, wait } => session.advance(&names, "Active", None, Some(wait)).await,
-            Command::Expire { names, message, wait } => session.advance(&names, "Expired", message, Some(wait)).await,
-            Command::Retry { names, wait } => session.advance(&names, "Retrying", None, Some(wait)).await,
+            Command::Deny { names, message } => session.advance(&names, Phase::Denied, message, None).await,
+            Command::Activate { names, wait } => session.advance(&names, Phase::Active, None, Some(wait)).await,
+            Command::Expire { names, message, wait } => {
+                session.advance(&names, Phase::Expired, message, Some(wait)).await
+            }
+            Command::Retry { names, wait } => session.advance(&names, Phase::Retrying, None, Some(wait)).await,
         }
     })
 }

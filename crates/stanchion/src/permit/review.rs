@@ -1,100 +1,56 @@
-//! What a permit's snapshot would change in the cluster.
+//! The review of a permit as text.
 
-use super::diff;
-use crate::cluster::Failure;
+use super::{diff, view};
 use crate::terminal::{Colour, Style, escape};
-use client::Client;
-use object::Value;
-use tenancy::ops::review::{Preview, for_display, preview};
+use tenancy::internal::ops::{BlockPolicy, Change, Effect, Review};
+use tenancy::permit::Phase;
 
-/// The rendered objects of a permit, and how the cluster's differ from them.
-pub async fn snapshot(client: &Client, permit: &Value, show_secrets: bool, style: Style) -> Result<String, Failure> {
-    let blocks = list(permit, &["status", "request", "resources"]);
+/// Formats the request, its changes to the cluster, and how to approve it.
+pub fn describe(review: &Review, style: Style) -> String {
+    let mut out = view::facts(&review.permit, style) + &changes(&review.changes, style);
+    if matches!(review.summary.phase, Phase::Requested | Phase::Pending) {
+        if let Some(reason) = &review.cannot_approve {
+            out += &format!("\nYou cannot approve this request: {}\n", escape(reason));
+        }
+        let (key, digest) = (&review.summary.key, &review.digest);
+        out += "\nTo approve exactly this request:\n";
+        out += &format!("  stanchion permit approve {} -n {} --digest {digest}\n", key.name, key.namespace);
+    }
+    out
+}
+
+fn changes(changes: &[Change], style: Style) -> String {
+    if changes.is_empty() {
+        return "\nThe resources have not been rendered yet.\n".to_owned();
+    }
     let mut out = String::new();
-    let mut counts = [0usize; 4];
-    for (i, block) in blocks.iter().enumerate() {
-        out += &format!("\n{}\n", style.paint(Colour::Bold, &format!("Block {i}: {}", policy(block))));
-        if let Some(condition) = block.str_at(&["policy", "condition"]) {
-            out += &format!("  only if {}\n", escape(condition));
-        }
-        for target in list(block, &["targets"]) {
-            let (kind, told) = describe(target, preview(client, permit, block, target).await?, show_secrets, style);
-            if let Some(count) = counts.get_mut(kind as usize) {
-                *count += 1;
-            }
-            out += &told;
-        }
+    for block in changes.chunk_by(|a, b| a.block == b.block) {
+        out.extend(block.first().map(|first| heading(first.block, &first.policy, style)));
+        out.extend(block.iter().map(|it| change(it, style)));
     }
-    if blocks.is_empty() {
-        return Ok("\nThe resources have not been rendered yet.\n".to_owned());
-    }
-    let [create, change, same, unknown] = counts;
+    let [create, change, unchanged, unknown] = [Effect::Create, Effect::Change, Effect::Unchanged, Effect::Unknown]
+        .map(|effect| changes.iter().filter(|change| change.effect == effect).count());
     let unknown = if unknown > 0 { format!(", {unknown} not compared") } else { String::new() };
-    out += &format!("\n{create} to create, {change} to change, {same} unchanged{unknown}\n");
-    Ok(out)
+    out + &format!("\n{create} to create, {change} to change, {unchanged} unchanged{unknown}\n")
 }
 
-/// What becomes of a target.
-#[derive(Clone, Copy)]
-enum Effect {
-    Create,
-    Change,
-    Same,
-    Unknown,
+fn heading(block: usize, policy: &BlockPolicy, style: Style) -> String {
+    let creation = if policy.may_exist { "may already exist" } else { "must not exist yet" };
+    let deletion = if policy.is_orphaned { "orphaned on expiration" } else { "deleted on expiration" };
+    let protect = if policy.is_protected { ", protected" } else { "" };
+    let force = if policy.is_forced { ", overriding field conflicts" } else { "" };
+    let title = style.paint(Colour::Bold, &format!("Block {block}: {creation}, {deletion}{protect}{force}"));
+    let condition = policy.condition.as_deref().map(|condition| format!("  only if {}\n", escape(condition)));
+    format!("\n{title}\n{}", condition.unwrap_or_default())
 }
 
-/// Formats the preview of one target.
-fn describe(target: &Value, preview: Preview, show_secrets: bool, style: Style) -> (Effect, String) {
-    let (api_version, kind) = (text(target, "apiVersion"), text(target, "kind"));
-    let title = |what: &str, colour| {
-        let place = if target.namespace().is_empty() { String::new() } else { format!("{}/", target.namespace()) };
-        format!("{} {}\n", style.paint(colour, what), escape(&format!("{kind} {place}{}", target.name())))
+fn change(change: &Change, style: Style) -> String {
+    let verb = match change.effect {
+        Effect::Create => style.paint(Colour::Green, "create"),
+        Effect::Change => style.paint(Colour::Yellow, "change"),
+        Effect::Unchanged => style.paint(Colour::Cyan, "unchanged"),
+        Effect::Unknown => style.paint(Colour::Yellow, "apply"),
     };
-    let manifest = |object, other| template::yaml::to_string(&for_display(object, other, show_secrets));
-    let added = || diff::lines("", &manifest(target, None), style);
-    match &preview {
-        Preview::Create => (Effect::Create, title("create", Colour::Green) + &added()),
-        Preview::KindNotServed => {
-            let note = format!("  the server does not serve kind {} in {}\n", escape(kind), escape(api_version));
-            (Effect::Create, title("create", Colour::Green) + &note + &added())
-        }
-        Preview::Forbidden(error) => {
-            let note = format!("  failed to read the live object: {}\n", escape(&error.to_string()));
-            (Effect::Unknown, title("apply", Colour::Yellow) + &note + &added())
-        }
-        Preview::Update { live, applied, rejection, must_not_exist } => {
-            let mut note = String::new();
-            if let Some(error) = rejection {
-                note = format!("  {}\n", style.paint(Colour::Red, &error.to_string()));
-            }
-            if *must_not_exist {
-                note += "  the object already exists, and the creation policy does not allow adopting it\n";
-            }
-            let changes = diff::lines(&manifest(live, Some(applied)), &manifest(applied, Some(live)), style);
-            if changes.is_empty() {
-                (Effect::Same, title("unchanged", Colour::Cyan) + &note)
-            } else {
-                (Effect::Change, title("change", Colour::Yellow) + &note + &changes)
-            }
-        }
-    }
-}
-
-fn policy(block: &Value) -> String {
-    let or = |key: &str, default: &str| block.str_at(&["policy", key]).unwrap_or(default).to_owned();
-    let is = |key: &str, default: bool| block.at(&["policy", key]).and_then(Value::as_bool).unwrap_or(default);
-    let creation = if or("creation", "Owner") == "Merge" { "may already exist" } else { "must not exist yet" };
-    let deletion =
-        if or("deletion", "Remove") == "Orphan" { "orphaned on expiration" } else { "deleted on expiration" };
-    let protect = if is("protect", true) { ", protected" } else { "" };
-    let force = if is("force", false) { ", overriding field conflicts" } else { "" };
-    format!("{creation}, {deletion}{protect}{force}")
-}
-
-fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
-    value.at(path).and_then(Value::as_array).unwrap_or_default()
-}
-
-fn text<'a>(value: &'a Value, key: &str) -> &'a str {
-    value.str_at(&[key]).unwrap_or_default()
+    let notes: String = change.notes.iter().map(|note| format!("  {}\n", style.paint(Colour::Red, note))).collect();
+    format!("{verb} {}\n{notes}{}", escape(&change.object.to_string()), diff::lines(&change.diff, style))
 }

@@ -3,9 +3,8 @@
 use crate::index::is_terminating;
 use crate::permit::record::{is_editable, phase};
 use crate::permit::review::review;
-use crate::permit::template::PermitTemplate;
+use crate::permit::template::{PermitTemplate, is_available};
 use crate::permit::{Phase, approval};
-use crate::resources::block::list;
 use crate::shared::Shared;
 use jiff::Timestamp;
 use object::Value;
@@ -80,13 +79,8 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -
         return Err(format!("{} {:?} not found", named("kind"), named("name")));
     };
     let template = PermitTemplate::read(&found)?;
-    if template.namespaces.is_some() {
-        let generation = found.at(&["metadata", "generation"]);
-        let is_current = found.at(&["status", "observedGeneration"]) == generation;
-        let allowed = list(&found, &["status", "namespaces"]).iter().any(|n| n.as_str() == Some(request.namespace));
-        if !is_current || !allowed {
-            return Err(format!("template {:?} is not available in namespace {:?}", found.name(), request.namespace));
-        }
+    if !is_available(&found, request.namespace) {
+        return Err(format!("template {:?} is not available in namespace {:?}", found.name(), request.namespace));
     }
     let params = object.at(&["spec", "params"]).cloned().unwrap_or_else(|| Value::Object(object::Map::new()));
     template.check_params(&params)?;

@@ -96,15 +96,9 @@ pub fn for_display(object: &Value, other: Option<&Value>, show_secrets: bool) ->
         object.remove_at(&["metadata", key]);
     }
     object.remove_at(&["status"]);
-    if !show_secrets && object.str_at(&["kind"]) == Some("Secret") {
-        for part in ["data", "stringData"] {
-            let known = other.and_then(|o| o.get(part));
-            let held = object.get_mut(part).and_then(Value::as_object_mut);
-            for (key, value) in held.into_iter().flat_map(|held| held.iter_mut()) {
-                let differs = known.is_some_and(|k| k.get(key) != Some(&*value));
-                *value = if differs { format!("*** ({})", digest(value)) } else { "***".to_owned() }.into();
-            }
-        }
+    if !show_secrets {
+        let mark = digest(&object);
+        inspect::internal::mask_changes(&mut object, other, &mark);
     }
     object
 }

@@ -23,20 +23,17 @@ pub fn check(approvals: &Value, permit: &Value, reviewer: Option<&Value>) -> Res
     if conditions.is_empty() {
         return Ok(());
     }
-    let nobody = Value::Null;
-    let requester = permit.at(&["spec", "requester"]).unwrap_or(&nobody);
-    let mut problem = None;
+    let requester = permit.at(&["spec", "requester"]).unwrap_or(&Value::Null);
+    let mut unmet = Vec::new();
     for condition in conditions.iter().filter_map(Value::as_str) {
+        let shown = condition.split_whitespace().collect::<Vec<_>>().join(" ");
         match ApprovalCondition::new(condition).and_then(|c| c.evaluate(permit, requester, reviewer)) {
             Ok(true) => return Ok(()),
-            Ok(false) => {}
-            Err(error) => problem = Some(error),
+            Ok(false) => unmet.push(format!("`{shown}` is false")),
+            Err(error) => unmet.push(format!("`{shown}` failed: {error}")),
         }
     }
-    Err(problem.map_or_else(
-        || "no approval condition is met".to_owned(),
-        |error| format!("no approval condition is met: {error}"),
-    ))
+    Err(format!("no approval condition is met: {}", unmet.join("; ")))
 }
 
 fn is_approver(approver: &Value, reviewer: &Value) -> bool {

@@ -10,6 +10,7 @@
 pub mod approval;
 pub(crate) mod controller;
 mod deadline;
+pub(crate) mod parameters;
 pub mod phase;
 pub mod record;
 pub mod render;

@@ -85,6 +85,13 @@ fn render_blocks(template: &PermitTemplate, permit: &Value, context: &Map, momen
     snapshot
 }
 
+/// Returns the parameter that a message with a rendering problem reports as missing.
+#[doc(hidden)]
+pub fn missing_parameter(message: &str) -> Option<&str> {
+    let (_, rest) = message.split_once("parameter \"")?;
+    rest.split_once("\" is missing").map(|(name, _)| name)
+}
+
 /// Why a block cannot be rendered.
 struct Problem {
     error: String,

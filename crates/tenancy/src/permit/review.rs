@@ -46,7 +46,9 @@ pub fn review(
         return Err(format!("invalid transition from {from} to {to}"));
     }
     let mut status = was.clone();
-    let said = wanted.str_at(&["review", "message"]).unwrap_or_default();
+    // A merge patch without a message still carries that of the earlier review.
+    let message = ["review", "message"];
+    let said = wanted.str_at(&message).filter(|text| Some(*text) != was.str_at(&message)).unwrap_or_default();
     let verdict = |status: &mut Value, verdict: &str| {
         let mut review = map! { "reviewer" => actor.clone(), "verdict" => verdict };
         if !said.is_empty() {
@@ -184,9 +186,24 @@ mod tests {
     }
 
     #[test]
+    fn an_expiry_does_not_repeat_the_message_of_the_approval() {
+        let active = OLD.replace("phase: Requested", "phase: Active, review: {message: fine}");
+        for (change, expected) in [("{phase: Expired}", None), ("{phase: Expired, review.message: done}", Some("done"))]
+        {
+            let status = reviewed(&active, change, "alice").unwrap();
+            assert_eq!(status.get("transitions").and_then(Value::as_array).unwrap()[0].str_at(&["message"]), expected);
+        }
+    }
+
+    #[test]
     fn what_is_not_a_step_of_the_life_is_refused() {
         for (old, change, who, problem) in [
-            (OLD, "{phase: Approved}", "bob", "no approval condition is met"),
+            (
+                OLD,
+                "{phase: Approved}",
+                "bob",
+                "no approval condition is met: `reviewer.name != requester.name` is false",
+            ),
             (OLD, "{size: 3}", "alice", "only lifecycle transitions"),
             (
                 OLD,

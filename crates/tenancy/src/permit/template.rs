@@ -10,7 +10,7 @@ use std::time::Duration;
 use template::{Functions, Template, Tree};
 
 /// A name that parameters and context may not have.
-const RESERVED: &str = "request";
+pub(super) const RESERVED: &str = "request";
 
 /// A template of permits.
 #[derive(Debug)]
@@ -152,6 +152,14 @@ impl PermitTemplate {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns whether the status of a template, which lists the namespaces that its selectors match, allows a namespace.
+pub(crate) fn is_available(template: &Value, namespace: &str) -> bool {
+    let is_selective = template.at(&["spec", "namespaceSelectors"]).and_then(Value::as_array).is_some();
+    let is_current = template.at(&["status", "observedGeneration"]) == template.at(&["metadata", "generation"]);
+    let is_listed = list(template, &["status", "namespaces"]).iter().any(|name| name.as_str() == Some(namespace));
+    !is_selective || is_current && is_listed
 }
 
 fn read_block(block: &Value, path: &str) -> Result<PermitBlock, String> {

@@ -1,7 +1,7 @@
 //! Projects shared budgets onto ResourceQuotas: each namespace is limited to its own usage plus what is still available.
 
 use super::usage::{Amounts, Usage, add, excess, get, to_map};
-use super::{Budget, Source, covers, digest, ledger};
+use super::{Budget, Source, confined_to, covers, digest, ledger};
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
 use crate::generated::{Generated, QUOTA_ANNOTATIONS};
 use crate::shared::Shared;
@@ -61,6 +61,10 @@ impl Reconciler for GlobalQuotas {
             let mut object = self.projections.object((&GLOBAL_QUOTAS, &quota), namespace, &name, mark);
             object.set_at(&["spec"], quota.sub("spec").sub("quota").clone());
             object.set_at(&["spec", "hard"], share(&budget, &usage, namespace).into());
+            // The total of a quota that several tenants may share would reveal their usage to each other.
+            if confined_to(&quota).is_some() {
+                annotate(&mut object, &budget, &usage);
+            }
             object
         };
         let desired: Vec<Value> = usage.by_namespace.keys().map(project).collect();
@@ -97,8 +101,7 @@ pub async fn reconcile_tenant(
                     quotas.iter_mut().filter(|quota| quota.label(labels::RESOURCE_QUOTA) == Some(&i.to_string()))
                 {
                     quota.set_at(&["spec", "hard"], share(&budget, &usage, quota.namespace()).into());
-                    annotate(quota, "hard", &budget.hard);
-                    annotate(quota, "used", &usage.total);
+                    annotate(quota, &budget, &usage);
                 }
             }
             Source::Count(resource) => {
@@ -127,11 +130,19 @@ fn share(budget: &Budget<'_>, usage: &Usage, namespace: &str) -> Map {
     to_map(&share)
 }
 
-fn annotate(quota: &mut Value, part: &str, amounts: &Amounts) {
-    for (name, amount) in amounts {
-        let key = format!("{QUOTA_ANNOTATIONS}{part}-{}", name.replace('/', "_"));
-        if object::names::qualified_name(&key).is_empty() {
-            quota.set_at(&["metadata", "annotations", &key], amount.to_string().into());
+/// Returns the annotation of a ResourceQuota with the tenant's total for a resource. `part` is `hard` or `used`.
+pub fn total_annotation(part: &str, resource: &str) -> String {
+    format!("{QUOTA_ANNOTATIONS}{part}-{}", resource.replace('/', "_"))
+}
+
+/// Reports the totals of a budget on a ResourceQuota, where owners can read them.
+fn annotate(quota: &mut Value, budget: &Budget<'_>, usage: &Usage) {
+    for (part, amounts) in [("hard", &budget.hard), ("used", &usage.total)] {
+        for (name, amount) in amounts {
+            let key = total_annotation(part, name);
+            if object::names::qualified_name(&key).is_empty() {
+                quota.set_at(&["metadata", "annotations", &key], amount.to_string().into());
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ pub(crate) mod narrowing;
 pub(crate) mod owners;
 pub(crate) mod provisioner;
 pub mod roles;
-mod rule_status;
+pub(crate) mod rule_status;
 pub(crate) mod summaries;
 pub(crate) mod volumes;
 

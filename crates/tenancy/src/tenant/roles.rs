@@ -1,7 +1,7 @@
-//! The ClusterRoles with which owners create and delete namespaces.
+//! The ClusterRoles with which owners create and delete namespaces, and read their limits.
 
-use crate::api::MANAGER;
 use crate::api::configuration::Configuration;
+use crate::api::{GROUP, MANAGER};
 use client::resources::{CLUSTER_ROLE_BINDINGS, CLUSTER_ROLES};
 use client::{Client, Error, Patch, PatchParams};
 use kinds::read::Read;
@@ -16,6 +16,10 @@ pub(crate) const IN_PROCESS: &str = "tenancy.stanchion.dev/in-process";
 /// The API group, resource and verb of a permission that grants nothing. The provisioner role includes it, so that the API
 /// server recognizes tenant users without calling the manager.
 pub(crate) const MARKER_PERMISSION: [&str; 3] = ["stanchion.dev", "tenancy", "use"];
+
+/// The role that lets the administrators of a namespace read its rules and CustomQuotas, as they can its ResourceQuotas.
+const LIMITS_READER: &str = "stanchion-tenant-limits-reader";
+const AGGREGATE_TO_ADMIN: &str = "rbac.authorization.k8s.io/aggregate-to-admin";
 
 /// Creates the default ClusterRoles. The controller binds the provisioner role once it has verified that admission is active.
 pub async fn grant(client: &Client) {
@@ -57,8 +61,14 @@ pub(crate) async fn apply(client: &Client, configuration: &Configuration) -> Res
     let [group, resource, verb] = MARKER_PERMISSION;
     let provisioner = vec![rule("", "namespaces", &["create", "patch"]), rule(group, resource, &[verb])];
     let deleter = vec![rule("", "namespaces", &["delete"])];
-    for (name, rules) in [(configuration.provisioner(), provisioner), (configuration.deleter(), deleter)] {
-        let metadata = map! { "name" => name, "labels" => map! { keeper::tracking::CREATED_BY => CREATOR } };
+    let reader = ["rulestatuses", "customquotas"].map(|resource| rule(GROUP, resource, &["get", "list", "watch"]));
+    for (name, rules, mut labels) in [
+        (configuration.provisioner(), provisioner, map! {}),
+        (configuration.deleter(), deleter, map! {}),
+        (LIMITS_READER, reader.to_vec(), map! { AGGREGATE_TO_ADMIN => "true" }),
+    ] {
+        labels.insert(keeper::tracking::CREATED_BY, CREATOR);
+        let metadata = map! { "name" => name, "labels" => labels };
         let role = map! { "apiVersion" => CLUSTER_ROLES.api_version(), "kind" => "ClusterRole", "metadata" => metadata, "rules" => rules };
         let apply = Patch::Apply { object: role.into(), manager: MANAGER.to_owned(), force: true };
         client.api(&CLUSTER_ROLES).patch("", name, &apply, &PatchParams::default()).await?;

@@ -1,0 +1,40 @@
+//! Errors of the permit commands, with their remedies.
+
+use crate::cluster::Failure;
+use crate::terminal::LOOK;
+use client::Error;
+use object::internal::spelling::nearest;
+use std::time::{Duration, Instant};
+
+/// How long a request is retried while the manager starts.
+const START: Duration = Duration::from_secs(20);
+
+/// Sends a request, and retries it while the manager is starting.
+pub async fn when_started<T>(send: impl AsyncFn() -> client::Result<T>) -> client::Result<T> {
+    let begin = Instant::now();
+    loop {
+        match send().await {
+            Err(error) if error.to_string().contains("the manager is starting") && begin.elapsed() < START => {
+                tokio::time::sleep(LOOK).await;
+            }
+            response => return response,
+        }
+    }
+}
+
+/// Adds the remedy to an error that a missing manager causes.
+pub fn explain(error: Error) -> Failure {
+    if error.is_unserved() {
+        return "the cluster does not serve permits: run `stanchion manager` or `stanchion server --manager`".into();
+    }
+    if error.to_string().contains("failed calling webhook") {
+        return format!("{error}\nthe manager is unreachable: is `stanchion manager` running?").into();
+    }
+    error.into()
+}
+
+/// Returns `; did you mean "NAME"?` for the nearest candidate, or an empty string.
+pub fn suggestion<'a>(written: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
+    let others = candidates.into_iter().filter(|candidate| *candidate != written);
+    nearest(written, others).map_or_else(String::new, |name| format!("; did you mean {name:?}?"))
+}

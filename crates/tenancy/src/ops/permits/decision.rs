@@ -1,0 +1,131 @@
+//! Approving, denying and expiring a permit.
+
+use super::summary::{Summary, summary};
+use crate::api::{GROUP, PERMITS};
+use crate::ops::review::request_digest;
+use crate::permit::record::phase;
+use crate::permit::{Actor, Phase};
+use client::{Client, Error, Patch, PatchParams, Result};
+use object::status::Qualified;
+use object::{Status, Value, map};
+
+/// How often an approval with a digest is sent while the controller keeps updating the permit's status.
+const ATTEMPTS: usize = 5;
+
+/// What a reviewer does to a permit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Lets it become active.
+    Approve,
+    /// Rejects it.
+    Deny,
+    /// Ends it, and deletes its objects.
+    Expire,
+}
+
+impl Verdict {
+    fn phase(self) -> Phase {
+        match self {
+            Verdict::Approve => Phase::Approved,
+            Verdict::Deny => Phase::Denied,
+            Verdict::Expire => Phase::Expired,
+        }
+    }
+}
+
+/// The version of a permit that a reviewer saw.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reviewed {
+    /// The permit's namespace.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// Its `metadata.uid`.
+    pub uid: String,
+    /// Its `metadata.resourceVersion`.
+    pub resource_version: String,
+}
+
+/// Records a verdict on exactly the version that was reviewed. The message can be empty.
+///
+/// # Errors
+///
+/// A conflict if the permit was changed or replaced since, or the server's rejection.
+pub async fn decide(client: &Client, permit: &Reviewed, verdict: Verdict, message: &str) -> Result<Summary> {
+    let Reviewed { namespace, name, uid, resource_version } = permit;
+    let live = client.api(&PERMITS).get(namespace, name).await?;
+    if live.meta_str("uid") != uid || live.meta_str("resourceVersion") != resource_version {
+        let resource = Qualified { group: GROUP, name: &PERMITS.plural };
+        return Err(Status::conflict(resource, name, "the permit has changed since the review; review it again").into());
+    }
+    let patch = transition(verdict.phase(), Some(message).filter(|text| !text.is_empty()));
+    Ok(summary(&patch_version(client, &live, patch).await?))
+}
+
+/// Sends an approval if the permit still has the digest that was reviewed. Returns the stored permit.
+///
+/// # Errors
+///
+/// The permit has another digest or is not waiting for review, or the server rejects the approval.
+pub async fn approve_digest(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    digest: &str,
+    patch: &Value,
+) -> Result<Value> {
+    let mut attempts = 0;
+    loop {
+        let permit = client.api(&PERMITS).get(namespace, name).await?;
+        // An approval can adjust the request, and so change its digest.
+        if !matches!(phase(&permit), Phase::New | Phase::Created | Phase::Requested | Phase::Pending) {
+            let message = format!("resourcepermit/{name} is {}, and not waiting for review", phase(&permit));
+            return Err(Error::Content(message));
+        }
+        if request_digest(&permit) != digest {
+            return Err(Error::Content(format!(
+                "resourcepermit/{name} is not the request that was reviewed; review it again: \
+                 stanchion permit review {name} -n {namespace}"
+            )));
+        }
+        attempts += 1;
+        match patch_version(client, &permit, patch.clone()).await {
+            Err(error) if error.is_conflict() && attempts < ATTEMPTS => {}
+            written => return written,
+        }
+    }
+}
+
+/// Returns the status patch that requests a phase.
+pub fn transition(to: Phase, message: Option<&str>) -> Value {
+    let mut status = map! { "phase" => to.name() };
+    if let Some(message) = message {
+        status.insert("review", map! { "message" => message });
+    }
+    map! { "status" => status }.into()
+}
+
+/// Patches the status, on condition that the server still has this version of the permit.
+async fn patch_version(client: &Client, permit: &Value, mut patch: Value) -> Result<Value> {
+    patch.set_at(&["metadata", "resourceVersion"], permit.meta_str("resourceVersion").into());
+    client.api(&PERMITS).patch(permit.namespace(), permit.name(), &Patch::Merge(patch), &PatchParams::status()).await
+}
+
+/// Returns why the caller cannot give a verdict, if so. A dry run decides, so that RBAC and admission both count.
+pub(super) async fn obstacle(client: &Client, permit: &Value, verdict: Verdict) -> Option<String> {
+    match phase(permit) {
+        Phase::New => return Some("the permit has not been reconciled yet".to_owned()),
+        from if !from.may_become(verdict.phase(), Actor::User) => return Some(format!("the permit is {from}")),
+        _ => {}
+    }
+    let patch = Patch::Merge(transition(verdict.phase(), None));
+    let params = PatchParams { dry_run: true, ..PatchParams::status() };
+    let error = client.api(&PERMITS).patch(permit.namespace(), permit.name(), &patch, &params).await.err()?;
+    Some(cause(&error.to_string()).to_owned())
+}
+
+/// Removes the prefix with which a server wraps a rejection.
+fn cause(message: &str) -> &str {
+    let wrappers = [" denied the request: ", "\" is forbidden: "];
+    wrappers.iter().fold(message, |text, wrapper| text.split_once(wrapper).map_or(text, |(_, cause)| cause))
+}
