@@ -21,7 +21,7 @@ TENANT = "capsule.clastix.io/tenant"
 MANAGER = "system:serviceaccount:capsule-system:capsule"
 VERSIONS = {
     CAPSULE: "Tenant TenantOwner TenantResource GlobalTenantResource GlobalResourceQuota CapsuleConfiguration RuleStatus "
-    "ResourcePool QuantityLedger ResourcePermit ResourcePermitTemplate",
+    "ResourcePool ResourcePoolClaim QuantityLedger CustomQuota GlobalCustomQuota ResourcePermit ResourcePermitTemplate",
     RBAC: "Role RoleBinding ClusterRole ClusterRoleBinding",
     "apiextensions.k8s.io/v1": "CustomResourceDefinition",
     "core.oam.dev/v1beta1": "Application ApplicationRevision ComponentDefinition PolicyDefinition ResourceTracker",

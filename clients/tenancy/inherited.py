@@ -16,6 +16,8 @@ REQUIRED = {
     "tenants": ["conditions", "size", "state"],
     "globalresourcequotas": ["conditions", "total"],
     "rulestatuses": ["conditions"],
+    "resourcepools": ["conditions"],
+    "resourcepoolclaims": ["conditions"],
 }
 KEY = "apiVersion: v1\nkind: Secret\nmetadata: {name: key}\nstringData:\n  key: {{ (generateAgeKey).Identity }}"
 
@@ -26,7 +28,7 @@ def schema(crd: Json) -> Json:
 
 
 def derive() -> Iterator[Json]:
-    """Yields Stanchion's CRDs without permits and `policy`, with Capsule's requirements, and one for ResourcePools."""
+    """Yields Stanchion's CRDs without permits and `policy`, and with Capsule's requirements."""
     with Cluster() as c:
         own = c.start_server("--manager").get(CRD)["items"]
     for crd in own:
@@ -37,16 +39,14 @@ def derive() -> Iterator[Json]:
         status["required"] = REQUIRED.get(plural, [])
         if conditions := status.get("properties", {}).get("conditions"):
             conditions["items"]["required"] = ["lastTransitionTime", "message", "reason", "status", "type"]
+        if plural == "resourcepoolclaims":
+            spec["required"] = ["claim", "pool"]
         if plural.endswith("tenantresources"):
             item = status["properties"]["processedItems"]["items"]["properties"]
             del spec["properties"]["resources"]["items"]["properties"]["policy"], item["slot"], item["status"]["properties"]["policy"]
             spec["properties"]["settings"]["default"] = {}
             status["properties"]["serviceAccount"]["required"] = ["name", "namespace"]
         yield new(CRD, crd["metadata"]["name"], spec=crd["spec"])
-    root = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
-    version = {"name": "v1beta2", "served": True, "storage": True, "schema": {"openAPIV3Schema": root}}
-    names = {"kind": "ResourcePool", "plural": "resourcepools"}
-    yield new(CRD, f"resourcepools.{GROUP}", spec={"group": GROUP, "scope": "Cluster", "names": names, "versions": [version]})
 
 
 def install(c: Cluster) -> None:
@@ -87,10 +87,7 @@ def test_missing_fields_are_reported_and_then_added(_: Cluster) -> None:
         c.start_manager("--install-kinds=false")
         log = c.directory / "manager.log"
         eventually(lambda: f"the CRD {name} lacks spec.resources[].policy" in log.read_text())
-        assert f"resourcepools.{GROUP} are not enforced" in log.read_text()
         eventually(lambda: "lacks spec.resources[].policy" in c.create(replication("dry", "none"), dry_run=True).warnings)
-        pool = new("ResourcePool", "pool", spec={"quota": {"hard": {"pods": "1"}}})
-        eventually(lambda: "are not enforced" in c.create(pool, dry_run=True).warnings)
         check_key_survives(c, "pruned")
         assert c.get(CRD, name)["spec"] == before
 

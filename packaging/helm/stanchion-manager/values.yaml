@@ -77,6 +77,9 @@ rbac:
   # To restrict them, disable this and list the allowed kinds in extraRules.
   clusterAdmin: true
   extraRules: []
+  # ClusterRoles for tenant owners. To give one to all owners, add the label rbac.authorization.k8s.io/aggregate-to-admin: "true".
+  resourcepoolclaims: {create: false, labels: {}}
+  customquotas: {create: false, labels: {}}
 
 podDisruptionBudget:
   enabled: true

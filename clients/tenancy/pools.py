@@ -1,0 +1,112 @@
+"""Owners divide a ResourcePool with claims, and cannot exceed or bypass it."""
+
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, user
+
+POOL, CLAIM = "ResourcePool", "ResourcePoolClaim"
+
+
+def pool(name: str, hard: Json, **config: Any) -> Json:
+    """Returns a pool for the tenant with the same name."""
+    return new(POOL, name, spec={"selectors": [{"matchLabels": {TENANT: name}}], "quota": {"hard": hard}, "config": {"defaultsZero": True, **config}})
+
+
+def claim(key: str, secrets: int | str, **spec: Any) -> Json:
+    return new(CLAIM, key, spec={"claim": {"secrets": secrets}, **spec})
+
+
+def pooled(c: Cluster, name: str, secrets: int, **config: Any) -> None:
+    """Creates a Tenant with two namespaces and a pool of Secrets. Its owner may write claims and their status."""
+    resources = ["resourcepoolclaims", "resourcepoolclaims/status", "resourcequotas"]
+    c.apply(new("ClusterRole", "claimant", rules=[{"apiGroups": ["", "capsule.clastix.io"], "resources": resources, "verbs": ["*"]}]))
+    c.tenant(name, 2)
+    c.apply(binding(f"claimant-{name}", "claimant", user(name)))
+    c.reconcile(pool(name, {"secrets": secrets}, **config))
+    eventually(lambda: limits(c, name), [0, 0])
+    eventually(lambda: c.can(name, "create", "resourcepoolclaims.capsule.clastix.io", f"{name}-1"))
+
+
+def limits(c: Cluster, name: str) -> list[int]:
+    """Returns the limits that are in force in the two namespaces."""
+    statuses = [c.get("ResourceQuota", f"{name}-{i}/capsule-pool-{name}")["status"] for i in (1, 2)]
+    return [int(status["hard"]["secrets"]) if "secrets" in status["used"] else -1 for status in statuses]
+
+
+def reasons(c: Cluster, key: str) -> Json:
+    return {condition["type"]: condition["reason"] for condition in c.get(CLAIM, key)["status"]["conditions"]}
+
+
+def test_parallel_claims_do_not_overdraw_a_pool(c: Cluster) -> None:
+    pooled(c, "rush", 10)
+    keys = [f"rush-{i % 2 + 1}/c{i}" for i in range(12)]
+    with ThreadPoolExecutor(12) as threads:
+        assert all(threads.map(lambda key: c.create(claim(key, 3), "rush").ok, keys))
+    eventually(lambda: sorted(reasons(c, key)["Exhausted"] for key in keys), ["NoExhaustions"] * 3 + ["PoolExhausted"] * 9)
+    eventually(lambda: sum(limits(c, "rush")), 9)
+    assert c.get(POOL, "rush")["status"]["allocation"] == {"hard": {"secrets": "10"}, "used": {"secrets": "9"}, "available": {"secrets": "1"}}
+    eventually(lambda: {"NoExhaustions", "PoolExhausted"} <= {event["reason"] for i in (1, 2) for event in c.get("Event", f"rush-{i}/")["items"]})
+    assert "cannot be reduced to 8 while 9 is claimed" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": 8}}}}).message
+    assert "immutable" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": None, "pods": 1}, "scopes": ["BestEffort"]}, "defaults": None}}).message
+    if "manager" not in c.processes:
+        for sample in ('capsule_pool_usage_percentage{pool="rush",resource="secrets"} 90', 'capsule_pool_exhaustion{pool="rush",resource="secrets"} 27'):
+            eventually(lambda sample=sample: sample in c.send("GET", "/metrics").body["text"])  # type: ignore[misc]
+
+
+def test_a_claim_in_use_is_guarded_until_its_namespace_terminates(c: Cluster) -> None:
+    pooled(c, "busy", 2)
+    assert c.create(claim("busy-1/a", 2), "busy").ok
+    eventually(lambda: limits(c, "busy"), [2, 0])
+    assert c.create(claim("busy-2/b", 1), "busy").ok
+    assert "exceeded quota" in c.create(new("Secret", "busy-2/s"), "busy").message
+    eventually(lambda: c.create(new("Secret", "busy-1/s"), "busy").ok)
+    assert "cannot be deleted" in c.delete(CLAIM, "busy-1/a", "busy").message
+    changes: dict[str, Json] = {
+        "resized": {"spec": {"claim": {"secrets": 1}}},
+        "moved": {"spec": {"pool": "other"}},
+        "released": {"metadata": {"annotations": {"projectcapsule.dev/release": "true"}}},
+    }
+    for action, patch in changes.items():
+        assert f"cannot be {action}" in c.patch(CLAIM, "busy-1/a", patch, "busy").message
+    assert c.patch(CLAIM, "busy-1/a", {"spec": {"claim": {"secrets": "2000m"}}}, "busy").ok
+    eventually(lambda: reasons(c, "busy-1/a")["Bound"], "InUse")
+    assert c.delete("Namespace", "busy-1", "busy").ok
+    eventually(lambda: reasons(c, "busy-2/b")["Exhausted"], "NoExhaustions")
+    eventually(lambda: c.get("Namespace", "busy-1"), {})
+
+
+def test_a_released_claim_yields_to_an_older_one(c: Cluster) -> None:
+    pooled(c, "polite", 3, deleteBoundResources=True)
+    assert c.create(claim("polite-1/a", 4), "polite").ok
+    assert c.create(claim("polite-2/b", 2), "polite").ok
+    eventually(lambda: limits(c, "polite"), [0, 2])
+    assert c.patch(CLAIM, "polite-1/a", {"spec": {"claim": {"secrets": 3}}}, "polite").ok
+    assert c.patch(CLAIM, "polite-2/b", {"metadata": {"annotations": {"projectcapsule.dev/release": "true"}}}, "polite").ok
+    eventually(lambda: limits(c, "polite"), [3, 0])
+    eventually(lambda: reasons(c, "polite-2/b")["Exhausted"], "PoolExhausted")
+    assert not c.get(CLAIM, "polite-2/b")["metadata"].get("annotations")
+    assert c.delete(POOL, "polite").ok
+    eventually(lambda: [c.get(POOL, "polite"), c.get(CLAIM, "polite-1/a"), c.get("ResourceQuota", "polite-1/capsule-pool-polite")], [{}] * 3)
+
+
+def test_an_owner_cannot_bypass_a_pool(c: Cluster) -> None:
+    pooled(c, "sly", 1)
+    c.reconcile(pool("rich", {"secrets": 100}))
+    assert "no ResourcePool named rich selects this namespace" in c.create(claim("sly-1/foreign", 50, pool="rich"), "sly").warnings
+    eventually(lambda: reasons(c, "sly-1/foreign"), {"Ready": "Failed"})
+    assert c.get(POOL, "rich")["status"]["claimCount"] == 0
+    assert "must not be negative" in c.create(claim("sly-1/negative", -5), "sly").message
+    assert "metadata.name" in c.create(claim("sly-1/a.b", 1), "sly").message
+    forged = c.send("PATCH", f"{path(new(CLAIM, 'sly-1/foreign'))}/status", {"status": {"pool": {"name": "rich", "uid": "1"}}}, "sly", MERGE)
+    assert "only the controller writes this status" in forged.message
+    quota = "sly-1/capsule-pool-sly"
+    assert "controller managed" in c.patch("ResourceQuota", quota, {"spec": {"hard": {"secrets": "9"}}}, "sly").message
+    assert "controller managed" in c.delete("ResourceQuota", quota, "sly").message
+    assert c.patch("ResourceQuota", quota, {"spec": {"hard": {"secrets": "9"}}}).ok
+    eventually(lambda: c.get("ResourceQuota", quota)["spec"]["hard"], {"secrets": "0"})
+
+
+def test_a_pool_without_defaults_is_reported(c: Cluster) -> None:
+    assert "has no limit on secrets" in c.create(pool("open", {"secrets": 1}, defaultsZero=False)).warnings
+    eventually(lambda: "has no limit on secrets" in c.condition(POOL, "open", "Enforced"))
