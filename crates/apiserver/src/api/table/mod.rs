@@ -1,7 +1,6 @@
 //! Tables, as `kubectl get` shows them.
 
 pub(crate) mod ages;
-mod json_path;
 
 pub use json_path::JsonPath;
 

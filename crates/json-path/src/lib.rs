@@ -1,7 +1,12 @@
-//! JSON paths of printer columns, as client-go reads them: members, indices, slices, wildcards, unions, recursion and
-//! filters.
+//! JSONPath as client-go reads it: members, indices, slices, wildcards, unions, recursion and filters.
 
 use object::{Value, go};
+use std::borrow::Cow;
+
+/// The error of a search that has used up its work.
+pub const TOO_MUCH_WORK: &str = "the evaluation exceeds its limit of work";
+/// The number of compared bytes that cost one step.
+const BYTES_PER_STEP: usize = 64;
 
 /// A parsed path. The default one finds nothing.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -43,12 +48,23 @@ impl JsonPath {
         Some(JsonPath(Some(steps(text)?)))
     }
 
-    /// All values that the path leads to.
+    /// Returns all values that the path leads to.
     pub fn find<'v>(&self, root: &'v Value) -> Vec<&'v Value> {
-        match &self.0 {
-            Some(steps) => walk(steps, root),
-            None => Vec::new(),
-        }
+        let mut search = Search { work: u64::MAX, is_strict: false };
+        self.0.as_ref().and_then(|steps| search.walk(steps, root).ok()).unwrap_or_default()
+    }
+
+    /// Returns all values that the path leads to, and deducts the steps taken from `work`.
+    ///
+    /// # Errors
+    ///
+    /// The work is used up, or a filter is applied to a value that is not a list.
+    #[doc(hidden)]
+    pub fn find_within<'v>(&self, root: &'v Value, work: &mut u64) -> Result<Vec<&'v Value>, &'static str> {
+        let mut search = Search { work: *work, is_strict: true };
+        let found = self.0.as_ref().map_or(Ok(Vec::new()), |steps| search.walk(steps, root));
+        *work = search.work;
+        found
     }
 }
 
@@ -233,86 +249,115 @@ fn operand(text: &str) -> Option<Operand> {
     }))
 }
 
-fn walk<'v>(steps: &[Step], root: &'v Value) -> Vec<&'v Value> {
-    let mut current = vec![root];
-    for step in steps {
-        let mut next = Vec::new();
-        for value in current {
-            apply(step, value, &mut next);
-        }
-        current = next;
-    }
-    current
+/// The state of one evaluation.
+struct Search {
+    /// The number of steps that remain.
+    work: u64,
+    /// Whether only lists can be filtered.
+    is_strict: bool,
 }
 
-fn apply<'v>(step: &Step, value: &'v Value, out: &mut Vec<&'v Value>) {
-    match step {
-        Step::Field(name) => out.extend(value.get(name)),
-        Step::Wildcard => out.extend(children(value)),
-        Step::Recursive => {
-            let mut waiting = vec![value];
-            while let Some(value) = waiting.pop() {
-                out.push(value);
-                let inner: Vec<&Value> = children(value).collect();
-                waiting.extend(inner.into_iter().rev());
+impl Search {
+    fn charge(&mut self, steps: usize) -> Result<(), &'static str> {
+        let rest = self.work.checked_sub(steps as u64);
+        self.work = rest.unwrap_or(0);
+        rest.map(drop).ok_or(TOO_MUCH_WORK)
+    }
+
+    fn walk<'v>(&mut self, steps: &[Step], root: &'v Value) -> Result<Vec<&'v Value>, &'static str> {
+        let mut current = vec![root];
+        for step in steps {
+            let mut next = Vec::new();
+            for value in current {
+                let before = next.len();
+                self.apply(step, value, &mut next)?;
+                self.charge(1 + next.len() - before)?;
+            }
+            current = next;
+        }
+        Ok(current)
+    }
+
+    fn apply<'v>(&mut self, step: &Step, value: &'v Value, out: &mut Vec<&'v Value>) -> Result<(), &'static str> {
+        let items = value.as_array().unwrap_or_default();
+        let length = items.len() as i64;
+        let item = |at: i64| items.get(usize::try_from(at).ok()?);
+        match step {
+            Step::Field(name) => out.extend(value.get(name)),
+            Step::Wildcard => out.extend(children(value)),
+            Step::Recursive => {
+                let mut waiting = vec![value];
+                while let Some(value) = waiting.pop() {
+                    out.push(value);
+                    waiting.extend(children(value).rev());
+                }
+            }
+            Step::Index(index) => out.extend(item(if *index < 0 { index + length } else { *index })),
+            Step::Slice { start, end, step } => {
+                let clamp = |n: i64| if n < 0 { (n + length).max(0) } else { n.min(length) };
+                let (start, end) = (clamp(start.unwrap_or(0)), clamp(end.unwrap_or(length)));
+                if *step > 0 {
+                    out.extend((start..end).step_by(usize::try_from(*step).unwrap_or(1)).filter_map(item));
+                }
+            }
+            Step::Union(paths) => {
+                for path in paths {
+                    out.extend(self.walk(path, value)?);
+                }
+            }
+            Step::Filter(_) if self.is_strict && !matches!(value, Value::Array(_) | Value::Null) => {
+                return Err("the value is not array or slice and cannot be filtered");
+            }
+            Step::Filter(filter) => {
+                for child in children(value) {
+                    out.extend(self.holds(filter, child)?.then_some(child));
+                }
             }
         }
-        Step::Index(index) => {
-            let items = value.as_array().unwrap_or_default();
-            let at = if *index < 0 { index + items.len() as i64 } else { *index };
-            out.extend(usize::try_from(at).ok().and_then(|at| items.get(at)));
+        Ok(())
+    }
+
+    fn holds(&mut self, filter: &Filter, item: &Value) -> Result<bool, &'static str> {
+        self.charge(1)?;
+        let left = self.resolve(&filter.left, item)?;
+        if filter.operator == "exists" {
+            return Ok(left.is_some());
         }
-        Step::Slice { start, end, step } => {
-            let items = value.as_array().unwrap_or_default();
-            let length = items.len() as i64;
-            let clamp = |n: i64| if n < 0 { (n + length).max(0) } else { n.min(length) };
-            let (start, end) = (clamp(start.unwrap_or(0)), clamp(end.unwrap_or(length)));
-            if *step > 0 {
-                let range = (start..end).step_by(usize::try_from(*step).unwrap_or(1));
-                out.extend(range.filter_map(|at| usize::try_from(at).ok().and_then(|at| items.get(at))));
+        let (Some(left), Some(right)) = (left, self.resolve(&filter.right, item)?) else { return Ok(false) };
+        let order = match (left, right, number(left).zip(number(right))) {
+            (Value::Int(a), Value::Int(b), _) => Some(a.cmp(b)),
+            (.., Some((a, b))) => a.partial_cmp(&b),
+            _ => {
+                let [a, b] =
+                    [left, right].map(|it| it.as_str().map_or_else(|| Cow::Owned(go::plain(it)), Cow::Borrowed));
+                self.charge((a.len() + b.len()) / BYTES_PER_STEP)?;
+                Some(a.cmp(&b))
             }
-        }
-        Step::Union(paths) => paths.iter().for_each(|path| out.extend(walk(path, value))),
-        Step::Filter(filter) => out.extend(children(value).filter(|item| holds(filter, item))),
+        };
+        Ok(order.is_some_and(|order| match filter.operator.as_str() {
+            "==" => order.is_eq(),
+            "!=" => order.is_ne(),
+            "<" => order.is_lt(),
+            "<=" => order.is_le(),
+            ">" => order.is_gt(),
+            _ => order.is_ge(),
+        }))
+    }
+
+    fn resolve<'v>(&mut self, operand: &'v Operand, item: &'v Value) -> Result<Option<&'v Value>, &'static str> {
+        Ok(match operand {
+            Operand::Path(steps) => self.walk(steps, item)?.first().copied(),
+            Operand::Literal(value) => Some(value),
+            Operand::Nothing => None,
+        })
     }
 }
 
-fn children(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
+fn children(value: &Value) -> Box<dyn DoubleEndedIterator<Item = &Value> + '_> {
     match value {
         Value::Array(items) => Box::new(items.iter()),
         Value::Object(members) => Box::new(members.values()),
         _ => Box::new(std::iter::empty()),
-    }
-}
-
-fn holds(filter: &Filter, item: &Value) -> bool {
-    let resolve = |operand: &Operand| match operand {
-        Operand::Path(steps) => walk(steps, item).first().map(|v| (*v).clone()),
-        Operand::Literal(value) => Some(value.clone()),
-        Operand::Nothing => None,
-    };
-    let left = resolve(&filter.left);
-    if filter.operator == "exists" {
-        return left.is_some();
-    }
-    let (Some(left), Some(right)) = (left, resolve(&filter.right)) else { return false };
-    let order = match (&left, &right) {
-        (Value::Int(a), Value::Int(b)) => Some(a.cmp(b)),
-        (Value::String(a), Value::String(b)) => Some(a.cmp(b)),
-        (Value::Bool(a), Value::Bool(b)) => Some(a.cmp(b)),
-        (a, b) => match (number(a), number(b)) {
-            (Some(a), Some(b)) => a.partial_cmp(&b),
-            _ => Some(go::plain(a).cmp(&go::plain(b))),
-        },
-    };
-    let Some(order) = order else { return false };
-    match filter.operator.as_str() {
-        "==" => order.is_eq(),
-        "!=" => order.is_ne(),
-        "<" => order.is_lt(),
-        "<=" => order.is_le(),
-        ">" => order.is_gt(),
-        _ => order.is_ge(),
     }
 }
 
