@@ -51,6 +51,7 @@ pub(crate) fn render(sandbox: &Sandbox, objects: &[&Value], context: &[&Value], 
             (CAPSULE, _, "GlobalTenantResource") => Replication::read(object).map(drop),
             (CAPSULE, _, "ResourcePermitTemplate") => PermitTemplate::read(&placed(object)).map(drop),
             (CAPSULE, _, "GlobalResourcePermitTemplate") => PermitTemplate::read(object).map(drop),
+            (CAPSULE, _, "CustomQuota" | "GlobalCustomQuota") => tenancy::internal::validate_custom_quota(object),
             (CAPSULE, _, "ResourcePool" | "ResourcePoolClaim") => tenancy::internal::validate_pool_or_claim(object),
             _ => Ok(()),
         };

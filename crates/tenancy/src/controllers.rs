@@ -16,6 +16,7 @@ use crate::replication::controller::Replications;
 use crate::replication::inventory::Limits;
 use crate::resources::identity::Account;
 use crate::resources::identity::Defaults;
+use crate::shared::custom_quotas::CustomQuotas;
 use crate::shared::pending::PendingScopes;
 use crate::shared::{BY_ACCOUNT, REPLICATION_PREFIX, Shared};
 use crate::tenant::controller::{Tenants, watch_classes};
@@ -100,6 +101,7 @@ impl Controllers {
             configurations: open(&CONFIGURATIONS),
             tenant_owners: open(&TENANT_OWNERS),
             global_quotas: open(&GLOBAL_QUOTAS),
+            custom_quotas: CustomQuotas::open(&client),
             cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
             promoted_owners: promoted(labels::PROMOTE_OWNER),
             promoted_accounts: promoted(labels::PROMOTE),
@@ -144,6 +146,7 @@ impl Controllers {
         ] {
             cache.synced().await;
         }
+        shared.custom_quotas.synced().await;
         for cache in shared.parents() {
             index_parents(cache);
             cache.index(BY_ACCOUNT, recorded_accounts);
@@ -318,7 +321,13 @@ fn on_templates(templates: [&Arc<Cache>; 2], namespaces: &Cache, queue: &Queue) 
 fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let [tenants, quotas, rbac, summaries, volumes]: [Queue; 5] = Default::default();
     let metrics = &shared.metrics;
-    tasks.spawn(quota::triggers::Triggers::start(shared, tenants.clone(), quotas.clone()).run());
+    let custom = fairness::queue(&shared.tenancy.namespaces);
+    tasks.spawn(quota::triggers::Triggers::start(shared, tenants.clone(), quotas.clone(), custom.clone()).run());
+    tasks.spawn(client::internal::in_current_term(quota::custom::controller::run(
+        shared.clone(),
+        custom,
+        fairness::WORKERS,
+    )));
     tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
     runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
     runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);

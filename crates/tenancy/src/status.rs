@@ -34,10 +34,12 @@ pub fn ready_status(shared: &Shared, object: &Value, errors: &[Error], unenforce
     map! { "observedGeneration" => generation, "conditions" => conditions }
 }
 
-/// Replaces the status of an object if it differs. Empty lists are omitted, except `namespaces` and a configuration's `tenants`.
+/// Replaces the status of an object if it differs. Empty lists are omitted, except `namespaces`, `targets` and a configuration's `tenants`.
 pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<(), Error> {
     let required = if api.resource().kind == CONFIGURATIONS.kind { "tenants" } else { "namespaces" };
-    status.retain(|key, value| key == required || value.as_array().is_none_or(|list| !list.is_empty()));
+    status.retain(|key, value| {
+        key == required || key == "targets" || value.as_array().is_none_or(|list| !list.is_empty())
+    });
     if *object.members("status") == status {
         return Ok(());
     }

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use runtime::admission::{Request, STARTING, wait_until};
 use std::sync::{Arc, OnceLock};
 use tenancy::admission::Context;
+use tenancy::internal::{QuotaWebhooks, Rejection};
 
 /// The manager's admission chain. Clones share their state.
 #[derive(Clone, Debug, Default)]
@@ -141,6 +142,11 @@ impl Admission {
         (mutating, validating)
     }
 
+    /// Returns the source of the webhooks for custom quotas, if tenancy is enabled and its caches have synced.
+    pub(crate) fn quota_webhooks(&self) -> Option<QuotaWebhooks> {
+        QuotaWebhooks::follow(&self.tenancy, self.explicit_rules.is_none())
+    }
+
     pub(crate) fn set_ready(&self, client: Client, user: String) {
         self.client.get_or_init(|| client);
         self.user.get_or_init(|| user);
@@ -181,8 +187,19 @@ impl Admission {
         object: Option<&Value>,
         context: &mut Context<'_>,
     ) -> Result<(), String> {
+        self.admit(request, object, context).await.map_err(Rejection::into_message)
+    }
+
+    /// Runs [`Admission::validate_request`], and also reports whether the client should retry.
+    #[doc(hidden)]
+    pub async fn admit(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        context: &mut Context<'_>,
+    ) -> Result<(), Rejection> {
         if self.families.tenancy {
-            self.tenancy.validate_request(request, object, context).await?;
+            self.tenancy.admit(request, object, context).await?;
         }
         if let Some(object) = object.filter(|object| self.confines() && confinement::concerns(request, object)) {
             let author = author(&self.tenancy, request).await?;

@@ -66,15 +66,16 @@ pub fn registrations(
     user: &str,
     authenticates: bool,
 ) -> [(Resource, Value); 2] {
-    configurations(endpoint, authorities, user, &Admission::default().authenticating(authenticates))
+    configurations(endpoint, authorities, user, &Admission::default().authenticating(authenticates), &[])
 }
 
-/// Returns the webhook configurations for an admission chain.
+/// Returns the webhook configurations for an admission chain, with the webhooks that custom quotas need.
 pub(crate) fn configurations(
     endpoint: &Endpoint,
     authorities: &str,
     user: &str,
     admission: &Admission,
+    quotas: &[Value],
 ) -> [(Resource, Value); 2] {
     let complete = |path: &str, mut webhooks: Vec<Value>| {
         for webhook in &mut webhooks {
@@ -84,7 +85,8 @@ pub(crate) fn configurations(
         }
         webhooks
     };
-    let (mutating, validating) = admission.webhooks(user);
+    let (mutating, mut validating) = admission.webhooks(user);
+    validating.extend_from_slice(quotas);
     let (mutating, validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, validating));
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }

@@ -3,7 +3,8 @@
 use super::{Admission, Context, Request};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
-use object::{Map, Value, json, map};
+use object::{Map, Status, Value, json, map};
+use tenancy::internal::Rejection;
 
 /// What a webhook is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,12 +27,16 @@ pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Tim
         (Step::Validate, object) => {
             let mut context =
                 Context { dry_run: review.field("dryRun") == Some(&Value::Bool(true)), warnings: &mut warnings };
-            admission.validate_request(&request, object, &mut context).await.map(|()| Vec::new())
+            admission.admit(&request, object, &mut context).await.map(|()| Vec::new())
         }
         (Step::Mutate, None) => Ok(Vec::new()),
         (Step::Mutate, Some(object)) => {
             let mut changed = object.clone();
-            admission.mutate_request(&request, &mut changed).await.map(|_| patch(object, &changed))
+            admission
+                .mutate_request(&request, &mut changed)
+                .await
+                .map(|_| patch(object, &changed))
+                .map_err(Rejection::Denied)
         }
     };
     Ok(response(&review, result, warnings))
@@ -52,10 +57,10 @@ pub fn answer(admission: &Admission, step: Step, review: &Value, now: Timestamp)
             admission.mutate(&review.request(now), &mut changed).map(|_| patch(object, &changed))
         }
     };
-    Ok(response(&review, result, Vec::new()))
+    Ok(response(&review, result.map_err(Rejection::Denied), Vec::new()))
 }
 
-fn response(review: &Review<'_>, result: Result<Vec<Value>, String>, warnings: Vec<String>) -> Value {
+fn response(review: &Review<'_>, result: Result<Vec<Value>, Rejection>, warnings: Vec<String>) -> Value {
     let mut response = map! { "uid" => text(review.body, &["uid"]) };
     if !warnings.is_empty() {
         response.insert("warnings", warnings);
@@ -68,9 +73,11 @@ fn response(review: &Review<'_>, result: Result<Vec<Value>, String>, warnings: V
                 response.insert("patch", STANDARD.encode(json::to_vec(&Value::Array(patch))));
             }
         }
-        Err(why) => {
+        Err(rejection) => {
+            let mut status = rejection.into_status(|why| Status::new(403, "Forbidden", why)).to_value();
+            ["apiVersion", "kind", "metadata", "status"].into_iter().for_each(|field| drop(status.remove_at(&[field])));
             response.insert("allowed", false);
-            response.insert("status", map! { "code" => 403, "reason" => "Forbidden", "message" => why });
+            response.insert("status", status);
         }
     }
     let answer = map! { "apiVersion" => "admission.k8s.io/v1", "kind" => "AdmissionReview", "response" => response };

@@ -10,12 +10,14 @@ use crate::{Admission, Error};
 use client::cache::Selection;
 use client::resources::{NAMESPACES, SECRETS};
 use client::{Cache, Client, DeleteParams, Patch, PatchParams, Resource};
+use futures_util::future::OptionFuture;
 use object::{Value, json, map};
 use parking_lot::Mutex;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tenancy::api::MANAGER;
+use tenancy::internal::{QuotaWebhooks, SCOPE_DIGEST, scope_digest};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 
@@ -24,6 +26,9 @@ const RETRY: Duration = Duration::from_secs(5);
 const PROBE_RETRY: Duration = Duration::from_secs(2);
 /// How long failed probes are expected, because a new Pod is not in its Service yet.
 const PROBE_GRACE: Duration = Duration::from_secs(10);
+/// How long the webhooks that another replica has registered for a custom quota are left in place. This replica observes
+/// the quota only after they are registered.
+const PEER_GRACE: Duration = Duration::from_secs(2);
 /// How often a conflicting write of the Secret is attempted.
 const TRIES: usize = 10;
 const CLUSTER_ROLES: Resource =
@@ -40,10 +45,37 @@ pub struct Registrar {
 }
 
 /// What a replica remembers between reconciliations.
+#[derive(Default)]
 struct State {
     variant: String,
     precedence: Precedence,
     backoff: Backoff,
+    /// The webhooks for custom quotas that this replica wants.
+    quotas: Vec<Value>,
+    /// Those that it last found or made registered.
+    registered_quotas: Option<Vec<Value>>,
+    /// Since when another replica's webhooks for custom quotas have differed.
+    peer_differs_since: Option<Instant>,
+}
+
+impl State {
+    fn has_new_quotas(&self) -> bool {
+        self.registered_quotas.as_ref() != Some(&self.quotas)
+    }
+
+    /// Returns how long to leave a configuration in place that differs only in a replica's view of the custom quotas.
+    fn wait_for_peer(&mut self, live: Option<&Value>, wanted: &Value) -> Option<Duration> {
+        let is_from_peer = live.is_some_and(|live| {
+            let digest = scope_digest(live);
+            live.annotation(VARIANT) == Some(&self.variant)
+                && live.annotation(SCOPE_DIGEST) == Some(&digest)
+                && digest != scope_digest(wanted)
+        });
+        let since = self.peer_differs_since.take().unwrap_or_else(Instant::now);
+        let wait = PEER_GRACE.checked_sub(since.elapsed()).filter(|_| is_from_peer && !self.has_new_quotas())?;
+        self.peer_differs_since = Some(since);
+        Some(wait)
+    }
 }
 
 impl Registrar {
@@ -127,13 +159,18 @@ impl Registrar {
         {
             self.set_challenge(Value::Null).await?;
         }
-        if let Some(wait) = state.backoff.remaining() {
+        // Following the quotas is no conflict with another writer.
+        let follows_quotas = state.registered_quotas.is_some() && state.has_new_quotas();
+        if let Some(wait) = state.backoff.remaining().filter(|_| !follows_quotas) {
             return Ok(wait);
         }
         let owners = self.owner_references().await?;
         let [wanted_mutating, mut wanted_validating] =
-            configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission);
+            configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission, &state.quotas);
         wanted_validating.1.set_at(&["metadata", "annotations", VARIANT], state.variant.as_str().into());
+        if let Some(wait) = state.wait_for_peer(validating.as_ref(), &wanted_validating.1) {
+            return Ok(wait);
+        }
         let mut is_written = false;
         for ((resource, mut wanted), live) in [(wanted_validating, validating), (wanted_mutating, mutating)] {
             if let Some(owners) = &owners {
@@ -148,7 +185,8 @@ impl Registrar {
             tracing::info!("the replica that registered other webhooks has stopped; restored this replica's webhooks");
         }
         state.precedence.registered();
-        if is_written {
+        state.registered_quotas = Some(state.quotas.clone());
+        if is_written && !follows_quotas {
             state.backoff.note_write();
         }
         Ok(RESYNC)
@@ -180,7 +218,7 @@ impl Registrar {
 
     /// Returns a digest of everything in the configurations that depends on the version and the flags.
     fn variant(&self, user: &str) -> String {
-        let wanted = configurations(&self.config.endpoint, "", user, &self.admission);
+        let wanted = configurations(&self.config.endpoint, "", user, &self.admission, &[]);
         let mut hasher = DefaultHasher::new();
         (wanted.map(|(_, configuration)| json::to_vec(&configuration)), &self.config.owner).hash(&mut hasher);
         format!("{:016x}", hasher.finish())
@@ -213,7 +251,7 @@ impl Registrar {
         probe.check(&self.client, namespace, registration).await
     }
 
-    /// Reconciles periodically, and whenever the Secret or a webhook configuration changes.
+    /// Reconciles periodically, and whenever the Secret, a webhook configuration or a custom quota changes.
     pub async fn run(self: Arc<Self>, user: String) {
         let changed = Arc::new(Notify::new());
         let own = |name: &str| format!("metadata.name={name}");
@@ -238,15 +276,19 @@ impl Registrar {
                 cache
             })
             .collect();
-        let mut state =
-            State { variant: self.variant(&user), precedence: Precedence::default(), backoff: Backoff::default() };
-        let mut is_registered = false;
+        let mut state = State { variant: self.variant(&user), ..State::default() };
+        let (mut is_registered, mut quotas) = (false, None);
         loop {
+            quotas = quotas.or_else(|| self.admission.quota_webhooks());
+            if let Some(quotas) = &mut quotas {
+                state.quotas = quotas.derive().await;
+            }
             let outcome = async {
                 let bundle = self.certificate().await?;
                 self.configure(&bundle, &user, &mut state).await.map_err(Error::Configuration)
             };
             let outcome = outcome.await;
+            quotas.iter().filter(|_| !state.has_new_quotas()).for_each(QuotaWebhooks::set_registered);
             let wait = outcome.as_ref().copied().unwrap_or(RETRY);
             if let Err(error) = &outcome
                 && client::failures::should_warn("webhooks", NAME)
@@ -256,7 +298,10 @@ impl Registrar {
             // Once registered, the replica must keep serving: without endpoints, the webhooks would block writes.
             is_registered |= outcome.is_ok();
             self.admission.set_webhook_problem(outcome.err().filter(|_| !is_registered).map(|error| error.to_string()));
-            let _ = tokio::time::timeout(wait, changed.notified()).await;
+            tokio::select! {
+                _ = tokio::time::timeout(wait, changed.notified()) => {}
+                Some(()) = OptionFuture::from(quotas.as_mut().map(QuotaWebhooks::changed)) => {}
+            }
         }
     }
 }

@@ -148,10 +148,9 @@ impl Admission for Managed {
                 return Ok(());
             }
             let mut context = manager::admission::Context { dry_run: attributes.dry_run, warnings };
-            self.0
-                .validate_request(&request(&attributes), object, &mut context)
-                .await
-                .map_err(|why| refused(&attributes, &why))
+            let admitted = self.0.admit(&request(&attributes), object, &mut context).await;
+            let forbidden = |why: String| Status::forbidden(attributes.resource.qualified(), attributes.name, &why);
+            admitted.map_err(|rejection| rejection.into_status(forbidden).into())
         })
     }
 

@@ -5,7 +5,7 @@ use crate::api::{PERMIT_TEMPLATES, TENANT_RESOURCES};
 use crate::shared::Shared;
 use client::Resource;
 use kinds::read::Read;
-use object::{Value, map};
+use object::{Map, Value, map};
 use runtime::admission::Request;
 use runtime::internal::confinement::{self, Author};
 
@@ -48,9 +48,14 @@ pub(super) async fn author(shared: &Shared, request: &Request<'_>) -> Result<Aut
         return Ok(Author::Administrator);
     }
     let everything = map! { "group" => "*", "resource" => "*", "verb" => "*" };
-    let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => everything };
+    Ok(if is_allowed(shared, request, everything).await? { Author::Administrator } else { Author::Member })
+}
+
+/// Returns whether the sender of a request has the permission with these `resourceAttributes`.
+pub(super) async fn is_allowed(shared: &Shared, request: &Request<'_>, attributes: Map) -> Result<bool, String> {
+    let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => attributes };
     let review = map! { "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind, "spec" => spec };
     let review = shared.client.api(&ACCESS_REVIEWS).create("", &review.into()).await;
     let review = review.map_err(|error| format!("failed to review the permissions of {}: {error}", request.user))?;
-    Ok(if review.sub("status").flag("allowed") { Author::Administrator } else { Author::Member })
+    Ok(review.sub("status").flag("allowed"))
 }

@@ -17,7 +17,8 @@ mod nodes;
 mod permits;
 mod pools;
 mod protection;
-mod quota;
+pub(crate) mod quota;
+pub(crate) mod rejection;
 mod rules;
 mod specs;
 pub(crate) mod unmanaged;
@@ -34,6 +35,7 @@ use client::{Cache, Resource};
 use object::Value;
 use parking_lot::Mutex;
 use protection::is_part_of_the_cluster;
+use rejection::Rejection;
 use runtime::admission::{Request, STARTING, wait_until};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -106,6 +108,17 @@ impl Admission {
         object: Option<&Value>,
         context: &mut Context<'_>,
     ) -> Result<(), String> {
+        self.admit(request, object, context).await.map_err(Rejection::into_message)
+    }
+
+    /// Runs [`Admission::validate_request`], and also reports whether the client should retry.
+    #[doc(hidden)]
+    pub async fn admit(
+        &self,
+        request: &Request<'_>,
+        object: Option<&Value>,
+        context: &mut Context<'_>,
+    ) -> Result<(), Rejection> {
         let request = normalize(request, object);
         let Some(shared) = self.synced(&request, object).await? else { return Ok(()) };
         // An AdmissionReview names the kind of the subresource's body, not that of the object.
@@ -135,7 +148,11 @@ impl Admission {
             }
             rules::validate(shared, request, object, context).await?;
         }
-        quota::admit(shared, request, object, context.dry_run).await
+        quota::admit(shared, request, object, context).await?;
+        if let Some(quota) = object.filter(|object| !context.dry_run && specs::changes_custom_quota(request, object)) {
+            Box::pin(quota::webhooks::expect(shared, quota, context)).await;
+        }
+        Ok(())
     }
 
     /// Runs the mutations that need no I/O: defaults and tenant assignment, but no tenant rules. Servers call

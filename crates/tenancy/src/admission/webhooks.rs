@@ -12,10 +12,12 @@ use crate::api::subject::RBAC;
 use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::PROBE;
 use crate::tenant::roles::MARKER_PERMISSION;
+use client::Resource;
 use kinds::read::list_mut;
 use object::go::quote;
 use object::{Value, map};
 use runtime::admission::{condition, not_the_manager, rule, webhook};
+use std::collections::BTreeSet;
 
 const WRITES: &[&str] = &["CREATE", "UPDATE"];
 const ALL: &[&str] = &["CREATE", "UPDATE", "DELETE"];
@@ -48,6 +50,8 @@ pub fn validating(user: &str) -> Vec<Value> {
         "tenantowners",
         "capsuleconfigurations",
         "globalresourcequotas",
+        "customquotas",
+        "globalcustomquotas",
         "resourcepools",
     ];
     let statuses = TRUSTED_STATUSES.map(|resource| format!("{resource}/status"));
@@ -91,7 +95,6 @@ pub fn validating(user: &str) -> Vec<Value> {
         Hook::new("hostnames", "networking.k8s.io", &["ingresses"], &["DELETE"])
             .in_namespaces(TENANT_LABEL)
             .fail_open(),
-        Hook::new("unenforced", GROUP, &crate::api::unenforced::RESOURCES, WRITES).for_users(user).fail_open(),
         accounts("other-accounts").fail_open(),
         unlabelled("other-subresources").fail_open(),
     ];
@@ -105,17 +108,35 @@ pub fn in_tenants(name: &str, group: &str, resources: &[&str], user: &str) -> Va
     Hook::new(name, group, resources, WRITES).for_users(user).in_namespaces(TENANT_LABEL).0
 }
 
+/// Returns a webhook for the resources that custom quotas limit, in the namespaces that meet all requirements of `scope`.
+pub(super) fn custom_quotas(
+    name: &str,
+    scope: Vec<Value>,
+    resources: &BTreeSet<Resource>,
+    user: &str,
+    fails_open: bool,
+) -> Value {
+    let rules = resources.iter().map(|Resource { group, version, plural, .. }| {
+        let is_pod = group.is_empty() && plural == "pods";
+        let suffixes: &[&str] = if is_pod { &["", "/ephemeralcontainers", "/resize"] } else { &["", "/scale"] };
+        let mut rule = rule(group, suffixes.iter().map(|suffix| format!("{plural}{suffix}")).collect(), WRITES);
+        // The API server converts an object of another version.
+        rule.set_at(&["apiVersions"], vec![&**version].into());
+        rule.set_at(&["scope"], "Namespaced".into());
+        rule
+    });
+    let hook = Hook::new(&format!("custom-quotas-{name}"), "", &[], WRITES)
+        .set("rules", rules.collect::<Vec<_>>().into())
+        .set("namespaceSelector", map! { "matchExpressions" => scope }.into())
+        .set("sideEffects", "NoneOnDryRun".into())
+        .for_workloads(user);
+    if fails_open { hook.fail_open().0 } else { hook.0 }
+}
+
 /// Returns a webhook for the objects that tenant rules apply to.
 fn tenant_objects(name: &str, resources: &[&str], user: &str) -> Hook {
-    let is_generated = format!(
-        "has(object.metadata.labels) && {0} in object.metadata.labels && object.metadata.labels[{0}] == '{CONTROLLER}'",
-        quote(MANAGED_BY)
-    );
-    Hook::new(name, "*", resources, WRITES)
-        .in_namespaces(TENANT_LABEL)
-        .when("not-ephemeral", NOT_EPHEMERAL.to_owned())
-        .when("not-an-update-by-the-cluster", format!("request.operation == 'CREATE' || {}", not_cluster()))
-        .when("not-generated", format!("request.userInfo.username != {} || !({is_generated})", quote(user)))
+    let hook = Hook::new(name, "*", resources, WRITES).in_namespaces(TENANT_LABEL);
+    hook.when("not-ephemeral", NOT_EPHEMERAL.to_owned()).for_workloads(user)
 }
 
 struct Hook(Value);
@@ -151,6 +172,16 @@ impl Hook {
     /// Exempts the manager and the components of the cluster.
     fn for_users(self, manager: &str) -> Self {
         self.with(not_the_manager(manager)).unless_cluster()
+    }
+
+    /// Exempts the objects that the manager generates, and updates by the components of the cluster.
+    fn for_workloads(self, manager: &str) -> Self {
+        let is_generated = format!(
+            "has(object.metadata.labels) && {0} in object.metadata.labels && object.metadata.labels[{0}] == '{CONTROLLER}'",
+            quote(MANAGED_BY)
+        );
+        self.when("not-an-update-by-the-cluster", format!("request.operation == 'CREATE' || {}", not_cluster()))
+            .when("not-generated", format!("request.userInfo.username != {} || !({is_generated})", quote(manager)))
     }
 
     /// Limits the webhook to requests that match `always`, and to users other than cluster administrators who hold the

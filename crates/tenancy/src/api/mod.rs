@@ -1,6 +1,7 @@
 //! The kinds of `capsule.clastix.io/v1beta2`, and the definitions that make a server serve them.
 
 pub(crate) mod configuration;
+pub(crate) mod custom_quota;
 pub(crate) mod discovery;
 pub(crate) mod inherited;
 pub(crate) mod labels;
@@ -41,6 +42,10 @@ pub const RULE_STATUSES: Resource = known("rulestatuses", "RuleStatus", true);
 /// QuantityLedgers.
 pub const LEDGERS: Resource = known("quantityledgers", "QuantityLedger", true);
 
+/// CustomQuotas.
+pub(crate) const CUSTOM_QUOTAS: Resource = known("customquotas", "CustomQuota", true);
+/// GlobalCustomQuotas.
+pub(crate) const GLOBAL_CUSTOM_QUOTAS: Resource = known("globalcustomquotas", "GlobalCustomQuota", false);
 /// ResourcePools.
 pub(crate) const POOLS: Resource = known("resourcepools", "ResourcePool", false);
 /// ResourcePoolClaims.

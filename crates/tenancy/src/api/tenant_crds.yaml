@@ -644,6 +644,105 @@ definitions:
                 <<: *statusFields
                 pool: {type: object, properties: {name: {type: string}, uid: {type: string}}, description: The pool that the claim is assigned to.}
 - <<: *crd
+  metadata: {name: customquotas.capsule.clastix.io}
+  spec:
+    group: capsule.clastix.io
+    scope: Namespaced
+    names: {kind: CustomQuota, listKind: CustomQuotaList, plural: customquotas, singular: customquota, shortNames: [cq]}
+    versions:
+    - <<: *version
+      additionalPrinterColumns: &customQuotaColumns
+      - {name: Limit, type: string, jsonPath: .spec.limit}
+      - {name: Used, type: string, jsonPath: .status.usage.used}
+      - {name: Available, type: string, jsonPath: .status.usage.available}
+      - *ready
+      - *message
+      - *age
+      schema:
+        openAPIV3Schema:
+          description: Limits the sum of a quantity over the objects in its namespace.
+          type: object
+          required: [spec]
+          properties:
+            spec:
+              description: The limit and what counts towards it.
+              type: object
+              required: [limit, sources]
+              properties: &customQuotaSpec
+                limit: {<<: *quantity, description: The largest allowed total.}
+                scopeSelectors: {type: array, items: *selector, description: Only objects that match any selector count. Defaults to all objects.}
+                options:
+                  description: Optional behavior.
+                  type: object
+                  default: {}
+                  properties:
+                    emitMetricPerClaimUsage: {type: boolean, default: false, description: Export a metric for each object in status.claims.}
+                sources:
+                  description: The kinds that count, and the amount of each object.
+                  type: array
+                  items:
+                    type: object
+                    required: [kind]
+                    properties:
+                      <<: &customQuotaSource
+                        kind: {type: string, minLength: 1, description: A namespaced kind.}
+                        op: {type: string, enum: [add, sub, count], default: add, description: "Add or subtract the amount, or count the object as 1."}
+                        path: {type: string, description: A JSONPath with a leading dot. Its results are summed.}
+                        cel: {type: string, maxLength: 4096, description: A CEL expression over object that returns a quantity or a list of them. Replaces path.}
+                        selectors:
+                          description: Only objects that match any selector count. Defaults to all objects.
+                          type: array
+                          items:
+                            type: object
+                            x-kubernetes-map-type: atomic
+                            properties:
+                              <<: *selectorFields
+                              fieldSelectors: {<<: *strings, description: "Tests that must all hold, each PATH, PATH=VALUE or PATH!=VALUE."}
+                              celExpressions: {<<: *strings, description: CEL expressions over object that must all be true.}
+                      apiVersion: {type: string, description: "GROUP/VERSION, or GROUP for its preferred version. Defaults to v1."}
+            status:
+              type: object
+              properties: &customQuotaStatus
+                <<: *statusFields
+                usage: {type: object, properties: {used: *quantity, available: *quantity}, description: "The total, and the rest of the limit."}
+                claims:
+                  description: The first 500 objects that count.
+                  type: array
+                  items:
+                    type: object
+                    properties: {group: {type: string}, version: {type: string}, kind: {type: string}, namespace: {type: string}, name: {type: string}, uid: {type: string}, usage: *quantity}
+                targets:
+                  description: The sources as last reconciled.
+                  type: array
+                  items: {type: object, properties: {<<: *customQuotaSource, group: {type: string}, version: {type: string}, scope: {type: string}}}
+- <<: *crd
+  metadata: {name: globalcustomquotas.capsule.clastix.io}
+  spec:
+    group: capsule.clastix.io
+    scope: Cluster
+    names: {kind: GlobalCustomQuota, listKind: GlobalCustomQuotaList, plural: globalcustomquotas, singular: globalcustomquota, shortNames: [gcq]}
+    versions:
+    - <<: *version
+      additionalPrinterColumns: *customQuotaColumns
+      schema:
+        openAPIV3Schema:
+          description: Limits the sum of a quantity over the objects in several namespaces.
+          type: object
+          required: [spec]
+          properties:
+            spec:
+              description: "The namespaces, the limit and what counts towards it."
+              type: object
+              required: [limit, sources]
+              properties:
+                <<: *customQuotaSpec
+                namespaceSelectors: {type: array, items: *selector, description: Namespaces that match any selector share the quota. Defaults to all namespaces.}
+            status:
+              type: object
+              properties:
+                <<: *customQuotaStatus
+                namespaces: {<<: *strings, description: "The selected namespaces, or * for all."}
+- <<: *crd
   metadata: {name: rulestatuses.capsule.clastix.io}
   spec:
     group: capsule.clastix.io

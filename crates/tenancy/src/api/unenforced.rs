@@ -1,29 +1,15 @@
-//! Kinds and fields that the API server accepts or prunes, and that have no effect.
+//! Fields that the API server accepts or prunes, and that have no effect.
 
-use super::{GROUP, configuration, definitions, inherited};
+use super::{configuration, definitions, inherited};
 use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use client::{Client, Error};
 use kinds::read::Read;
 use object::Value;
 use std::collections::HashMap;
 
-/// Capsule's resources that no controller enforces. Their CRDs remain after a migration.
-pub const RESOURCES: [&str; 2] = ["customquotas", "globalcustomquotas"];
-
-/// Returns the message for one of [`RESOURCES`].
-pub fn of_resource(plural: &str) -> String {
-    format!("{plural}.{GROUP} are not enforced by Stanchion; use a GlobalResourceQuota or rules[].quota of the Tenant")
-}
-
-/// Logs a warning for each served resource that is not enforced, and for each CRD that lacks fields. Returns the latter
-/// messages by resource.
+/// Logs a warning for each CRD that lacks fields. Returns the messages by resource.
 pub async fn inspect_crds(client: &Client) -> Result<HashMap<String, String>, Error> {
     let api = client.api(&CUSTOM_RESOURCE_DEFINITIONS);
-    for plural in RESOURCES {
-        if api.find("", &format!("{plural}.{GROUP}")).await?.is_some() {
-            tracing::warn!("{}", of_resource(plural));
-        }
-    }
     let mut messages = HashMap::new();
     for definition in definitions().map_err(Error::Content)? {
         let Some(mut live) = api.find("", definition.name()).await? else { continue };

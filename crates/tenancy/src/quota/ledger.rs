@@ -7,10 +7,10 @@
 //! The namespace quota is the exception: every replica measures it, with one consistent list.
 
 use super::usage::{Amounts, Counted, Usage, add, amounts, excess, get, object_id, to_map};
-use super::{Budget, Source};
+use super::{ALL_NAMESPACES, Budget, Source, custom};
 use crate::api::subject::split_account;
 use crate::api::{GROUP, LEDGERS, labels};
-use crate::generated::reference;
+use crate::generated::{delete_unchanged, reference};
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
 use client::resources::NAMESPACES;
@@ -21,6 +21,7 @@ use object::{Value, map};
 use runtime::status::{generation, rfc3339};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OwnedMutexGuard;
 
 /// The lifetime of a reservation whose object never appears. API servers abandon a write after 34 seconds.
 pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
@@ -28,6 +29,8 @@ pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
 pub const ATTEMPTS: usize = 20;
 /// How many written ledgers a process remembers.
 const REMEMBERED: usize = 1024;
+/// Marks a reservation that is for nothing but the create of the object with its UID. Capsule's CRD prunes it.
+const IS_CREATE: &str = "isCreate";
 
 /// A write that increases usage.
 pub struct Claim {
@@ -39,6 +42,8 @@ pub struct Claim {
     pub usage: Amounts,
     /// The increase.
     pub delta: Amounts,
+    /// Whether the write creates the object with the UID in `object`.
+    pub is_create: bool,
 }
 
 /// The result of [`reserve`].
@@ -51,10 +56,10 @@ pub enum Reservation {
 
 /// Checks that a write fits the budget and, unless `dry_run` is set, reserves its share.
 pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, Error> {
-    let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
+    let _guard = lock(shared, budget).await;
     // The conditional write verifies a remembered ledger, which saves reading it.
-    let written = shared.written_ledgers.lock().get(&budget.ledger_name()).filter(|_| !dry_run).cloned();
-    let admits = |ledger: &Ledger| ledger.is_current && fits(budget, &ledger.allocated(&claim.id), &claim.delta);
+    let written = shared.written_ledgers.lock().get(&key(shared, budget)).filter(|_| !dry_run).cloned();
+    let admits = |ledger: &Ledger| ledger.is_current && fits(budget, &ledger.allocated_before(claim), &claim.delta);
     let mut remembered = Some(Ledger::new(shared, budget, written)).filter(admits);
     for _ in 0..ATTEMPTS {
         let mut ledger = match remembered.take() {
@@ -62,8 +67,8 @@ pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_ru
             None => Ledger::read(shared, budget).await?,
         };
         let current = match admits(&ledger) {
-            true => ledger.allocated(&claim.id),
-            false => ledger.recount(shared, budget, &claim.id).await?,
+            true => ledger.allocated_before(claim),
+            false => ledger.recount(shared, budget, claim).await?,
         };
         if !fits(budget, &current, &claim.delta) {
             return Ok(Reservation::Exceeded(current));
@@ -73,7 +78,20 @@ pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_ru
             return Ok(Reservation::Granted);
         }
     }
-    Err(contended(budget))
+    Err(contended(shared, budget))
+}
+
+/// Drops the reservation of a create that is going to be rejected.
+pub async fn release(shared: &Shared, budget: &Budget<'_>, claim: &Claim) -> Result<(), Error> {
+    let _guard = lock(shared, budget).await;
+    for _ in 0..ATTEMPTS {
+        let mut ledger = Ledger::read(shared, budget).await?;
+        let is_own = |reservation: &mut Value| reservation.text("id") == claim.id && is_create_of(reservation, claim);
+        if ledger.reservations.extract_if(.., is_own).count() == 0 || ledger.write(shared, budget).await? {
+            return Ok(());
+        }
+    }
+    Err(contended(shared, budget))
 }
 
 /// Measures a budget and updates its ledger. Also returns when to do so again if reservations remain.
@@ -82,16 +100,31 @@ pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Opti
         Source::Namespaces => None,
         _ => Some(budget.open_watches(shared).await?),
     };
-    let _guard = shared.ledger_locks.lock(budget.owner.name()).await;
+    let _guard = lock(shared, budget).await;
     for _ in 0..ATTEMPTS {
         let mut ledger = Ledger::read(shared, budget).await?;
         let usage = ledger.measure(shared, budget, watches.as_deref()).await?;
-        let is_needed = ledger.stored.is_some() || budget.source == Source::Global;
+        let is_needed = ledger.stored.is_some() || matches!(budget.source, Source::Global | Source::Custom(_));
         if !is_needed || ledger.write(shared, budget).await? {
             return Ok((usage, (!ledger.reservations.is_empty()).then_some(Duration::from_millis(500))));
         }
     }
-    Err(contended(budget))
+    Err(contended(shared, budget))
+}
+
+/// Returns whether a stored ledger has reservations.
+pub fn has_reservations(ledger: &Value) -> bool {
+    !ledger.sub("status").sub("resourceQuota").list("reservations").is_empty()
+}
+
+/// Each ledger has a lock of its own, so that a tenant cannot choose a name that delays another quota.
+async fn lock(shared: &Shared, budget: &Budget<'_>) -> OwnedMutexGuard<()> {
+    shared.ledger_locks.lock(&key(shared, budget)).await
+}
+
+fn key(shared: &Shared, budget: &Budget<'_>) -> String {
+    let (namespace, name) = budget.ledger_location(namespace(shared));
+    format!("{namespace}/{name}")
 }
 
 #[derive(Clone)]
@@ -108,25 +141,27 @@ struct Ledger {
 
 impl Ledger {
     async fn read(shared: &Shared, budget: &Budget<'_>) -> Result<Self, Error> {
-        let stored = shared.client.api(&LEDGERS).find(namespace(shared), &budget.ledger_name()).await?;
+        let (namespace, name) = budget.ledger_location(namespace(shared));
+        let stored = shared.client.api(&LEDGERS).find(namespace, &name).await?;
         Ok(Ledger::new(shared, budget, stored))
     }
 
     fn new(shared: &Shared, budget: &Budget<'_>, stored: Option<Value>) -> Self {
+        let stored = stored.filter(|stored| belongs_to(stored, budget));
         let state = stored.as_ref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
         let namespaces: Vec<String> = state.strings("namespaces").into_iter().map(str::to_owned).collect();
         let observed = state.int("observedGeneration");
         // Administrators add namespaces without a reservation.
-        let is_current = budget.source != Source::Namespaces
+        let is_current = !budget.counts_namespaces()
             && observed == generation(budget.owner)
             && namespaces == budget.namespaces(&shared.tenancy);
         let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
         Ledger { stored, is_current, generation: observed, namespaces, used, reservations }
     }
 
-    /// Returns [`Ledger::allocated`] from the newest measurement that this process can take.
-    async fn recount(&mut self, shared: &Shared, budget: &Budget<'_>, except: &str) -> Result<Amounts, Error> {
-        if budget.source == Source::Namespaces {
+    /// Returns [`Ledger::allocated_before`] from the newest measurement that this process can take.
+    async fn recount(&mut self, shared: &Shared, budget: &Budget<'_>, claim: &Claim) -> Result<Amounts, Error> {
+        if budget.counts_namespaces() {
             self.measure(shared, budget, None).await?;
         } else if let Some(watches) = budget.synced_watches(shared).await? {
             self.measure(shared, budget, Some(&watches)).await?;
@@ -134,9 +169,9 @@ impl Ledger {
             // A list may be ahead of the leader's watches, so it must not drop stored reservations.
             let mut listed = self.clone();
             listed.measure(shared, budget, None).await?;
-            return Ok(listed.allocated(except));
+            return Ok(listed.allocated_before(claim));
         }
-        Ok(self.allocated(except))
+        Ok(self.allocated_before(claim))
     }
 
     /// Measures from watches, or else from lists, and drops the reservations that are settled.
@@ -170,20 +205,38 @@ impl Ledger {
         total
     }
 
-    /// Adds a reservation. Repeated and competing claims for one object reserve their maximum.
+    /// Returns the usage to which a claim adds its increase. That includes an earlier write of the same object that is
+    /// not measured yet, but not an earlier attempt at the same write.
+    fn allocated_before(&self, claim: &Claim) -> Amounts {
+        let mut total = self.allocated(&claim.id);
+        add(&mut total, &excess(&self.merge(claim).1, &claim.delta));
+        total
+    }
+
+    /// Returns the usage and the increase to reserve. Repeated and competing claims for one object reserve their maximum.
+    fn merge(&self, claim: &Claim) -> (Amounts, Amounts) {
+        let Some(earlier) = self.reservations.iter().find(|reservation| reservation.text("id") == claim.id) else {
+            return (claim.usage.clone(), claim.delta.clone());
+        };
+        let (mut usage, mut delta) = (amounts(earlier.members("usage")), amounts(earlier.members("delta")));
+        let growth = excess(&claim.usage, &usage);
+        add(&mut usage, &growth);
+        add(&mut delta, &growth);
+        let missing = excess(&claim.delta, &delta);
+        add(&mut delta, &missing);
+        (usage, delta)
+    }
+
     fn insert(&mut self, claim: &Claim, now: Timestamp) {
-        let (mut usage, mut delta) = (claim.usage.clone(), claim.delta.clone());
-        for earlier in self.reservations.extract_if(.., |reservation| reservation.text("id") == claim.id) {
-            usage = amounts(earlier.members("usage"));
-            let growth = excess(&claim.usage, &usage);
-            delta = amounts(earlier.members("delta"));
-            add(&mut usage, &growth);
-            add(&mut delta, &growth);
-        }
-        let reservation = map! {
+        let (usage, delta) = self.merge(claim);
+        let earlier: Vec<Value> = self.reservations.extract_if(.., |earlier| earlier.text("id") == claim.id).collect();
+        let mut reservation = map! {
             "id" => claim.id.as_str(), "objectRef" => claim.object.clone(), "usage" => to_map(&usage), "delta" => to_map(&delta),
             "createdAt" => rfc3339(now), "updatedAt" => rfc3339(now), "expiresAt" => rfc3339(now.checked_add(LIFETIME).unwrap_or(now)),
         };
+        if claim.is_create && earlier.iter().all(|earlier| is_create_of(earlier, claim)) {
+            reservation.insert(IS_CREATE, true);
+        }
         self.reservations.push(reservation.into());
     }
 
@@ -191,9 +244,10 @@ impl Ledger {
     async fn write(&self, shared: &Shared, budget: &Budget<'_>) -> Result<bool, Error> {
         let Some(stored) = &self.stored else { return create(shared, budget).await.map(|()| false) };
         let allocated = self.allocated("");
+        let reserved = excess(&allocated, &self.used);
         let state = map! {
             "initialized" => true, "observedGeneration" => self.generation, "namespaces" => self.namespaces.clone(),
-            "used" => to_map(&self.used), "reserved" => to_map(&excess(&allocated, &self.used)),
+            "used" => to_map(&self.used), "reserved" => to_map(&reserved),
             "allocated" => to_map(&allocated), "reservations" => self.reservations.clone(),
         };
         if *stored.sub("status").members("resourceQuota") == state {
@@ -201,6 +255,12 @@ impl Ledger {
         }
         let mut updated = stored.clone();
         updated.set_at(&["status", "resourceQuota"], state.into());
+        if budget.is_custom() {
+            // Capsule reports the amounts of a custom quota here.
+            for (field, amounts) in [("reserved", &reserved), ("allocated", &allocated)] {
+                updated.set_at(&["status", field], get(amounts, custom::AMOUNT).to_string().into());
+            }
+        }
         let written = match shared.client.api(&LEDGERS).update_status(&updated).await {
             Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
             written => written?,
@@ -209,7 +269,7 @@ impl Ledger {
         if remembered.len() >= REMEMBERED {
             remembered.clear();
         }
-        remembered.insert(budget.ledger_name(), written);
+        remembered.insert(key(shared, budget), written);
         Ok(true)
     }
 }
@@ -226,8 +286,8 @@ async fn is_settled(
     let (uid, namespace, name) = (object.text("uid"), object.text("namespace"), object.text("name"));
     let counted = usage.by_object.get(id);
     let own = counted.filter(|counted| is_for(reservation, counted));
-    if own.is_some_and(|own| own.is_finished || excess(&amounts(reservation.members("usage")), &own.amounts).is_empty())
-    {
+    let is_included = |own: &Counted| excess(&amounts(reservation.members("usage")), &own.amounts).is_empty();
+    if own.is_some_and(|own| reservation.flag(IS_CREATE) || own.is_finished || is_included(own)) {
         return Ok(true);
     }
     let is_expired = !reservation.text("expiresAt").parse().is_ok_and(|expiry: Timestamp| expiry > now);
@@ -238,7 +298,9 @@ async fn is_settled(
         None => Ok(is_expired || is_name_taken),
         Some(watch) if watch.was_deleted(uid) => Ok(true),
         // Its namespace has left the budget.
-        Some(_) if is_expired && !usage.by_namespace.contains_key(namespace) => Ok(true),
+        Some(_) if is_expired && ![namespace, ALL_NAMESPACES].iter().any(|it| usage.by_namespace.contains_key(*it)) => {
+            Ok(true)
+        }
         Some(watch) if is_expired || is_name_taken => {
             // The write may have succeeded while the watch is behind.
             let live = shared.client.api(&watch.resource).find(namespace, name).await?;
@@ -255,17 +317,43 @@ fn is_for(reservation: &Value, counted: &Counted) -> bool {
     uid.is_empty() || counted.uid == uid
 }
 
-/// Creates an empty ledger, or its namespace if that is missing.
+fn is_create_of(reservation: &Value, claim: &Claim) -> bool {
+    reservation.flag(IS_CREATE) && reservation.sub("objectRef").text("uid") == claim.object.text("uid")
+}
+
+/// The name of a custom quota's ledger has no digest, so Capsule, a user or an earlier quota may have left one.
+fn belongs_to(ledger: &Value, budget: &Budget<'_>) -> bool {
+    !budget.is_custom()
+        || ledger.sub("spec").sub("targetRef").text("uid") == budget.owner.meta_str("uid")
+            && ledger.label(labels::MANAGED_BY) == Some(labels::CONTROLLER)
+}
+
+/// Takes a step towards an empty ledger: deletes one that is in its way, or creates it, or its namespace.
 async fn create(shared: &Shared, budget: &Budget<'_>) -> Result<(), Error> {
-    let (resource, owner) = (budget.owner_resource(), budget.owner);
-    let target =
+    let (resource, owner, api) = (budget.owner_resource(), budget.owner, shared.client.api(&LEDGERS));
+    let (namespace, name) = budget.ledger_location(namespace(shared));
+    if budget.is_custom()
+        && let Some(other) = api.find(namespace, &name).await?.filter(|other| !belongs_to(other, budget))
+    {
+        // If the cache is behind, the ledger may be that of the quota's successor.
+        let live = shared.client.api(&resource).find(owner.namespace(), owner.name()).await?;
+        let is_current = live.is_some_and(|live| live.meta_str("uid") == owner.meta_str("uid"));
+        return if is_current { delete_unchanged(&api, &other).await } else { Ok(()) };
+    }
+    let mut target =
         map! { "apiGroup" => GROUP, "kind" => &*resource.kind, "name" => owner.name(), "uid" => owner.meta_str("uid") };
+    if resource.namespaced {
+        target.insert("namespace", namespace);
+    }
     let metadata = map! {
-        "name" => budget.ledger_name(), "labels" => map! { labels::MANAGED_BY => labels::CONTROLLER },
+        "name" => name, "labels" => map! { labels::MANAGED_BY => labels::CONTROLLER },
         "ownerReferences" => vec![reference(&resource, owner)],
     };
     let ledger = map! { "apiVersion" => LEDGERS.api_version(), "kind" => &*LEDGERS.kind, "metadata" => metadata, "spec" => map! { "targetRef" => target } };
-    create_internal(shared, &LEDGERS, &ledger.into()).await
+    match resource.namespaced {
+        true => ignore_existing(api.create(namespace, &ledger.into()).await),
+        false => create_internal(shared, &LEDGERS, &ledger.into()).await,
+    }
 }
 
 /// Creates an object in the manager's [`namespace`] unless it exists. If the namespace is missing, creates that instead.
@@ -276,10 +364,14 @@ pub async fn create_internal(shared: &Shared, resource: &Resource, object: &Valu
             map! { "apiVersion" => "v1", "kind" => "Namespace", "metadata" => map! { "name" => namespace(shared) } };
         created = shared.client.api(&NAMESPACES).create("", &object.into()).await;
     }
+    ignore_existing(created)
+}
+
+fn ignore_existing(created: Result<Value, Error>) -> Result<(), Error> {
     created.map(drop).or_else(|error| if error.is_already_exists() { Ok(()) } else { Err(error) })
 }
 
-/// Returns the namespace of the ledgers: that of the manager's ServiceAccount.
+/// Returns the namespace of all ledgers but those of CustomQuotas: that of the manager's ServiceAccount.
 pub fn namespace(shared: &Shared) -> &str {
     split_account(&shared.user).map_or("capsule-system", |(namespace, _)| namespace)
 }
@@ -288,10 +380,10 @@ fn fits(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> bool {
     delta.iter().all(|(name, amount)| amount.plus(get(current, name)) <= get(&budget.hard, name))
 }
 
-fn contended(budget: &Budget<'_>) -> Error {
+fn contended(shared: &Shared, budget: &Budget<'_>) -> Error {
     Error::Content(format!(
         "failed to update QuantityLedger {}: too many concurrent updates; try again",
-        budget.ledger_name()
+        key(shared, budget)
     ))
 }
 
@@ -308,5 +400,41 @@ mod tests {
             let counted = Counted { uid: uid.to_owned(), resource_version, amounts, is_finished: false };
             assert_eq!(reservations.iter().map(|it| is_for(it, &counted)).collect::<Vec<_>>(), expected);
         }
+    }
+
+    fn stored(fixture: &[u8]) -> Ledger {
+        let state = object::json::parse(fixture).unwrap().sub("status").sub("resourceQuota").clone();
+        let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
+        Ledger { stored: None, is_current: true, generation: 1, namespaces: Vec::new(), used, reservations }
+    }
+
+    fn claim(uid: &str, usage: &str, delta: &str, is_create: bool) -> Claim {
+        let [usage, delta] = [usage, delta].map(|amount| amounts(&map! { custom::AMOUNT => amount }));
+        let id = object_id("", "persistentvolumeclaims", "solar-a", "data");
+        Claim { id, object: map! { "uid" => uid }.into(), usage, delta, is_create }
+    }
+
+    #[test]
+    fn only_a_marked_reservation_of_the_same_create_can_be_released() {
+        let (uid, marked) = ("6f1c2d9e", stored(include_bytes!("custom-ledger.fixture.json")));
+        for (next, expected) in [
+            (claim(uid, "5Gi", "5Gi", true), true),
+            (claim("other", "5Gi", "5Gi", true), false),
+            (claim(uid, "6Gi", "1Gi", false), false),
+        ] {
+            let mut ledger = marked.clone();
+            ledger.insert(&next, Timestamp::UNIX_EPOCH);
+            assert_eq!(is_create_of(&ledger.reservations[0], &next), expected);
+        }
+        let unmarked = stored(include_bytes!("ledger.fixture.json")).reservations.remove(0);
+        assert!(!is_create_of(&unmarked, &claim(unmarked.sub("objectRef").text("uid"), "1", "1", true)));
+    }
+
+    #[test]
+    fn an_update_adds_to_the_unmeasured_create_of_its_object_and_a_retry_does_not() {
+        let ledger = stored(include_bytes!("custom-ledger.fixture.json"));
+        let before = |claim| get(&ledger.allocated_before(&claim), custom::AMOUNT).to_string();
+        assert_eq!(before(claim("6f1c2d9e", "8Gi", "3Gi", false)), "7Gi");
+        assert_eq!(before(claim("other", "5Gi", "5Gi", true)), "2Gi");
     }
 }

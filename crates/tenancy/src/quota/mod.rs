@@ -1,26 +1,30 @@
-//! Limits that several namespaces share.
+//! Limits that several namespaces share, and [`custom`] quotas.
 //!
 //! Every such limit is a [`Budget`]. Admission reserves usage in the budget's [`ledger`] with a conditional write, so a limit
 //! holds under parallel requests and across replicas. [`projection`] shows each namespace its share as a ResourceQuota.
 
+pub mod custom;
 pub mod ledger;
 pub mod projection;
 pub mod triggers;
 pub mod usage;
 
 use crate::api::matching::selects;
-use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
+use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, TENANTS, labels};
 use crate::index::{TENANT_LABEL, Tenancy};
+use crate::shared::custom_quotas::Compiled;
 use client::Resource;
 use kinds::read::Read;
 use object::{Value, map};
+use std::sync::Arc;
 use usage::Amounts;
 
 /// The index of GlobalResourceQuotas by the tenant that they are confined to, or the empty string.
 pub const BY_TENANT: &str = "tenant";
+/// Stands for all namespaces in the namespaces of a budget.
+const ALL_NAMESPACES: &str = "*";
 
 /// The field that declares a budget.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     /// A GlobalResourceQuota.
     Global,
@@ -30,12 +34,14 @@ pub enum Source {
     Count(String),
     /// A Tenant's `namespaceOptions.quota`.
     Namespaces,
+    /// A CustomQuota or GlobalCustomQuota.
+    Custom(Arc<Compiled>),
 }
 
 /// A shared limit.
 pub struct Budget<'a> {
     pub source: Source,
-    /// The GlobalResourceQuota or Tenant.
+    /// The quota or Tenant.
     pub owner: &'a Value,
     /// The limits and scopes, in the form of a ResourceQuota.
     quota: Value,
@@ -80,10 +86,22 @@ impl<'a> Budget<'a> {
         budgets
     }
 
+    /// Returns whether this is a Tenant's limit on its namespaces.
+    pub fn counts_namespaces(&self) -> bool {
+        matches!(self.source, Source::Namespaces)
+    }
+
+    /// Returns whether this is a CustomQuota or GlobalCustomQuota.
+    pub fn is_custom(&self) -> bool {
+        matches!(self.source, Source::Custom(_))
+    }
+
     /// Returns the names of the namespaces that share the budget. A terminating one counts until it is gone.
     pub fn namespaces(&self, tenancy: &Tenancy) -> Vec<String> {
         let namespaces = match &self.source {
-            Source::Global => {
+            Source::Custom(_) if custom::covers_all(self.owner) => return vec![ALL_NAMESPACES.to_owned()],
+            Source::Custom(_) if !self.owner.namespace().is_empty() => return vec![self.owner.namespace().to_owned()],
+            Source::Global | Source::Custom(_) => {
                 let mut all = confined_to(self.owner)
                     .map_or_else(|| tenancy.every_namespace(), |tenant| tenancy.all_namespaces(tenant));
                 all.retain(|namespace| covers(self.owner, namespace));
@@ -95,22 +113,32 @@ impl<'a> Budget<'a> {
     }
 
     fn owner_resource(&self) -> Resource {
-        if self.source == Source::Global { GLOBAL_QUOTAS } else { TENANTS }
+        match self.source {
+            Source::Global => GLOBAL_QUOTAS,
+            Source::Custom(_) if self.owner.namespace().is_empty() => GLOBAL_CUSTOM_QUOTAS,
+            Source::Custom(_) => CUSTOM_QUOTAS,
+            _ => TENANTS,
+        }
     }
 
-    fn ledger_name(&self) -> String {
+    /// Returns the namespace and the name of the ledger, given the manager's namespace.
+    fn ledger_location<'s>(&'s self, manager: &'s str) -> (&'s str, String) {
+        let (name, own) = (self.owner.name(), self.owner.namespace());
         let (prefix, part) = match &self.source {
             Source::Global => ("global-resource-quota", String::new()),
             Source::Item(i) => ("tenant-resource-quota", format!("/{i}")),
             Source::Count(resource) => ("tenant-object-count", format!("/{resource}")),
             Source::Namespaces => ("tenant-namespaces", String::new()),
+            // The plain name may be that of a GlobalCustomQuota's ledger.
+            Source::Custom(_) if own == manager => ("custom-quota", String::new()),
+            Source::Custom(_) => return (if own.is_empty() { manager } else { own }, name.to_owned()),
         };
-        format!("{prefix}-{}", digest(&format!("{}/{}{part}", self.owner.name(), self.owner.meta_str("uid")), 16))
+        (manager, format!("{prefix}-{}", digest(&format!("{name}/{}{part}", self.owner.meta_str("uid")), 16)))
     }
 }
 
 /// Returns the GlobalResourceQuotas that may select a namespace.
-pub fn candidates(quotas: &client::Cache, namespace: &Value) -> Vec<std::sync::Arc<Value>> {
+pub fn candidates(quotas: &client::Cache, namespace: &Value) -> Vec<Arc<Value>> {
     let tenant = namespace.label(TENANT_LABEL).filter(|tenant| !tenant.is_empty());
     tenant.into_iter().chain([""]).flat_map(|tenant| quotas.indexed(BY_TENANT, tenant)).collect()
 }

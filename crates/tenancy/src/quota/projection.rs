@@ -113,7 +113,7 @@ pub async fn reconcile_tenant(
                     shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
                 }
             }
-            Source::Global | Source::Namespaces => {}
+            Source::Global | Source::Namespaces | Source::Custom(_) => {}
         }
     }
     Ok(next)

@@ -1,9 +1,10 @@
 //! Queues the owner of a budget when its usage or its reservations change.
 
-use super::{Budget, candidates, covers, ledger};
-use crate::api::LEDGERS;
+use super::{Budget, candidates, covers, custom, ledger};
+use crate::api::{GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, LEDGERS};
 use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
+use crate::shared::watches::{Detail, View};
 use client::cache::Selection;
 use client::{Cache, Queue, Resource};
 use kinds::read::Read;
@@ -22,20 +23,27 @@ pub struct Triggers {
 }
 
 impl Triggers {
-    /// Connects the ledgers and the usage watches to the queues of Tenants and GlobalResourceQuotas.
-    pub fn start(shared: &Arc<Shared>, tenants: Queue, global_quotas: Queue) -> Self {
-        let (weak, queues) = (Arc::downgrade(shared), (tenants.clone(), global_quotas.clone()));
-        shared.usage_watches.start(Arc::new(move |resource, namespace| {
-            if let Some(shared) = weak.upgrade() {
-                enqueue(&shared, resource, namespace, &queues.0, &queues.1);
+    /// Connects the ledgers and the usage watches to the queues of Tenants, GlobalResourceQuotas and custom quotas.
+    pub fn start(shared: &Arc<Shared>, tenants: Queue, global_quotas: Queue, custom_quotas: Queue) -> Self {
+        let (weak, queues) = (Arc::downgrade(shared), (tenants.clone(), global_quotas.clone(), custom_quotas.clone()));
+        shared.usage_watches.start(Arc::new(move |view, namespace| {
+            let Some(shared) = weak.upgrade() else { return };
+            match view.detail {
+                Detail::Amounts => enqueue(&shared, &view.resource, namespace, &queues.0, &queues.1),
+                Detail::Labels | Detail::Content => custom::controller::enqueue(&shared, view, namespace, &queues.2),
             }
         }));
         let selection = Selection { namespace: ledger::namespace(shared).to_owned(), ..Selection::default() };
         let ledgers = Cache::open(shared.client.api(&LEDGERS), selection);
         ledgers.subscribe(move |change| {
             let target = change.object().sub("spec").sub("targetRef");
-            if !change.object().sub("status").sub("resourceQuota").list("reservations").is_empty() {
-                let queue = if target.text("kind") == "Tenant" { &tenants } else { &global_quotas };
+            let queue = match target.text("kind") {
+                "Tenant" => &tenants,
+                kind if kind == GLOBAL_QUOTAS.kind => &global_quotas,
+                kind if kind == GLOBAL_CUSTOM_QUOTAS.kind => &custom_quotas,
+                _ => return,
+            };
+            if ledger::has_reservations(change.object()) {
                 queue.after(target.text("name").to_owned(), 2 * DEBOUNCE);
             }
         });
@@ -49,8 +57,10 @@ impl Triggers {
             let (tenants, quotas) = (self.shared.tenancy.tenants(), self.shared.global_quotas.list());
             let mut budgets: Vec<_> = tenants.iter().flat_map(|tenant| Budget::of_tenant(tenant)).collect();
             budgets.extend(quotas.iter().map(|quota| Budget::global(quota)));
-            let is_needed = |resource: &Resource| budgets.iter().any(|b| b.limits(&resource.group, &resource.plural));
-            self.shared.usage_watches.retain(is_needed);
+            self.shared.usage_watches.retain(|view @ View { resource, .. }| match view.detail {
+                Detail::Amounts => budgets.iter().any(|budget| budget.limits(&resource.group, &resource.plural)),
+                Detail::Labels | Detail::Content => custom::controller::needs(&self.shared, view),
+            });
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Measures how much of a budget objects use.
 
-use super::{Budget, Source};
+use super::{ALL_NAMESPACES, Budget, Source, custom};
 use crate::api::discovery;
 use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
-use crate::shared::watches::{Watch, has_amounts};
+use crate::shared::watches::{Detail, View, Watch};
 use client::resources::{
     CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICATION_CONTROLLERS, RESOURCE_QUOTAS, SECRETS,
     SERVICES,
@@ -15,6 +15,7 @@ use kinds::admission::quota;
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::{Map, Value};
+use runtime::runner::compute;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,6 +33,10 @@ pub struct Usage {
     pub by_namespace: BTreeMap<String, Amounts>,
     /// By [`object_id`].
     pub by_object: HashMap<String, Counted>,
+    /// The `status.claims` of a custom quota.
+    pub claims: Vec<Value>,
+    /// The objects whose amount a custom quota cannot read.
+    pub problems: Vec<String>,
 }
 
 /// One object in a measurement.
@@ -39,7 +44,7 @@ pub struct Counted {
     pub uid: String,
     pub resource_version: String,
     pub amounts: Amounts,
-    /// Whether it is a Pod in a terminal phase.
+    /// Whether it is a Pod in a terminal phase, which can no longer add usage.
     pub is_finished: bool,
 }
 
@@ -68,40 +73,42 @@ impl Budget<'_> {
         let mut usage = self.unused(namespaces);
         let (namespaces, label_selector) = match self.source {
             Source::Namespaces => (vec![String::new()], format!("{TENANT_LABEL}={}", self.owner.name())),
+            _ if namespaces == [ALL_NAMESPACES] => (vec![String::new()], String::new()),
             _ => (namespaces.to_vec(), String::new()),
         };
-        for resource in self.resources(shared).await? {
-            let metadata_only = !has_amounts(&resource);
+        for view in self.views(shared).await? {
+            let metadata_only = view.is_metadata_only();
             for namespace in &namespaces {
                 let params =
                     ListParams { metadata_only, label_selector: label_selector.clone(), ..ListParams::default() };
-                for object in discovery::list(&shared.client, &resource, namespace, params).await? {
-                    self.count(&mut usage, &resource, &object, shared.now());
-                }
+                let objects = discovery::list(&shared.client, &view.resource, namespace, params).await?;
+                self.count_all(&mut usage, &view.resource, objects.iter(), shared.now());
             }
         }
-        Ok(usage)
+        Ok(self.finish(usage))
     }
 
     /// Adds up the usage of the cached objects in `namespaces`.
     pub fn tally(&self, watches: &[Arc<Watch>], namespaces: &[String], now: Timestamp) -> Usage {
         let mut usage = self.unused(namespaces);
         for watch in watches {
-            for object in namespaces.iter().flat_map(|namespace| watch.cache.in_namespace(namespace)) {
-                self.count(&mut usage, &watch.resource, &object, now);
-            }
+            let objects = match namespaces == [ALL_NAMESPACES] {
+                true => watch.cache.list(),
+                false => namespaces.iter().flat_map(|namespace| watch.cache.in_namespace(namespace)).collect(),
+            };
+            self.count_all(&mut usage, &watch.resource, objects.iter().map(Arc::as_ref), now);
         }
-        usage
+        self.finish(usage)
     }
 
     /// Opens the watches of the limited resources and waits until they have synced.
     pub async fn open_watches(&self, shared: &Shared) -> Result<Vec<Arc<Watch>>, Error> {
         let mut watches = Vec::new();
-        for resource in self.resources(shared).await? {
-            let watch = shared.usage_watches.open(&shared.client, &resource).await?;
+        for view in self.views(shared).await? {
+            let watch = shared.usage_watches.open(&shared.client, &view).await?;
             tokio::time::timeout(SYNC_TIMEOUT, watch.cache.synced())
                 .await
-                .map_err(|_| Error::Content(format!("timed out waiting for the cache of {}", resource.plural)))?;
+                .map_err(|_| Error::Content(format!("timed out waiting for the cache of {}", view.resource.plural)))?;
             watches.push(watch);
         }
         Ok(watches)
@@ -112,8 +119,8 @@ impl Budget<'_> {
         if !shared.usage_watches.is_started() {
             return Ok(None);
         }
-        let synced = |resource: &Resource| shared.usage_watches.get(resource).filter(|watch| watch.cache.is_synced());
-        Ok(self.resources(shared).await?.iter().map(synced).collect())
+        let synced = |view: &View| shared.usage_watches.get(view).filter(|watch| watch.cache.is_synced());
+        Ok(self.views(shared).await?.iter().map(synced).collect())
     }
 
     fn unused(&self, namespaces: &[String]) -> Usage {
@@ -122,17 +129,41 @@ impl Budget<'_> {
         Usage { total: zero, by_namespace, ..Usage::default() }
     }
 
+    fn finish(&self, mut usage: Usage) -> Usage {
+        if let Source::Custom(compiled) = &self.source {
+            custom::finish(compiled, &mut usage);
+        }
+        usage
+    }
+
+    fn count_all<'v>(
+        &self,
+        usage: &mut Usage,
+        resource: &Resource,
+        objects: impl Iterator<Item = &'v Value>,
+        now: Timestamp,
+    ) {
+        let count = || objects.for_each(|object| self.count(usage, resource, object, now));
+        // A tenant's expressions must not block the tasks that serve other requests.
+        if self.is_custom() { compute(count) } else { count() }
+    }
+
     fn count(&self, usage: &mut Usage, resource: &Resource, object: &Value, now: Timestamp) {
-        let amounts = self.usage_of(&resource.group, &resource.plural, object, now);
+        let id = object_id(&resource.group, &resource.plural, object.namespace(), object.name());
+        let amounts = match &self.source {
+            Source::Custom(compiled) => custom::count(compiled, usage, resource, &id, object),
+            _ => self.usage_of(&resource.group, &resource.plural, object, now),
+        };
         add(&mut usage.total, &amounts);
         add(usage.by_namespace.entry(object.namespace().to_owned()).or_default(), &amounts);
         let counted = Counted {
             uid: object.meta_str("uid").to_owned(),
             resource_version: object.meta_str("resourceVersion").to_owned(),
             amounts,
-            is_finished: *resource == PODS && matches!(object.sub("status").text("phase"), "Succeeded" | "Failed"),
+            is_finished: !self.is_custom()
+                && *resource == PODS
+                && matches!(object.sub("status").text("phase"), "Succeeded" | "Failed"),
         };
-        let id = object_id(&resource.group, &resource.plural, object.namespace(), object.name());
         usage.by_object.insert(id, counted);
     }
 
@@ -141,8 +172,16 @@ impl Budget<'_> {
         self.hard.keys().any(|name| quota::is_about(group, plural, name))
     }
 
+    async fn views(&self, shared: &Shared) -> Result<Vec<View>, Error> {
+        if let Source::Custom(compiled) = &self.source {
+            return custom::views(&shared.client, self.owner, &compiled.spec).await;
+        }
+        let view = |resource| View { resource, namespace: String::new(), detail: Detail::Amounts };
+        Ok(self.resources(shared).await?.into_iter().map(view).collect())
+    }
+
     async fn resources(&self, shared: &Shared) -> Result<Vec<Resource>, Error> {
-        if self.source == Source::Namespaces {
+        if self.counts_namespaces() {
             return Ok(vec![NAMESPACES]);
         }
         let mut resources = vec![

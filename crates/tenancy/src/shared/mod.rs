@@ -1,6 +1,7 @@
 //! State shared by the controllers and admission.
 
 pub(crate) mod classes;
+pub(crate) mod custom_quotas;
 mod locks;
 pub(crate) mod pending;
 pub(crate) mod rules;
@@ -15,6 +16,7 @@ use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
+use custom_quotas::CustomQuotas;
 use keeper::Keeper;
 use kinds::read::Read;
 use locks::Locks;
@@ -48,6 +50,7 @@ pub(crate) struct Shared {
     pub configurations: Arc<Cache>,
     pub tenant_owners: Arc<Cache>,
     pub global_quotas: Arc<Cache>,
+    pub custom_quotas: Arc<CustomQuotas>,
     pub cluster_role_bindings: Arc<Cache>,
     /// ServiceAccounts that are labelled as owners.
     pub promoted_owners: Arc<Cache>,
@@ -56,7 +59,7 @@ pub(crate) struct Shared {
     pub classes: Classes,
     pub rules: RuleCache,
     pub ledger_locks: Locks,
-    /// The QuantityLedgers as this process last wrote them, by name.
+    /// The QuantityLedgers as this process last wrote them, by namespace and name.
     pub written_ledgers: Mutex<HashMap<String, Value>>,
     pub usage_watches: Watches,
     /// Opened by the first write that a shared quota covers.

@@ -1,13 +1,13 @@
 //! Caches of the objects that quotas count. Only the process that runs the controllers has them, and it opens each on
 //! first use.
 
-use client::cache::Selection;
+use client::cache::{Monitor, Selection};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PODS, SERVICES};
 use client::{Cache, Change, Client, Error, ListParams, Resource};
 use kinds::read::{Read, list_mut};
 use object::Value;
 use parking_lot::Mutex;
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -15,14 +15,47 @@ use std::time::{Duration, Instant};
 const REMEMBERED: Duration = Duration::from_secs(60);
 const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
-/// Is called with the resource and namespace of an object whose usage may have changed.
-pub type Listener = Arc<dyn Fn(&Resource, &str) + Send + Sync>;
+/// Is called with the view and the namespace of an object whose usage may have changed.
+pub type Listener = Arc<dyn Fn(&View, &str) + Send + Sync>;
+
+/// The objects that a watch holds.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct View {
+    pub resource: Resource,
+    /// Empty for all namespaces.
+    pub namespace: String,
+    pub detail: Detail,
+}
+
+/// The part of each object that a watch holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Detail {
+    /// The fields that a ResourceQuota depends on.
+    Amounts,
+    /// The labels, and a Pod's phase.
+    Labels,
+    /// The whole object.
+    Content,
+}
+
+impl View {
+    /// Returns whether the metadata of the objects is sufficient.
+    pub fn is_metadata_only(&self) -> bool {
+        match self.detail {
+            Detail::Amounts => ![PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(&self.resource),
+            Detail::Labels => self.resource != PODS,
+            Detail::Content => false,
+        }
+    }
+}
+
+type Open = HashMap<View, Arc<Watch>>;
 
 /// The open watches, or `None` while the controllers do not run.
 #[derive(Default)]
-pub struct Watches(Mutex<Option<(Listener, Vec<Arc<Watch>>)>>);
+pub struct Watches(Mutex<Option<(Listener, Open)>>);
 
-/// The objects of one resource in all namespaces.
+/// The objects of one view.
 pub struct Watch {
     pub resource: Resource,
     pub cache: Arc<Cache>,
@@ -33,7 +66,7 @@ pub struct Watch {
 impl Watches {
     /// Allows opening watches.
     pub fn start(&self, listener: Listener) {
-        *self.0.lock() = Some((listener, Vec::new()));
+        *self.0.lock() = Some((listener, Open::new()));
     }
 
     /// Closes all watches.
@@ -45,44 +78,58 @@ impl Watches {
         self.0.lock().is_some()
     }
 
-    /// Returns the watch of a resource if it is open.
-    pub fn get(&self, resource: &Resource) -> Option<Arc<Watch>> {
-        self.0.lock().as_ref()?.1.iter().find(|watch| watch.resource == *resource).cloned()
+    /// Returns the watch of a view if it is open.
+    pub fn get(&self, view: &View) -> Option<Arc<Watch>> {
+        self.0.lock().as_ref()?.1.get(view).cloned()
     }
 
-    /// Opens the watch of a resource unless it is open.
-    pub async fn open(&self, client: &Client, resource: &Resource) -> Result<Arc<Watch>, Error> {
-        if let Some(watch) = self.get(resource) {
+    /// Opens the watch of a view unless it is open.
+    pub async fn open(&self, client: &Client, view: &View) -> Result<Arc<Watch>, Error> {
+        if let Some(watch) = self.get(view) {
             return Ok(watch);
         }
         // A cache would retry a missing permission forever instead of returning the error.
-        client.api(resource).list("", &ListParams { limit: 1, metadata_only: true, ..ListParams::default() }).await?;
+        let probe = ListParams { limit: 1, metadata_only: true, ..ListParams::default() };
+        client.api(&view.resource).list(&view.namespace, &probe).await?;
         let mut state = self.0.lock();
         let (listener, open) =
             state.as_mut().ok_or_else(|| Error::Content("the controllers have stopped".to_owned()))?;
-        if let Some(watch) = open.iter().find(|watch| watch.resource == *resource) {
-            return Ok(watch.clone());
+        if view.detail == Detail::Amounts {
+            let name = |view: &View| (view.detail, view.resource.group.clone(), view.resource.plural.clone());
+            open.retain(|other, _| other == view || name(other) != name(view));
         }
-        let watch = Arc::new(Watch::open(client, resource, listener.clone()));
-        open.retain(|other| (&other.resource.group, &other.resource.plural) != (&resource.group, &resource.plural));
-        open.push(watch.clone());
-        Ok(watch)
+        Ok(open.entry(view.clone()).or_insert_with(|| Arc::new(Watch::open(client, view, listener.clone()))).clone())
     }
 
     /// Closes the watches that are no longer needed.
-    pub fn retain(&self, is_needed: impl Fn(&Resource) -> bool) {
-        if let Some((_, open)) = self.0.lock().as_mut() {
-            open.retain(|watch| is_needed(&watch.resource));
+    pub fn retain(&self, is_needed: impl Fn(&View) -> bool) {
+        let views: Vec<View> = self.0.lock().iter().flat_map(|(_, open)| open.keys().cloned()).collect();
+        for view in views.iter().filter(|view| !is_needed(view)) {
+            self.0.lock().iter_mut().for_each(|(_, open)| drop(open.remove(view)));
         }
     }
 }
 
+/// Returns a client whose failing caches do not make the manager unready.
+pub fn isolated(client: &Client) -> Client {
+    client.with_monitor(Monitor::new(client.monitor().and_then(Monitor::sync_period).unwrap_or_default()))
+}
+
 impl Watch {
-    fn open(client: &Client, resource: &Resource, listener: Listener) -> Self {
-        let selection = Selection { metadata_only: !has_amounts(resource), ..Selection::default() };
-        let cache = Cache::open_reduced(client.api(resource), selection, reduce);
-        let watch = Watch { resource: resource.clone(), cache, deleted: Arc::default() };
-        let (resource, deleted) = (resource.clone(), watch.deleted.clone());
+    fn open(client: &Client, view: &View, listener: Listener) -> Self {
+        let selection = Selection {
+            namespace: view.namespace.clone(),
+            metadata_only: view.is_metadata_only(),
+            ..Selection::default()
+        };
+        // A tenant chooses the resources of its custom quotas.
+        let cache = match view.detail {
+            Detail::Amounts => Cache::open_reduced(client.api(&view.resource), selection, reduce),
+            Detail::Labels => Cache::open_reduced(isolated(client).api(&view.resource), selection, reduce_to_labels),
+            Detail::Content => Cache::open(isolated(client).api(&view.resource), selection),
+        };
+        let watch = Watch { resource: view.resource.clone(), cache, deleted: Arc::default() };
+        let (view, deleted) = (view.clone(), watch.deleted.clone());
         watch.cache.subscribe(move |change| {
             if let Some(old) = change.old.as_ref().filter(|_| differs(change, &["metadata", "uid"])) {
                 let mut deleted = deleted.lock();
@@ -90,24 +137,29 @@ impl Watch {
                 deleted.drain(..outdated);
                 deleted.push_back((Instant::now(), old.meta_str("uid").to_owned()));
             }
-            let paths: [&[&str]; 4] =
-                [&["metadata", "uid"], &["metadata", "deletionTimestamp"], &["spec"], &["status"]];
-            if paths.iter().any(|path| differs(change, path)) {
-                listener(&resource, change.object().namespace());
+            let paths: [&[&str]; 5] = [
+                &["metadata", "uid"],
+                &["metadata", "deletionTimestamp"],
+                &["metadata", "labels"],
+                &["spec"],
+                &["status"],
+            ];
+            if view.detail == Detail::Content || paths.iter().any(|path| differs(change, path)) {
+                listener(&view, change.object().namespace());
             }
         });
         watch
+    }
+
+    /// Returns why the watch of a custom quota keeps failing.
+    pub fn problems(&self) -> Vec<String> {
+        self.cache.api().and_then(|api| api.client().monitor()).map(Monitor::problems).unwrap_or_default()
     }
 
     /// Returns whether the object with this UID was deleted recently.
     pub fn was_deleted(&self, uid: &str) -> bool {
         self.deleted.lock().iter().any(|(_, deleted)| deleted == uid)
     }
-}
-
-/// Returns whether the usage of a resource's objects depends on more than their existence.
-pub fn has_amounts(resource: &Resource) -> bool {
-    [PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(resource)
 }
 
 fn differs(change: &Change, path: &[&str]) -> bool {
@@ -137,6 +189,12 @@ fn reduce(object: &mut Value) {
             }
         }
     }
+}
+
+fn reduce_to_labels(object: &mut Value) {
+    retain(object, "metadata status");
+    keep(object, "metadata", "name namespace uid resourceVersion labels");
+    keep(object, "status", "phase");
 }
 
 fn keep(object: &mut Value, part: &str, fields: &str) {

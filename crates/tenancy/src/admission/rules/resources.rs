@@ -26,8 +26,8 @@ pub(super) fn mutate(write: &Write<'_>, pod: &mut Value) -> bool {
     for (field, target) in CONTAINERS {
         list_mut(spec, field).iter_mut().for_each(|container| changed |= apply(write, target, container));
     }
-    if changed && spec.has("resources") {
-        // The server defaulted the Pod's requests from its containers before they were changed.
+    if changed && !spec.sub("resources").members("limits").is_empty() {
+        // The server defaults the requests of a Pod that has limits, but did so before these changes.
         for (name, total) in kinds::admission::quota::usage("", "pods", pod, write.request.now) {
             if let Some(name) = name.strip_prefix("requests.").filter(|name| is_pod_level(name)) {
                 pod.object_entry("spec")

@@ -1,14 +1,15 @@
 //! Defaults and validation of Capsule's own kinds, beyond their schemas.
 
+mod custom_quotas;
 mod quotas;
 mod replications;
 mod rules;
 mod tenants;
 
-use super::Context;
+use super::{Context, is};
 use crate::api::matching::regex;
 use crate::api::subject::split_account;
-use crate::api::{labels, unenforced};
+use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, labels, unenforced};
 use crate::permit::template::PermitTemplate;
 use crate::shared::Shared;
 use kinds::read::Read;
@@ -17,7 +18,7 @@ use object::{Value, names};
 use runtime::admission::Request;
 
 /// The resources whose status only the controllers and administrators write, because decisions depend on it.
-pub(super) const TRUSTED_STATUSES: [&str; 7] = [
+pub(super) const TRUSTED_STATUSES: [&str; 9] = [
     "tenantresources",
     "globaltenantresources",
     "tenants",
@@ -25,6 +26,8 @@ pub(super) const TRUSTED_STATUSES: [&str; 7] = [
     "quantityledgers",
     "resourcepools",
     "resourcepoolclaims",
+    "customquotas",
+    "globalcustomquotas",
 ];
 
 /// Applies defaults. Returns whether the object changed.
@@ -84,7 +87,7 @@ pub(super) async fn review(
     }
     context.warnings.extend(shared.schema_warnings.get().and_then(|all| all.get(request.resource)).cloned());
     match request.resource {
-        plural if unenforced::RESOURCES.contains(&plural) => context.warnings.push(unenforced::of_resource(plural)),
+        _ if changes_custom_quota(request, object) => custom_quotas::review(shared, request, object, context).await?,
         "tenants" => {
             context.warnings.extend(unenforced::of_tenant(object));
             if !is_spec_unchanged(request, object) {
@@ -98,6 +101,13 @@ pub(super) async fn review(
         _ => {}
     }
     Ok(())
+}
+
+/// Returns whether a write creates a custom quota or changes its `spec`.
+pub(super) fn changes_custom_quota(request: &Request<'_>, object: &Value) -> bool {
+    (is(request, &CUSTOM_QUOTAS) || is(request, &GLOBAL_CUSTOM_QUOTAS))
+        && request.subresource.is_empty()
+        && !is_spec_unchanged(request, object)
 }
 
 /// A stored object that is no longer valid can still have its labels and finalizers changed.

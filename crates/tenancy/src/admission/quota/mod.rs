@@ -1,6 +1,11 @@
 //! Charges writes to the budgets that cover them.
 
-use super::{is, namespaces};
+mod custom;
+pub(crate) mod webhooks;
+
+use super::rejection::Rejection;
+use super::{Context, is, namespaces};
+use crate::api::LEDGERS;
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
 use crate::api::subject::is_superuser;
 use crate::index::TENANT_LABEL;
@@ -8,9 +13,9 @@ use crate::quota::ledger::{self, Claim, Reservation};
 use crate::quota::usage::{Amounts, excess, get, object_id};
 use crate::quota::{Budget, Source, candidates, covers};
 use crate::shared::Shared;
-use client::Cache;
 use client::cache::Selection;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
+use client::{Cache, Error};
 use kinds::admission::quota as native;
 use kinds::read::Read;
 use object::{Value, map};
@@ -22,6 +27,9 @@ const TOO_MANY_NAMESPACES: &str = "Cannot exceed Namespace quota: please, reach 
 const WATCH_LAG: Duration = Duration::from_millis(100);
 /// How long the first write waits for the cache of ResourceQuotas.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A budget and what a write adds to it.
+type Charge<'a> = (Budget<'a>, Claim);
 
 /// Rejects a namespace that joins a tenant whose cached namespaces already fill `namespaceOptions.quota`.
 pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
@@ -38,88 +46,137 @@ pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, obje
     }
 }
 
+/// Reserves the share of a write in each budget, or rejects it.
 pub(super) async fn admit(
     shared: &Shared,
     request: &Request<'_>,
     object: Option<&Value>,
-    dry_run: bool,
-) -> Result<(), String> {
+    context: &mut Context<'_>,
+) -> Result<(), Rejection> {
     let Some(object) = object else { return Ok(()) };
     let is_namespace = is(request, &NAMESPACES);
-    if !matches!(request.subresource, "" | "resize")
-        || is_namespace && (is_superuser(request) || namespaces::is_exempt(shared, request))
+    if is_namespace && (is_superuser(request) || namespaces::is_exempt(shared, request))
         || shared.is_controller(request.user) && object.label(MANAGED_BY) == Some(CONTROLLER)
     {
         return Ok(());
     }
     let cached = shared.tenancy.namespace(request.namespace);
     let Some(namespace) = (if is_namespace { Some(object) } else { cached.as_deref() }) else { return Ok(()) };
-    let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
-    let global = candidates(&shared.global_quotas, namespace);
-    let mut budgets = tenant.as_deref().map(Budget::of_tenant).unwrap_or_default();
-    budgets.extend(global.iter().filter(|quota| covers(quota, namespace)).map(|quota| Budget::global(quota)));
-    budgets.retain(|budget| (budget.source == Source::Namespaces) == is_namespace);
-    if budgets.is_empty() {
+    let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace).await? };
+    let mut charges = Vec::new();
+    let (tenant, global);
+    if matches!(request.subresource, "" | "resize") {
+        tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
+        global = candidates(&shared.global_quotas, namespace);
+        let mut budgets = tenant.as_deref().map(Budget::of_tenant).unwrap_or_default();
+        budgets.extend(global.iter().filter(|quota| covers(quota, namespace)).map(|quota| Budget::global(quota)));
+        for budget in budgets.into_iter().filter(|budget| budget.counts_namespaces() == is_namespace) {
+            let usage_of = |object| budget.usage_of(request.group, request.resource, object, request.now);
+            let claim = claim(request, object, &request.old.map(usage_of).unwrap_or_default(), usage_of(object));
+            charges.extend(claim.map(|claim| (budget, claim)));
+        }
+    }
+    if !custom.is_empty() {
+        charges.extend(Box::pin(custom::charges(shared, request, object, &custom)).await?);
+    }
+    if charges.is_empty() {
         return Ok(());
     }
-    Box::pin(charge(shared, request, object, &budgets, dry_run)).await
+    Box::pin(charge(shared, request, object, charges, context)).await
 }
 
+/// A write that is going to be rejected must not hold a share of any budget.
 async fn charge(
     shared: &Shared,
     request: &Request<'_>,
     object: &Value,
-    budgets: &[Budget<'_>],
-    dry_run: bool,
-) -> Result<(), String> {
-    let claims: Vec<_> = budgets.iter().filter_map(|budget| Some((budget, claim(budget, request, object)?))).collect();
-    if claims.is_empty() {
-        return Ok(());
-    }
-    // A write that is going to be rejected must not hold a share of any budget.
-    let native = if dry_run { Ok(()) } else { check_resource_quotas(shared, request, object).await };
-    let passes: &[bool] = match (dry_run || native.is_err(), claims.len()) {
-        (true, _) => &[true],
-        (false, 1) => &[false],
-        (false, _) => &[true, false],
-    };
-    for dry_run in passes {
-        for (budget, claim) in &claims {
-            match reserve(shared, budget, claim, *dry_run).await? {
-                Reservation::Granted => {}
-                // The server responds with AlreadyExists.
-                Reservation::Exceeded(_) if request.old.is_none() && exists(shared, request, claim).await => {
-                    return Ok(());
-                }
-                Reservation::Exceeded(current) => return Err(exceeded(budget, &current, &claim.delta)),
+    mut charges: Vec<Charge<'_>>,
+    context: &mut Context<'_>,
+) -> Result<(), Rejection> {
+    let native = if context.dry_run { Ok(()) } else { check_resource_quotas(shared, request, object).await };
+    let is_final = context.dry_run || native.is_err();
+    if is_final || charges.len() > 1 {
+        for charge in &charges {
+            if reserve(shared, request, charge, true, context).await? == Outcome::NameTaken {
+                return Ok(());
             }
         }
     }
-    native
+    if is_final {
+        return Ok(native?);
+    }
+    // A CustomQuota comes first, so that its failure costs no other namespace anything.
+    charges.sort_by_key(|(budget, _)| budget.owner.namespace().is_empty());
+    for (done, charge) in charges.iter().enumerate() {
+        let outcome = reserve(shared, request, charge, false, context).await;
+        if outcome != Ok(Outcome::Fits) {
+            for (budget, claim) in charges.iter().take(done) {
+                // Otherwise the reservation expires.
+                let _ = ledger::release(shared, budget, claim).await;
+            }
+            return outcome.map(drop);
+        }
+    }
+    Ok(())
 }
 
 /// Returns what a write adds to the usage of a budget, if anything.
-fn claim(budget: &Budget<'_>, request: &Request<'_>, object: &Value) -> Option<Claim> {
-    let usage_of = |object| budget.usage_of(request.group, request.resource, object, request.now);
-    let usage = usage_of(object);
-    let delta =
-        Some(excess(&usage, &request.old.map(usage_of).unwrap_or_default())).filter(|delta| !delta.is_empty())?;
+fn claim(request: &Request<'_>, object: &Value, before: &Amounts, usage: Amounts) -> Option<Claim> {
+    let delta = Some(excess(&usage, before)).filter(|delta| !delta.is_empty())?;
     let api_version = Some(object.text("apiVersion")).filter(|version| !version.is_empty()).unwrap_or("v1");
+    let uid = request.old.unwrap_or(object).meta_str("uid");
     let reference = map! {
-        "apiVersion" => api_version, "kind" => request.kind, "namespace" => request.namespace, "name" => request.name,
-        "uid" => request.old.unwrap_or(object).meta_str("uid"),
+        "apiVersion" => api_version, "kind" => request.kind, "namespace" => request.namespace, "name" => request.name, "uid" => uid,
     };
     let id = object_id(request.group, request.resource, request.namespace, request.name);
-    Some(Claim { id, object: reference.into(), usage, delta })
+    Some(Claim { id, object: reference.into(), usage, delta, is_create: request.old.is_none() && !uid.is_empty() })
 }
 
-async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, String> {
+#[derive(PartialEq)]
+enum Outcome {
+    Fits,
+    /// The write does not fit, but the server is going to respond with AlreadyExists.
+    NameTaken,
+}
+
+async fn reserve(
+    shared: &Shared,
+    request: &Request<'_>,
+    (budget, claim): &Charge<'_>,
+    dry_run: bool,
+    context: &mut Context<'_>,
+) -> Result<Outcome, Rejection> {
     let mut result = ledger::reserve(shared, budget, claim, dry_run).await;
-    if matches!(result, Ok(Reservation::Exceeded(_))) && budget.source != Source::Namespaces {
+    if matches!(result, Ok(Reservation::Exceeded(_))) && !budget.counts_namespaces() {
         tokio::time::sleep(WATCH_LAG).await;
         result = ledger::reserve(shared, budget, claim, dry_run).await;
     }
-    result.map_err(|error| format!("failed to reserve quota of {}: {error}", budget.owner.name()))
+    let name = budget.owner.name();
+    match result {
+        Ok(Reservation::Granted) => Ok(Outcome::Fits),
+        // Like a ResourceQuota, a custom quota is checked before the name.
+        Ok(Reservation::Exceeded(_))
+            if request.old.is_none() && !budget.is_custom() && exists(shared, request, claim).await =>
+        {
+            Ok(Outcome::NameTaken)
+        }
+        Ok(Reservation::Exceeded(current)) => Err(exceeded(budget, request, &current, &claim.delta).into()),
+        // A quota that is older than the manager's permissions must not block its kind.
+        Err(error) if budget.is_custom() && is_source_forbidden(&error) => {
+            let warning = format!("the quota {name} is not enforced: {error}");
+            context.warnings.retain(|earlier| *earlier != warning);
+            context.warnings.push(warning);
+            Ok(Outcome::Fits)
+        }
+        Err(error) => Err(Rejection::Unavailable(format!("failed to reserve quota of {name}: {error}"))),
+    }
+}
+
+/// Returns whether the manager may not list the objects that a quota counts.
+fn is_source_forbidden(error: &Error) -> bool {
+    let details = error.status().and_then(|status| status.details.as_ref());
+    error.is_forbidden()
+        && details.is_some_and(|it| it.name.is_empty() && it.kind != LEDGERS.plural && it.kind != NAMESPACES.plural)
 }
 
 async fn exists(shared: &Shared, request: &Request<'_>, claim: &Claim) -> bool {
@@ -149,7 +206,7 @@ async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &
     Ok(())
 }
 
-fn exceeded(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> String {
+fn exceeded(budget: &Budget<'_>, request: &Request<'_>, current: &Amounts, delta: &Amounts) -> String {
     let details = delta.iter().filter_map(|(name, requested)| {
         let (current, hard) = (get(current, name), get(&budget.hard, name));
         let projected = requested.plus(current);
@@ -162,5 +219,6 @@ fn exceeded(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> String {
         Source::Item(i) => format!("exceeded quota: capsule-{name}-{i}, shared by the tenant's namespaces: {details}"),
         Source::Count(resource) => format!("resource {resource} has reached quota limit: {details}"),
         Source::Namespaces => TOO_MANY_NAMESPACES.to_owned(),
+        Source::Custom(_) => custom::exceeded(budget, request, current, delta),
     }
 }

@@ -1,0 +1,140 @@
+//! The caches of CustomQuotas and GlobalCustomQuotas, and their parsed specs.
+
+use super::watches::isolated;
+use crate::api::custom_quota::{Evaluation, Spec};
+use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS};
+use client::cache::{Selection, key};
+use client::{Cache, Client, ListParams};
+use object::Value;
+use parking_lot::Mutex;
+use runtime::runner::compute;
+use runtime::status::generation;
+use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// How long an admitted quota is expected to appear. API servers abandon a write after 34 seconds.
+const EXPECTED: Duration = Duration::from_secs(40);
+/// How long a cache may take to sync before its permission is checked.
+const PERMISSION_CHECK: Duration = Duration::from_millis(500);
+
+/// One generation of a quota.
+pub struct Compiled {
+    pub spec: Spec,
+    /// The resource version and the result of each object in the last measurement, by its ID in the ledger.
+    pub evaluations: Mutex<HashMap<String, (String, Evaluation)>>,
+}
+
+/// The result of parsing a quota.
+pub type Parsed = Result<Arc<Compiled>, String>;
+
+/// The quotas of both kinds.
+pub struct CustomQuotas {
+    pub namespaced: Arc<Cache>,
+    pub global: Arc<Cache>,
+    /// Set if this process maintains webhook configurations.
+    pub registration: OnceLock<Registration>,
+    /// The generation and its result, by UID.
+    parsed: Mutex<HashMap<String, (i64, Parsed)>>,
+    /// The quotas that this process has admitted and that the caches lack, by key.
+    expected: Mutex<HashMap<String, (Instant, Arc<Value>)>>,
+}
+
+/// How far the webhook configurations have followed the quotas.
+pub struct Registration {
+    /// Whether the tenancy webhooks select every kind in tenant namespaces.
+    pub covers_tenants: bool,
+    /// Grows whenever other webhooks may be needed.
+    pub wanted: watch::Sender<u64>,
+    /// The value of `wanted` for which the webhooks were last registered.
+    pub registered: watch::Sender<u64>,
+}
+
+impl CustomQuotas {
+    /// Opens the caches. A missing CRD or permission does not make the manager unready.
+    pub fn open(client: &Client) -> Arc<Self> {
+        let client = isolated(client);
+        let [namespaced, global] = [CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS]
+            .map(|resource| Cache::open(client.api(&resource), Selection::default()));
+        let (registration, parsed, expected) = Default::default();
+        let quotas = Arc::new(CustomQuotas { namespaced, global, registration, parsed, expected });
+        for cache in quotas.caches() {
+            let weak = Arc::downgrade(&quotas);
+            cache.subscribe(move |change| {
+                let Some(quotas) = weak.upgrade() else { return };
+                let uid = change.new.as_deref().map(|new| new.meta_str("uid"));
+                if let Some(old) = change.old.as_ref().filter(|old| Some(old.meta_str("uid")) != uid) {
+                    quotas.parsed.lock().remove(old.meta_str("uid"));
+                }
+                quotas.expected.lock().retain(|_, (_, expected)| !is_same(expected, change.object()));
+            });
+        }
+        quotas
+    }
+
+    /// Waits until each cache has synced or turns out to be forbidden.
+    pub async fn synced(&self) {
+        for cache in self.caches() {
+            let Some(api) = cache.api() else { continue };
+            while tokio::time::timeout(PERMISSION_CHECK, cache.synced()).await.is_err() {
+                let listed = api.list("", &ListParams { limit: 1, metadata_only: true, ..ListParams::default() }).await;
+                if let Some(error) = listed.err().filter(client::Error::is_forbidden) {
+                    let plural = &api.resource().plural;
+                    tracing::warn!(%error, "{plural} are not enforced until the manager has permissions for them");
+                    break;
+                }
+            }
+        }
+    }
+
+    pub fn caches(&self) -> [&Cache; 2] {
+        [&self.namespaced, &self.global]
+    }
+
+    /// Returns the cache of CustomQuotas, or that of GlobalCustomQuotas if the namespace is empty.
+    pub fn cache(&self, namespace: &str) -> &Cache {
+        if namespace.is_empty() { &self.global } else { &self.namespaced }
+    }
+
+    /// Returns the CustomQuotas of a namespace, or the GlobalCustomQuotas if it is empty.
+    pub fn list(&self, namespace: &str) -> Vec<Arc<Value>> {
+        if namespace.is_empty() { self.global.list() } else { self.namespaced.in_namespace(namespace) }
+    }
+
+    /// Parses a cached quota, once for each generation.
+    pub fn parse(&self, quota: &Value) -> Parsed {
+        let uid = quota.meta_str("uid");
+        if let Some((_, parsed)) = self.parsed.lock().get(uid).filter(|(known, _)| *known == generation(quota)) {
+            return parsed.clone();
+        }
+        let parsed =
+            compute(|| Spec::read(quota)).map(|spec| Arc::new(Compiled { spec, evaluations: Mutex::default() }));
+        let mut all = self.parsed.lock();
+        if self.holds(quota) {
+            all.insert(uid.to_owned(), (generation(quota), parsed.clone()));
+        }
+        parsed
+    }
+
+    /// Returns whether the cache holds a quota with this UID and spec.
+    pub fn holds(&self, quota: &Value) -> bool {
+        self.cache(quota.namespace()).get(quota.namespace(), quota.name()).is_some_and(|cached| is_same(&cached, quota))
+    }
+
+    /// Notes that a write of a quota was admitted.
+    pub fn expect(&self, quota: &Value) {
+        self.expected.lock().insert(key(quota), (Instant::now(), Arc::new(quota.clone())));
+    }
+
+    /// Returns the admitted quotas that the caches lack. Their writes may have failed.
+    pub fn expected(&self) -> Vec<Arc<Value>> {
+        let mut expected = self.expected.lock();
+        expected.retain(|_, (since, _)| since.elapsed() < EXPECTED);
+        expected.values().map(|(_, quota)| quota.clone()).collect()
+    }
+}
+
+fn is_same(left: &Value, right: &Value) -> bool {
+    left.meta_str("uid") == right.meta_str("uid") && left.get("spec") == right.get("spec")
+}
