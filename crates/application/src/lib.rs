@@ -24,6 +24,7 @@ pub mod dispatch;
 pub mod egress;
 pub mod gc;
 pub mod health;
+mod helm;
 mod merge;
 pub mod multicluster;
 pub mod ops;
@@ -50,6 +51,11 @@ pub mod internal {
     /// Rendering with the properties that have no effect.
     pub mod review {
         pub use crate::ops::review::{Review, UnknownProperty};
+    }
+
+    /// The settings for `helmchart` components.
+    pub mod helm {
+        pub use crate::helm::{Settings, configure};
     }
 
     pub use crate::admission::confinement::Author;

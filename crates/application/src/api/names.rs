@@ -82,6 +82,10 @@ pub const REFERRED_BY: &str = "app.stanchion.dev/referred-by";
 pub(crate) const WAIT_FOR_HEALTH: &str = "app.stanchion.dev/wait-for-health";
 /// Annotation of an object: its manifest names its cluster, so the placement of its component does not apply.
 pub(crate) const OWN_CLUSTER: &str = "app.stanchion.dev/own-cluster";
+/// Annotation of an object: what has produced it, if not a template.
+pub(crate) const PRODUCER: &str = "app.oam.dev/owner";
+/// The value of [`PRODUCER`] for the objects of a `helmchart` component.
+pub(crate) const HELM_PRODUCER: &str = "helm-provider";
 /// Annotation of a revision: the digest of the spec that the policies produced, without the definitions.
 pub(crate) const SPEC_HASH: &str = "app.stanchion.dev/spec-hash";
 /// Key in the `workflowContext` of a revision: when its workflow last ended, in nanosecond precision.

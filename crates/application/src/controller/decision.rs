@@ -6,6 +6,7 @@ use object::Value;
 use super::resolve::run_key;
 use crate::api::revision::Revision;
 use crate::api::spec::list;
+use crate::helm;
 use crate::tracker::{Tracker, Trackers};
 use crate::workflow::{Run, RunPhase};
 
@@ -82,9 +83,10 @@ fn resume(&Observed { application, revision, trackers, now, .. }: &Observed<'_>)
     if run.key == key && !is_lost && !trackers.is_superseded() {
         return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run);
     }
-    // The root tracker holds only the latest manifests, and `apply-once` records none.
+    // The root tracker holds only the latest manifests, and `apply-once` records none. Only Helm can roll a release back.
     let is_whole = |tracker: &Tracker| {
         tracker.entries.iter().all(|entry| entry.raw.is_some() || entry.deleted)
+            && !helm::has_releases(tracker)
             && tracker.policies().is_ok_and(|policies| policies.is_none_or(|policies| !policies.uses_root()))
             && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
     };

@@ -17,6 +17,7 @@ use crate::dispatch::write::Writer;
 use crate::gc::garbage::Garbage;
 use crate::gc::sweep::{SOON, Waiting};
 use crate::gc::{self, Occasion};
+use crate::helm;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 
@@ -120,8 +121,16 @@ impl Controller {
         application: &Value,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<Option<Waiting>, String> {
-        let garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
-        dispatcher.sweep(&garbage, &garbage.decide(&self.guard(application)), &depends(application)).await
+        let guard = self.guard(application);
+        let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
+        let has_run =
+            Box::pin(helm::run_delete_hooks(application, &garbage, &garbage.decide(&guard), dispatcher)).await;
+        self.report_releases(application, dispatcher);
+        if has_run? {
+            // The hooks have added objects.
+            garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
+        }
+        dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
     }
 
     /// Deletes revisions. Returns one that a finalizer keeps, if there is any.

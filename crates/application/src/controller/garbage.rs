@@ -20,6 +20,7 @@ use crate::dispatch::{Dispatcher, located};
 use crate::gc::Occasion;
 use crate::gc::garbage::Garbage;
 use crate::gc::sweep::{SOON, Waiting};
+use crate::helm;
 use crate::tracker::Trackers;
 use crate::version::preview::AnyCluster;
 use crate::version::removal::Renderer;
@@ -94,6 +95,7 @@ impl Controller {
         let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, next, &revision.name)).await;
         explained.map_err(|error| format!("failed to read the previous revision: {error}"))?;
         let verdicts = garbage.decide(&guard);
+        Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await?;
         let swept = dispatcher.sweep(&garbage, &verdicts, &depends(&version.application)).await;
 
         let still_held: HashSet<String> = dispatcher.trackers.held().into_iter().map(|(_, hold)| hold.uid).collect();

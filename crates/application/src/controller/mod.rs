@@ -13,6 +13,7 @@ mod pipeline;
 mod post_dispatch;
 mod recent;
 mod reconcile;
+mod releases;
 mod resolve;
 mod restart;
 mod storage;
@@ -138,6 +139,8 @@ struct Memory {
     replaced: HashMap<String, Vec<Arc<Value>>>,
     /// The number of held objects of each Application that has any.
     held: HashMap<String, usize>,
+    /// The Applications whose deployed version has Helm releases.
+    with_releases: BTreeSet<String>,
     /// The Applications that existed at the start and have not been reconciled yet.
     unverified: BTreeMap<String, Option<Box<Listed>>>,
     /// Whether the existing Applications have been sorted into `unverified` and the queue.
@@ -207,8 +210,11 @@ impl Controller {
         self.catalogue.synced().await;
         self.measure_held();
         let queue = Queue::fair(|key: &String| runner::namespace_lane(key));
-        let changed = queue.clone();
-        _ = self.fleet.listener.set(Arc::new(move |key: &str| changed.after(key.to_owned(), HEALTH_DELAY)));
+        let controller = Arc::downgrade(&self);
+        let drift_delay = move |key: &str| controller.upgrade()?.drift_delay(key);
+        let (changed, delay) = (queue.clone(), drift_delay.clone());
+        let listener = move |key: &str| changed.after(key.to_owned(), delay(key).unwrap_or(HEALTH_DELAY));
+        _ = self.fleet.listener.set(Arc::new(listener));
         let (own, controller) = (queue.clone(), Arc::downgrade(&self));
         self.applications.subscribe(move |change| {
             let [old, new] =
@@ -257,7 +263,10 @@ impl Controller {
         runner::run(&mut tasks, Arc::new(Revisions(self.clone())), &definitions, 1, &self.options.metrics);
         let (told, applications) = (queue.clone(), Arc::downgrade(&self.applications));
         let tell = move |news: ClusterEvent| match news {
-            ClusterEvent::Work(keys) => keys.into_iter().for_each(|key| told.add(key)),
+            ClusterEvent::Work(keys) => keys.into_iter().for_each(|key| match drift_delay(&key) {
+                Some(delay) => told.after(key, delay),
+                None => told.add(key),
+            }),
             ClusterEvent::Membership => {
                 let all = applications.upgrade().map(|cache| cache.list()).unwrap_or_default();
                 // Those that select clusters, and those that may wait for one.
@@ -519,6 +528,7 @@ impl Controller {
             memory.waits.remove(key);
             memory.steady.remove(key);
             memory.held.remove(key);
+            memory.with_releases.remove(key);
             memory.recent.take(key);
             return Ok(None);
         };

@@ -10,6 +10,7 @@ use runtime::internal::resync_after;
 use super::Controller;
 use super::clusters::{last_selection, record_selection};
 use super::decision::{Decision, Observed, Rollout, decide};
+use super::releases::VALUES_CHANGED;
 use super::resolve::Declared;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
@@ -19,6 +20,7 @@ use crate::dispatch::{self, Dispatcher};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
+use crate::helm;
 use crate::tracker::{Owner, Tracker};
 use crate::version::Stopped;
 use crate::workflow::{self, Plan, Run, RunPhase};
@@ -71,7 +73,7 @@ impl Controller {
             application,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
-            is_restart_due: restart.is_due(now),
+            is_restart_due: restart.is_due(now) || status.has_condition(VALUES_CHANGED),
             selected: self.selection(&declared.version.application),
             last_selected: last_selection(status, &dispatcher.trackers),
             now,
@@ -92,7 +94,10 @@ impl Controller {
             dispatcher.reset_runs().await?;
         }
 
+        self.prepare_releases(rollout, dispatcher).await?;
         let fresh = self.roll_out(application, declared, rollout, &mut run, dispatcher, status).await?;
+        status.drop_conditions(&[VALUES_CHANGED]);
+        let has_new_values = self.note_changed_values(application, &run, dispatcher, status).await;
         restart.note(status, run.ended, now);
         let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended {
@@ -118,11 +123,12 @@ impl Controller {
         if dispatcher.is_complete && (has_ended || dispatcher.trackers.history.len() < history) {
             self.collect_revisions(application, &declared.revision, dispatcher).await?;
         }
-        if has_ended && runs_again {
+        if has_ended && runs_again || helm::has_values_sources(dispatcher) {
             *objects = None;
         }
         let waits = [
             garbage,
+            has_new_values.then_some(Duration::ZERO),
             self.workflow_wait(application, &declared.version.plan, &run),
             restart.wait(now).filter(|wait| !wait.is_zero()),
             // Read-only objects are not watched.
@@ -220,7 +226,11 @@ impl Controller {
     pub(super) async fn keep(&self, application: &Value, dispatcher: &mut Dispatcher<'_>, status: &mut Status) {
         dispatcher.claim();
         let recorded = dispatcher.sync_runs().await.map_err(String::from);
-        match dispatcher.keep().await.and(recorded) {
+        let mut kept = dispatcher.keep().await;
+        if kept.is_err() && Box::pin(helm::create_namespaces(dispatcher)).await {
+            kept = dispatcher.keep().await;
+        }
+        match kept.and(recorded) {
             Ok(()) => status.drop_conditions(&["StateKeep"]),
             Err(why) => {
                 self.record_event(application, EventType::Warning, "FailedStateKeep", &why);

@@ -72,6 +72,7 @@ impl Controller {
             self.assess_dispatched(application, &dispatcher, &mut status).await;
         }
         self.remember(&key, &dispatcher.trackers);
+        self.report_releases(application, &dispatcher);
         self.report_drift(application, &mut status);
         self.report_held(application, &dispatcher.trackers, &mut status);
         let is_done = outcome.is_ok();

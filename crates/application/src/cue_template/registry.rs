@@ -52,6 +52,7 @@ pub enum Io {
     Endpoints,
     Events,
     Resources,
+    Helm,
     Http,
     Log,
 }
@@ -97,8 +98,7 @@ const fn delivery(function: Delivery) -> Function {
 }
 
 const TERRAFORM: Function = Unsupported("Terraform is not supported");
-const HELM: Package =
-    ("vela/helm", &[("Render", "render", Unsupported("Helm charts (helmchart) are not supported"), ANY)], "");
+const HELM_IN_STEP: Function = Unsupported("only a component or a trait can install a Helm chart");
 
 const ANY: &str = "{...}";
 const MESSAGE: &str = "{message?: string}";
@@ -198,7 +198,7 @@ const STEP: &[Package] = &[
         ("DeployCloudResource", "deploy-cloud-resource", TERRAFORM, ANY),
         ("ShareCloudResource", "share-cloud-resource", TERRAFORM, ANY),
     ], ""),
-    HELM,
+    ("vela/helm", &[("Render", "render", HELM_IN_STEP, ANY)], ""),
     ("vela/op", &[], include_str!("op.cue")),
     ("vela/ql", &[], ""),
 ];
@@ -226,7 +226,7 @@ const RESOURCES: &[Package] = &[
         ("ImageRegistry", "image-registry", Unsupported("validating image registries is not supported"), ANY),
         ("HelmRepository", "helm-repository", Unsupported("validating Helm repositories is not supported"), ANY),
     ], ""),
-    HELM,
+    ("vela/helm", &[("Render", "render", I(Io::Helm), ANY)], ""),
 ];
 
 /// Returns the import paths that are available in a role.

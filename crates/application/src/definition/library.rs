@@ -16,6 +16,8 @@ mod tests;
 type ByName = BTreeMap<String, Arc<Value>>;
 
 static COMPONENTS: LazyLock<ByName> = LazyLock::new(|| from_yaml(include_bytes!("library/components.yaml")));
+static CUE_COMPONENTS: LazyLock<ByName> =
+    LazyLock::new(|| from_cue(&[include_str!("library/components/helmchart.cue")]));
 static TRAITS: LazyLock<ByName> = LazyLock::new(|| from_yaml(include_bytes!("library/traits.yaml")));
 static CUE_TRAITS: LazyLock<ByName> = LazyLock::new(|| from_cue(TRAIT_FILES));
 static STEPS: LazyLock<ByName> = LazyLock::new(|| from_cue(STEP_FILES));
@@ -53,6 +55,7 @@ const STEP_FILES: &[&str] = &[
 /// Returns the built-in definition of a name.
 pub(crate) fn find(kind: DefinitionKind, name: &str) -> Option<&'static Arc<Value>> {
     match kind {
+        DefinitionKind::Component if name == "helmchart" => CUE_COMPONENTS.get(name),
         DefinitionKind::Component => COMPONENTS.get(name),
         DefinitionKind::Trait => TRAITS.get(name).or_else(|| CUE_TRAITS.get(name)),
         DefinitionKind::WorkflowStep => STEPS.get(name),
@@ -62,7 +65,10 @@ pub(crate) fn find(kind: DefinitionKind, name: &str) -> Option<&'static Arc<Valu
 
 /// Returns all built-in definitions that have a template: components, then traits, then workflow steps.
 pub fn all() -> impl Iterator<Item = &'static Value> {
-    [&COMPONENTS, &TRAITS, &CUE_TRAITS, &STEPS].into_iter().flat_map(|group| group.values()).map(Arc::as_ref)
+    [&COMPONENTS, &CUE_COMPONENTS, &TRAITS, &CUE_TRAITS, &STEPS]
+        .into_iter()
+        .flat_map(|group| group.values())
+        .map(Arc::as_ref)
 }
 
 /// Describes the types that the controller implements itself, as definitions with a parameter schema and no template.

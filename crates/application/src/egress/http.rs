@@ -12,6 +12,7 @@ use super::{Error, MAX_BYTES, Stream, Tls, connect, encrypt, invalid};
 
 /// The longest timeout that a definition can request.
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
 const MAX_REDIRECTS: usize = 10;
 
 /// An outgoing request.
@@ -27,16 +28,28 @@ pub struct Request {
 /// Sends a request and follows redirects. The timeout covers all of it.
 pub async fn send(request: Request, timeout: Duration) -> Result<Response<Vec<u8>>, Error> {
     if request.body.len() > MAX_BYTES {
-        return Err(Error::TooLarge("request"));
+        return Err(Error::TooLarge("request", MAX_BYTES));
     }
     let timeout = if timeout.is_zero() { MAX_TIMEOUT } else { timeout.min(MAX_TIMEOUT) };
-    tokio::time::timeout(timeout, follow(request)).await.map_err(|_| Error::Timeout(timeout))?
+    tokio::time::timeout(timeout, follow(request, MAX_BYTES)).await.map_err(|_| Error::Timeout(timeout))?
 }
 
-async fn follow(mut request: Request) -> Result<Response<Vec<u8>>, Error> {
+/// Like [`send`], for a response of up to `limit` bytes.
+pub async fn download(request: Request, limit: usize) -> Result<Response<Vec<u8>>, Error> {
+    tokio::time::timeout(DOWNLOAD_TIMEOUT, follow(request, limit))
+        .await
+        .map_err(|_| Error::Timeout(DOWNLOAD_TIMEOUT))?
+}
+
+/// Returns the absolute URL for a link in the document at `base`.
+pub fn resolve_url(base: &str, link: &str) -> Result<String, Error> {
+    Ok(resolve(&base.parse().map_err(invalid("URL"))?, link)?.to_string())
+}
+
+async fn follow(mut request: Request, limit: usize) -> Result<Response<Vec<u8>>, Error> {
     let mut uri: Uri = request.url.trim().parse().map_err(invalid("URL"))?;
     for _ in 0..=MAX_REDIRECTS {
-        let response = exchange(&request, &uri).await?;
+        let response = exchange(&request, &uri, limit).await?;
         let location = response.headers().get(LOCATION).and_then(|location| location.to_str().ok());
         let (code @ (301..=303 | 307 | 308), Some(location)) = (response.status().as_u16(), location) else {
             return Ok(response);
@@ -67,7 +80,7 @@ fn resolve(base: &Uri, location: &str) -> Result<Uri, Error> {
     absolute.parse().map_err(invalid("redirect"))
 }
 
-async fn exchange(request: &Request, uri: &Uri) -> Result<Response<Vec<u8>>, Error> {
+async fn exchange(request: &Request, uri: &Uri, limit: usize) -> Result<Response<Vec<u8>>, Error> {
     let (Some(scheme @ ("http" | "https")), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
         return Err(Error::Invalid("URL", "it must start with http:// or https://".to_owned()));
     };
@@ -85,8 +98,8 @@ async fn exchange(request: &Request, uri: &Uri) -> Result<Response<Vec<u8>>, Err
     let mut body = Vec::new();
     while let Some(frame) = incoming.frame().await {
         body.extend_from_slice(&frame?.into_data().unwrap_or_default());
-        if body.len() > MAX_BYTES {
-            return Err(Error::TooLarge("response"));
+        if body.len() > limit {
+            return Err(Error::TooLarge("response", limit));
         }
     }
     Ok(Response::from_parts(head, body))

@@ -1,4 +1,4 @@
-//! Outgoing connections of definitions: HTTP requests and email.
+//! Outgoing connections of definitions: HTTP requests, chart downloads and email.
 //!
 //! Every connection is opened here. The host is resolved once and each address is checked against the [`Policy`], so
 //! neither DNS nor a redirect leads to a denied address. Errors name the host only, because URLs often hold tokens.
@@ -47,8 +47,8 @@ pub(crate) enum Error {
     Http(#[from] hyper::Error),
     #[error("no complete response within {0:?}")]
     Timeout(Duration),
-    #[error("the {0} is larger than {MAX_BYTES} bytes")]
-    TooLarge(&'static str),
+    #[error("the {0} is larger than {1} bytes")]
+    TooLarge(&'static str, usize),
     #[error("invalid {0}: {1}")]
     Invalid(&'static str, String),
     #[error("the mail server responded: {0}")]
@@ -56,10 +56,12 @@ pub(crate) enum Error {
 }
 
 /// Certificates and a key in PEM format. Without a CA, the system's trust store is used.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Tls {
     pub ca: Option<Vec<u8>>,
     pub identity: Option<(Vec<u8>, Vec<u8>)>,
+    /// Whether any server certificate is accepted.
+    pub is_insecure: bool,
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -88,6 +90,7 @@ async fn encrypt(stream: Box<dyn Stream>, host: &str, tls: &Tls) -> Result<Box<d
     let certificates =
         |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>().map_err(invalid("certificate"));
     let trust = tls.ca.as_deref().map_or(Ok(Trust::system()), Trust::from_pem).map_err(invalid("CA certificate"))?;
+    let trust = if tls.is_insecure { Trust::insecure() } else { trust };
     let builder = trust.builder().map_err(invalid("TLS configuration"))?;
     let config = match &tls.identity {
         None => builder.with_no_client_auth(),

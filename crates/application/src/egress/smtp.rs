@@ -33,7 +33,7 @@ pub async fn send(mail: &Mail<'_>) -> Result<(), Error> {
     }
     let content = content(mail);
     if content.len() > MAX_BYTES {
-        return Err(Error::TooLarge("email"));
+        return Err(Error::TooLarge("email", MAX_BYTES));
     }
     tokio::time::timeout(TIMEOUT, submit(mail, &content)).await.map_err(|_| Error::Timeout(TIMEOUT))?
 }

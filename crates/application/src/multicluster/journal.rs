@@ -19,6 +19,7 @@ struct Observations {
     /// The outcomes of finished workloads, by object and ApplicationRevision.
     outcomes: HashMap<(ResourceKey, String), Value>,
     drift: Vec<String>,
+    warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
 }
@@ -88,6 +89,16 @@ impl Journal {
     /// Notes a correction of drift.
     pub fn note_drift(&self, owner: &str, description: String) {
         self.0.lock().entry(owner.to_owned()).or_default().drift.push(description);
+    }
+
+    /// Notes a warning about a Helm release.
+    pub fn note_warning(&self, owner: &str, message: String) {
+        self.0.lock().entry(owner.to_owned()).or_default().warnings.push(message);
+    }
+
+    /// Removes and returns the warnings of an Application.
+    pub fn take_warnings(&self, owner: &str) -> Vec<String> {
+        self.0.lock().get_mut(owner).map(|observations| std::mem::take(&mut observations.warnings)).unwrap_or_default()
     }
 
     /// Discards the observations of an Application and returns its drift corrections.

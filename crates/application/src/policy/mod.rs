@@ -309,7 +309,11 @@ impl Policies {
 
     /// Returns whether garbage collection must leave an object in place.
     pub(crate) fn protects(&self, object: &Value) -> bool {
-        self.collects(object) == Collect::Never || self.propagation(object) == Some(Propagation::Orphan)
+        let is_kept_by_chart = object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
+            && object.annotation("helm.sh/resource-policy").is_some_and(|it| it.trim().eq_ignore_ascii_case("keep"));
+        is_kept_by_chart
+            || self.collects(object) == Collect::Never
+            || self.propagation(object) == Some(Propagation::Orphan)
     }
 
     /// When an object is collected.

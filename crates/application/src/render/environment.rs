@@ -29,9 +29,13 @@ pub(crate) struct Environment<'a> {
     pub(super) namespace: &'a str,
     /// Whether the result is only inspected. It then includes the `PostDispatch` traits that need no live objects.
     pub(super) is_preview: bool,
+    /// Validates the arguments of a call that is not executed.
+    check: Option<Check<'a>>,
     /// The calls that have been executed; `None` if the caller executes none.
     answers: Option<Vec<(Call, Value)>>,
 }
+
+type Check<'a> = &'a (dyn Fn(&Call) -> Result<(), String> + Sync);
 
 /// Why a rendering did not complete.
 pub(crate) enum Interruption {
@@ -87,6 +91,11 @@ impl<'a> Environment<'a> {
         Environment { hash: if is_deployed { HashInput::Deployed } else { HashInput::Applied }, ..self }
     }
 
+    /// Sets the validation of the calls that are not executed.
+    pub fn checking(self, check: Check<'a>) -> Self {
+        Environment { check: Some(check), ..self }
+    }
+
     /// Records the result of a call.
     pub fn answer(&mut self, call: Call, result: Value) {
         self.answers.get_or_insert_default().push((call, result));
@@ -138,6 +147,7 @@ impl<'a> Environment<'a> {
     }
 
     fn result(&self, call: &Call) -> Result<Value, Interruption> {
+        self.check.map_or(Ok(()), |check| check(call))?;
         let answers = self.answers.as_ref().ok_or_else(|| DEFERRED.to_owned())?;
         let known = answers.iter().find(|(known, _)| known == call).map(|(_, result)| result.clone());
         known.ok_or_else(|| Interruption::Call(Box::new(call.clone())))

@@ -61,9 +61,11 @@ pub(super) fn complete(
         Origin::Workload => ("WORKLOAD", "", "", false),
         Origin::Trait { kind, output, is_local } => ("TRAIT", kind, output, is_local),
     };
+    // Helm has already installed these.
+    let is_of_release = !output.is_empty() && object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
     let namespace = match precedence {
         _ if is_local => Some(context.app_namespace.as_str()),
-        Precedence::Application { namespace } if !namespace.is_empty() => Some(namespace),
+        Precedence::Application { namespace } if !namespace.is_empty() && !is_of_release => Some(namespace),
         _ => object.namespace().is_empty().then_some(context.namespace.as_str()),
     };
     if let Some(namespace) = namespace {

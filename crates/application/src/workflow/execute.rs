@@ -353,6 +353,7 @@ impl Executor<'_> {
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
+            (Err(why), None) if crate::helm::is_busy(&why) => away(why),
             (Err(why), None) => Ok((Service::failed(component, placement, &why), Live::default())),
             (brought, _) => brought,
         }

@@ -1,6 +1,6 @@
 //! Flags of the Application controller, named like KubeVela's.
 
-use super::{prune, rate_limit, restrictions};
+use super::{helm, prune, rate_limit, restrictions};
 use application::admission::Checks;
 use application::egress;
 use application::tracker::compression::Compression;
@@ -38,7 +38,7 @@ pub struct Args {
     #[arg(long, value_name = "TYPE", value_enum, default_value = "zstd", env = "STANCHION_TRACKER_COMPRESSION")]
     tracker_compression: TrackerCompression,
 
-    /// Destinations that definitions may send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but loopback and link-local addresses]
+    /// Destinations that definitions may download charts from, and send HTTP requests and email to: HOST[:PORT], *.DOMAIN, IP, CIDR or none [default: all but loopback and link-local addresses]
     #[arg(long, value_name = "LIST", value_delimiter = ',', env = "STANCHION_WORKFLOW_EGRESS_ALLOW")]
     workflow_egress_allow: Vec<egress::Rule>,
 
@@ -56,6 +56,9 @@ pub struct Args {
 
     #[command(flatten)]
     restrictions: restrictions::Args,
+
+    #[command(flatten)]
+    helm: helm::Args,
 
     #[command(flatten)]
     prune: prune::Args,
@@ -87,8 +90,9 @@ impl Args {
 
     /// How the controller runs.
     pub fn options(&self) -> Options {
-        // The policy belongs to the process, not to one controller.
+        // These belong to the process, not to one controller.
         egress::set_policy(egress::Policy::new(self.workflow_egress_allow.clone()));
+        application::internal::helm::configure(self.helm.settings());
         let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
         Options {
             connector: Some(Arc::new(self.rate_limit)),

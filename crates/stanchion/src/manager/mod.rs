@@ -2,6 +2,7 @@
 
 mod applications;
 mod election;
+mod helm;
 mod prune;
 mod rate_limit;
 mod restrictions;

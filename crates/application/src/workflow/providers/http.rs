@@ -79,7 +79,7 @@ impl Session<'_, '_, '_> {
         let secret = self.get("", &reference("v1", "Secret", namespace, name)).await?;
         // KubeVela expects these values to be base64-encoded twice; plain PEM works too.
         let pem = |key| secret_data(&secret, key).map(|data| STANDARD.decode(data.trim_ascii()).unwrap_or(data));
-        Ok(Tls { ca: pem("ca.crt"), identity: pem("client.crt").zip(pem("client.key")) })
+        Ok(Tls { ca: pem("ca.crt"), identity: pem("client.crt").zip(pem("client.key")), is_insecure: false })
     }
 }
 

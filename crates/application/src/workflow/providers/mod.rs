@@ -23,6 +23,7 @@ use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
 use crate::egress;
 use crate::health::observe::Live;
+use crate::helm;
 use crate::render::{Context, Definitions, Environment, Interruption, render_in};
 
 /// After this time a session starts no further call, so that one reconciliation cannot last indefinitely.
@@ -94,12 +95,20 @@ impl Session<'_, '_, '_> {
                 }
                 Err(Interruption::Failed(message)) => return Err(message),
                 Err(Interruption::Call(call)) => {
-                    let result = Box::pin(self.call(&call)).await;
+                    let result = match call.function {
+                        Function::Io(Io::Helm) => Box::pin(self.install_chart(&call, component)).await,
+                        _ => Box::pin(self.call(&call)).await,
+                    };
                     let result = result.map_err(|error| format!("component {}: {error}", component.name))?;
                     environment.answer(*call, result);
                 }
             }
         }
+    }
+
+    async fn install_chart(&self, call: &Call, component: &Component) -> Result {
+        let deployed = helm::deploy(&call.arguments, &component.name, self.context, self.writer, self.dispatcher).await;
+        deployed.map_err(|error| error.to_string().into())
     }
 
     /// Fails if the session has used up its time.
@@ -160,6 +169,7 @@ impl Session<'_, '_, '_> {
             Io::Resources | Io::AppliedResources | Io::CollectPods | Io::CollectServices | Io::Endpoints => {
                 named("list", self.query(function, field(arguments, "app")).await?)
             }
+            Io::Helm => return Err("only a component or a trait can install a Helm chart".into()),
             Io::Http => self.request(arguments).await?,
             Io::Log => {
                 if let Some(data) = arguments.get("data") {

@@ -1,0 +1,158 @@
+//! The credentials for a chart repository or a registry. The messages have KubeVela's wording.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::Client;
+use client::resources::SECRETS;
+use object::{Map, Value, json};
+
+use super::download::host;
+use super::error::Result;
+use super::request::{Location, Request};
+use super::values::secret_data;
+use crate::egress::Tls;
+
+#[derive(Clone, Default)]
+pub(super) struct Credentials {
+    /// The value of the `Authorization` header.
+    pub authorization: Option<String>,
+    pub tls: Tls,
+    /// Whether a registry is reached without TLS.
+    pub is_plain_http: bool,
+}
+
+/// Reads the credentials of a request from the Application's cluster.
+pub(super) async fn load(client: &Client, request: &Request, app_namespace: &str) -> Result<Credentials> {
+    let Some((namespace, name)) = &request.auth else { return Ok(Credentials::default()) };
+    let failed = |reason: String| format!("auth secret \"{namespace}/{name}\" {reason}");
+    let allowed =
+        format!("the release namespace {:?} or the Application namespace {app_namespace:?}", request.namespace);
+    if *namespace != request.namespace && namespace != app_namespace {
+        return Err(failed(format!("rejected: namespace MUST equal {allowed}")).into());
+    }
+    let secret = client.api(&SECRETS).find(namespace, name).await?;
+    let secret = secret.ok_or_else(|| failed(format!("not found: it MUST exist in {allowed}")))?;
+    Ok(read(&secret, &request.location).map_err(failed)?)
+}
+
+fn read(secret: &Value, location: &Location) -> Result<Credentials, String> {
+    let kind = secret.str_at(&["type"]).unwrap_or("Opaque");
+    let required = |key| secret_data(secret, key).ok_or_else(|| format!("of type {kind:?} MUST contain key {key:?}"));
+    let authorized = |header| Credentials { authorization: Some(header), ..Credentials::default() };
+    match kind {
+        "kubernetes.io/basic-auth" => basic(&required("username")?, &required("password")?).map(authorized),
+        "kubernetes.io/dockerconfigjson" => docker(&required(".dockerconfigjson")?, location).map(authorized),
+        "kubernetes.io/tls" => {
+            let identity = Some((required("tls.crt")?, required("tls.key")?));
+            let tls = Tls { ca: secret_data(secret, "ca.crt"), identity, is_insecure: false };
+            Ok(Credentials { tls, ..Credentials::default() })
+        }
+        "Opaque" | "" => opaque(secret, location),
+        _ => Err(format!(
+            "has unsupported type {kind:?}: it MUST be one of kubernetes.io/basic-auth, kubernetes.io/dockerconfigjson, kubernetes.io/tls, or Opaque"
+        )),
+    }
+}
+
+fn opaque(secret: &Value, location: &Location) -> Result<Credentials, String> {
+    let first = |keys: &[&str]| keys.iter().find_map(|key| secret_data(secret, key).filter(|data| !data.is_empty()));
+    let is_set = |key| first(&[key]).is_some_and(|data| data == b"true");
+    let identity = match (first(&["certFile", "tls.crt"]), first(&["keyFile", "tls.key"])) {
+        (Some(_), None) | (None, Some(_)) => {
+            return Err("MUST contain both a client certificate and its key".to_owned());
+        }
+        (certificate, key) => certificate.zip(key),
+    };
+    let tls = Tls { ca: first(&["caFile", "ca.crt"]), identity, is_insecure: is_set("insecureSkipTLS") };
+    let authorization = match (first(&["username"]), first(&["password"]), first(&["token"])) {
+        (None, None, None) => None,
+        (None, None, Some(token)) => Some(bearer(&token, &tls, location)?),
+        (user, password, None) => Some(basic(&user.unwrap_or_default(), &password.unwrap_or_default())?),
+        _ => {
+            return Err(
+                "sets both basic-auth keys and a token: at most one credential method MUST be configured per Secret (RFC 6750 §2)"
+                    .to_owned(),
+            );
+        }
+    };
+    Ok(Credentials { authorization, tls, is_plain_http: is_set("insecurePlainHTTP") })
+}
+
+fn basic(user: &[u8], password: &[u8]) -> Result<String, String> {
+    if user.contains(&b':') {
+        return Err("username MUST NOT contain ':' (RFC 7617 §2)".to_owned());
+    }
+    if user.iter().chain(password).any(u8::is_ascii_control) {
+        return Err("credentials MUST NOT contain control characters (RFC 7617 §2)".to_owned());
+    }
+    Ok(format!("Basic {}", STANDARD.encode([user, b":", password].concat())))
+}
+
+fn bearer(token: &[u8], tls: &Tls, location: &Location) -> Result<String, String> {
+    let token = String::from_utf8_lossy(token);
+    let is_valid = token.trim_end_matches('=').chars().all(|c| c.is_ascii_alphanumeric() || "-._~+/".contains(c));
+    let fault = match location {
+        _ if !is_valid => "it contains characters outside the b64token charset (RFC 6750 §2.1)",
+        Location::Registry(_) => "user-supplied bearer tokens MUST NOT be used with OCI sources",
+        Location::Archive(url) | Location::Repository { url, .. } if url.starts_with("http://") => {
+            "bearer tokens MUST be sent only over HTTPS or OCI (RFC 6750 §2)"
+        }
+        _ if tls.is_insecure => "bearer tokens MUST NOT be sent with TLS verification disabled (RFC 6750 §2)",
+        _ => return Ok(format!("Bearer {token}")),
+    };
+    Err(format!("has a token, but {fault}"))
+}
+
+fn docker(config: &[u8], location: &Location) -> Result<String, String> {
+    fn canonical(address: &str) -> &str {
+        match host(address) {
+            "index.docker.io" | "registry-1.docker.io" => "docker.io",
+            other => other,
+        }
+    }
+    let (Location::Archive(address) | Location::Repository { url: address, .. } | Location::Registry(address)) =
+        location;
+    let config = json::parse(config).map_err(|_| "MUST contain a valid Docker configuration")?;
+    let mut logins = config.get("auths").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+    let login = logins.find(|(server, _)| canonical(server) == canonical(address));
+    let (_, login) = login.ok_or_else(|| format!("has no entry matching registry host {:?}", host(address)))?;
+    let text = |key| login.str_at(&[key]).unwrap_or_default();
+    if !text("username").is_empty() || !text("password").is_empty() {
+        return basic(text("username").as_bytes(), text("password").as_bytes());
+    }
+    let pair = STANDARD.decode(text("auth")).ok().and_then(|pair| String::from_utf8(pair).ok()).unwrap_or_default();
+    let (user, password) = pair.split_once(':').ok_or("has an \"auth\" field that is not \"username:password\"")?;
+    basic(user.as_bytes(), password.as_bytes())
+}
+
+#[cfg(test)]
+mod tests {
+    use object::map;
+
+    use super::*;
+
+    fn header(kind: &str, data: &[(&str, &str)], location: &Location) -> Result<String, String> {
+        let data: Map = data.iter().map(|(key, value)| (*key, STANDARD.encode(value))).collect();
+        Ok(read(&map! { "type" => kind, "data" => data }.into(), location)?.authorization.unwrap_or_default())
+    }
+
+    #[test]
+    fn a_token_needs_verified_https() {
+        let (token, https) = ([("token", "a.b==")], Location::Archive("https://r/a.tgz".into()));
+        assert_eq!(header("Opaque", &token, &https).unwrap(), "Bearer a.b==");
+        assert!(header("Opaque", &token, &Location::Archive("http://r/a.tgz".into())).is_err());
+        assert!(header("Opaque", &token, &Location::Registry("r/a".into())).is_err());
+        assert!(header("Opaque", &[token[0], ("insecureSkipTLS", "true")], &https).is_err());
+        assert!(header("Opaque", &[token[0], ("username", "u")], &https).is_err());
+        assert!(header("Opaque", &[("token", "a\r\nb")], &https).is_err());
+    }
+
+    #[test]
+    fn a_docker_login_is_used_only_for_its_host() {
+        let config = [(".dockerconfigjson", r#"{"auths": {"https://index.docker.io/v1/": {"auth": "dTpw"}}}"#)];
+        let of =
+            |reference: &str| header("kubernetes.io/dockerconfigjson", &config, &Location::Registry(reference.into()));
+        assert_eq!(of("registry-1.docker.io/a/b").unwrap(), "Basic dTpw");
+        assert!(of("ghcr.io/a/b").unwrap_err().contains("no entry"));
+    }
+}

@@ -1,0 +1,217 @@
+//! Handles the requests of one Helm operation. Reads are forwarded. An object is recorded before it is written, and the
+//! objects of the release are deleted only when garbage collection has decided so.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::Response;
+use futures_util::TryStreamExt;
+use http::header::{ACCEPT, CONTENT_TYPE};
+use http::{HeaderValue, Method, Request, StatusCode};
+use object::{Value, json, map};
+use parking_lot::Mutex;
+
+use super::error::{Error, Result};
+use super::inventory::{Inventory, Role, bears_data};
+use super::record::Record;
+use super::sha256;
+use super::tracked::Target;
+use crate::api::spec::text;
+use crate::tracker::ResourceKey;
+
+const JSON: HeaderValue = HeaderValue::from_static("application/json");
+/// The time that the cluster has to begin a response.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+pub(super) struct Gatekeeper<'a, 'b, 'c> {
+    inventory: &'a Inventory<'a, 'b, 'c>,
+    /// The objects of the release that Helm may delete: those that garbage collection has given up, and those that this
+    /// operation has created, for `atomic` and `cleanupOnFail`.
+    deletable: Mutex<HashSet<ResourceKey>>,
+    /// The kinds and names of the hooks of the new revision.
+    hooks: Mutex<HashSet<(String, String)>>,
+}
+
+/// A create, update or patch.
+struct Write {
+    method: Method,
+    /// The path of the object, or for a create that of its collection.
+    path: String,
+    query: String,
+    content_type: HeaderValue,
+    body: Value,
+}
+
+impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
+    pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
+        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks: Mutex::default() }
+    }
+
+    pub fn target(&self) -> &Target {
+        &self.inventory.target
+    }
+
+    pub async fn handle(&self, request: Request<Bytes>) -> Response {
+        let outcome = match request.method().clone() {
+            Method::GET => self.send(request).await,
+            Method::POST | Method::PUT | Method::PATCH => self.write(&request).await,
+            Method::DELETE => self.delete(request).await,
+            method => Err(format!("method {method} is not allowed").into()),
+        };
+        outcome.unwrap_or_else(|error| match error {
+            Error::Rejected(message) => rejection(StatusCode::FORBIDDEN, &message),
+            error => rejection(StatusCode::BAD_GATEWAY, &error.to_string()),
+        })
+    }
+
+    async fn write(&self, request: &Request<Bytes>) -> Result<Response> {
+        let mut write = Write::parse(request)?;
+        if write.method == Method::POST {
+            self.prepare_create(&mut write).await?;
+        } else if let Some(live) = self.find(&write.path).await? {
+            self.inventory.check_access(&live)?;
+            // A JSON patch is a list.
+            if write.body.as_object().is_some() {
+                self.inventory.mark(&mut write.body);
+            }
+        }
+        // The dry run proves that the Application may write the object, which a tracker entry has to imply.
+        let trial = self.send(write.request(true)?).await?;
+        if !trial.status().is_success() {
+            return Ok(trial);
+        }
+        let object = parse_body(trial).await?;
+        self.inventory.check_access(&object)?;
+        self.inventory.record(std::slice::from_ref(&object)).await?;
+        let response = self.send(write.request(false)?).await?;
+        if write.method == Method::POST && response.status().is_success() {
+            self.deletable.lock().insert(self.inventory.entry(&object)?.key());
+        }
+        Ok(response)
+    }
+
+    /// Names and labels a new object, and removes a leftover of an earlier operation that has its name.
+    async fn prepare_create(&self, write: &mut Write) -> Result<()> {
+        let object = &mut write.body;
+        if object.name().is_empty() && !object.meta_str("generateName").is_empty() {
+            let unique = sha256(jiff::Timestamp::now().to_string().as_bytes());
+            let name = format!("{:.58}{unique:.5}", object.meta_str("generateName"));
+            object.set_at(&["metadata", "name"], name.into());
+        }
+        let role = self.inventory.role(object);
+        if role != Role::Prerequisite {
+            self.inventory.mark(object);
+        }
+        if let Some(record) = (role == Role::Record).then(|| Record::read(object.clone())).flatten() {
+            self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
+        }
+        if !matches!(role, Role::Record | Role::Hook) {
+            return Ok(());
+        }
+        let path = format!("{}/{}", write.path, object.name());
+        let found = self.find(&path).await.ok().flatten();
+        let Some(live) = found.filter(|live| self.inventory.owns(live) && self.inventory.role(live) == role) else {
+            return Ok(());
+        };
+        // Unless its policy says so, Helm does not replace a hook. After an interruption, every retry would fail.
+        if role == Role::Hook && !matches!(live.str_at(&["kind"]), Some("Job" | "Pod")) {
+            (write.method, write.path) = (Method::PATCH, path);
+            write.content_type = HeaderValue::from_static("application/merge-patch+json");
+        } else if role == Role::Hook || Record::read(live.clone()).is_none() {
+            self.inventory.delete(&live).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete(&self, request: Request<Bytes>) -> Result<Response> {
+        let Some(live) = self.find(request.uri().path()).await? else {
+            return Ok(rejection(StatusCode::NOT_FOUND, "the object was not found"));
+        };
+        let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
+        let becomes_hook = self.hooks.lock().contains(&(text(&live, "kind"), live.name().to_owned()));
+        let is_deletable = self.deletable.lock().contains(&key);
+        if is_deletable || matches!(role, Role::Record | Role::Hook) || becomes_hook && !bears_data(&live) {
+            self.inventory.check_access(&live)?;
+            let response = self.send(request).await?;
+            if role == Role::Hook && response.status().is_success() {
+                self.inventory.forget_hook(key).await?;
+            }
+            return Ok(response);
+        }
+        // Helm is told that it succeeded. The object stays in a tracker, so its deletion passes the guard.
+        if role == Role::Member && self.inventory.check_access(&live).is_ok() {
+            self.inventory.adopt(std::slice::from_ref(&live)).await?;
+        }
+        Ok(respond(StatusCode::OK, &live))
+    }
+
+    async fn find(&self, path: &str) -> Result<Option<Value>> {
+        match tokio::time::timeout(TIMEOUT, self.inventory.client.get_path(path)).await.map_err(|_| silence())? {
+            Err(error) if error.is_not_found() => Ok(None),
+            found => Ok(Some(found?)),
+        }
+    }
+
+    async fn send(&self, request: Request<Bytes>) -> Result<Response> {
+        let response = tokio::time::timeout(TIMEOUT, self.inventory.client.forward(request)).await;
+        let mut response = response.map_err(|_| silence())??;
+        let headers = std::mem::take(response.headers_mut());
+        for name in [CONTENT_TYPE, http::header::RETRY_AFTER] {
+            response.headers_mut().extend(headers.get(&name).cloned().map(|value| (name, value)));
+        }
+        *response.version_mut() = http::Version::HTTP_11;
+        Ok(response)
+    }
+}
+
+impl Write {
+    fn parse(request: &Request<Bytes>) -> Result<Self> {
+        let given = request.headers().get(CONTENT_TYPE).cloned().unwrap_or(JSON);
+        let (content_type, body) = match given.as_bytes().ends_with(b"protobuf") {
+            true => (JSON, kinds::protobuf::read(request.body())?),
+            false => (given, json::parse(request.body()).map_err(|error| format!("invalid request: {error}"))?),
+        };
+        let (path, query) = (request.uri().path().to_owned(), request.uri().query().unwrap_or_default().to_owned());
+        Ok(Write { method: request.method().clone(), path, query, content_type, body })
+    }
+
+    fn request(&self, is_dry_run: bool) -> Result<Request<Bytes>> {
+        let query = [self.query.as_str(), if is_dry_run { "dryRun=All" } else { "" }].join("&");
+        let request = Request::builder()
+            .method(&self.method)
+            .uri(format!("{}?{}", self.path, query.trim_matches('&')))
+            .header(ACCEPT, JSON)
+            .header(CONTENT_TYPE, &self.content_type);
+        Ok(request.body(json::to_vec(&self.body).into()).map_err(|error| format!("invalid request: {error}"))?)
+    }
+}
+
+fn silence() -> client::Error {
+    client::Error::Transport(format!("the cluster did not respond within {TIMEOUT:?}"))
+}
+
+async fn parse_body(response: Response) -> Result<Value, client::Error> {
+    let pieces: Vec<Bytes> = response.into_body().try_collect().await?;
+    json::parse(&pieces.concat()).map_err(|error| client::Error::Content(error.to_string()))
+}
+
+/// Returns a response with a `Status` of failure.
+pub(super) fn rejection(code: StatusCode, message: &str) -> Response {
+    let status = map! {
+        "apiVersion" => "v1",
+        "kind" => "Status",
+        "status" => "Failure",
+        "reason" => code.canonical_reason().unwrap_or_default().replace(' ', ""),
+        "code" => i64::from(code.as_u16()),
+        "message" => message,
+    };
+    respond(code, &status.into())
+}
+
+fn respond(code: StatusCode, body: &Value) -> Response {
+    let mut response = Response::new(client::whole(json::to_vec(body)));
+    *response.status_mut() = code;
+    response.headers_mut().insert(CONTENT_TYPE, JSON);
+    response
+}

@@ -1,0 +1,247 @@
+//! Keeps the objects of one release in the Application's trackers.
+//!
+//! The entries that are made here have no manifest and no component, so they are neither healed nor assessed. Dispatching
+//! the component replaces those of the objects that it outputs.
+
+use std::collections::HashSet;
+
+use client::resources::SECRETS;
+use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
+use keeper::internal::prune::Rules;
+use keeper::{Cluster, Identity};
+use object::{Map, Value};
+use tokio::sync::Mutex;
+
+use super::error::Result;
+use super::plan::History;
+use super::record::{Record, parse_name};
+use super::tracked::Target;
+use crate::api::names;
+use crate::dispatch::record::Slot;
+use crate::dispatch::write::Writer;
+use crate::dispatch::{self, Dispatcher, described};
+use crate::merge::normalize::is_core;
+use crate::merge::three_way::{self, Access, Rights, owner_of};
+use crate::tracker::{Entry, Owner, ResourceKey, Tracker, Trackers};
+
+/// Access to a release with the Application's identity.
+pub(super) struct Inventory<'a, 'b, 'c> {
+    pub writer: Writer<'a>,
+    pub dispatcher: &'a Mutex<&'b mut Dispatcher<'c>>,
+    /// A client of the release's cluster.
+    pub client: Client,
+    pub target: Target,
+    /// The component that deploys the release; `None` while it is uninstalled.
+    pub component: Option<&'a str>,
+}
+
+/// What an object is to its release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    /// It is in the manifest.
+    Member,
+    /// A Secret with a revision.
+    Record,
+    Hook,
+    /// The namespace, or a CRD from the chart's `crds` directory. Helm never deletes these, and others may use them.
+    Prerequisite,
+}
+
+/// Returns whether deleting an object may destroy data.
+pub(super) fn bears_data(object: &Value) -> bool {
+    Identity::of(object).is_some_and(|id| Rules::default().bears_data(&id.object()))
+}
+
+impl Inventory<'_, '_, '_> {
+    pub fn role(&self, object: &Value) -> Role {
+        if object.annotation("helm.sh/hook").is_some() {
+            Role::Hook
+        } else if Identity::of(object).is_some_and(|id| self.target.is_record(&id)) {
+            Role::Record
+        } else if self.target.is_member(object) {
+            Role::Member
+        } else {
+            Role::Prerequisite
+        }
+    }
+
+    pub fn owns(&self, object: &Value) -> bool {
+        owner_of(object).is_some_and(|owner| owner == self.writer.owner)
+    }
+
+    /// Adds the Application's ownership metadata to an object or a patch.
+    pub fn mark(&self, object: &mut Value) {
+        let (namespace, name) = self.writer.owner.split_once('/').unwrap_or_default();
+        object.set_at(&["metadata", "annotations", names::PRODUCER], names::HELM_PRODUCER.into());
+        let labels = object.object_entry("metadata").object_entry("labels");
+        labels.insert(names::APP_NAMESPACE, namespace);
+        labels.insert(names::APP_NAME, name);
+        if let Some(component) = self.component {
+            labels.insert(names::COMPONENT, component);
+        }
+    }
+
+    /// Checks that no other Application, policy or restriction forbids writing an object.
+    pub fn check_access(&self, object: &Value) -> Result<()> {
+        let id = self.entry(object)?.identity;
+        self.writer.check_restrictions(&id)?;
+        let rights = Rights { take_over: true, ..self.writer.policies.rights(object) };
+        match three_way::access(Some(object), self.writer.owner, rights, &described(&id))? {
+            Access::Write(_) => Ok(()),
+            _ => Err(format!("Helm cannot write {}, because it is read-only or shared", described(&id)).into()),
+        }
+    }
+
+    /// Returns the entry of an object as the cluster has returned it.
+    pub fn entry(&self, object: &Value) -> Result<Entry> {
+        let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;
+        // Secrets of hooks hold generated passwords, which retained volumes may depend on.
+        let skip_gc = match self.role(object) {
+            Role::Prerequisite => true,
+            Role::Hook => bears_data(object) || is_core(object, "Secret"),
+            Role::Member | Role::Record => false,
+        };
+        let (cluster, from_trait) = (self.target.cluster.clone(), self.target.marker().into());
+        Ok(Entry { identity, cluster, from_trait, skip_gc, ..Entry::default() })
+    }
+
+    /// Records the objects that no tracker has yet. Hooks and prerequisites outlive a version, and go to the root tracker.
+    pub async fn record(&self, objects: &[Value]) -> Result<()> {
+        let mut dispatcher = self.dispatcher.lock().await;
+        let (mut current, mut root) = (Vec::new(), Vec::new());
+        for object in objects {
+            let (entry, trackers) = (self.entry(object)?, &dispatcher.trackers);
+            match self.role(object) {
+                Role::Hook | Role::Prerequisite if !lists(&trackers.root, &entry) => root.push(entry),
+                Role::Member | Role::Record if self.component.is_some() && !is_tracked(trackers, &entry) => {
+                    current.push(entry);
+                }
+                _ => {}
+            }
+        }
+        if !root.is_empty() {
+            open_root(&mut dispatcher.trackers);
+            dispatcher.update(Slot::Root, |tracker| tracker.record(root)).await?;
+        }
+        if !current.is_empty() {
+            dispatcher.update(Slot::Current, |tracker| tracker.record(current)).await?;
+        }
+        Ok(())
+    }
+
+    pub async fn forget_hook(&self, key: ResourceKey) -> Result<()> {
+        Ok(self.dispatcher.lock().await.forget(Slot::Root, &HashSet::from([key])).await?)
+    }
+
+    /// Records and labels live objects of the release.
+    pub async fn adopt(&self, objects: &[Value]) -> Result<()> {
+        if self.component.is_none() {
+            return Ok(());
+        }
+        let mut new = Vec::new();
+        for live in objects {
+            let entry = self.entry(live)?;
+            if !self.owns(live) || !is_tracked(&self.dispatcher.lock().await.trackers, &entry) {
+                self.check_access(live)?;
+                self.label(live, true).await?;
+                new.push(live.clone());
+            }
+        }
+        self.record(&new).await?;
+        for live in &new {
+            self.label(live, false).await?;
+        }
+        Ok(())
+    }
+
+    async fn label(&self, live: &Value, dry_run: bool) -> Result<()> {
+        let (id, mut patch) = (self.entry(live)?.identity, Value::from(Map::new()));
+        self.mark(&mut patch);
+        patch.set_at(&["metadata", "uid"], live.meta_str("uid").into());
+        let params = PatchParams { field_manager: names::MANAGER.into(), dry_run, ..PatchParams::default() };
+        let patched = self.cluster()?.patch(&id, &Patch::Merge(patch), &params).await;
+        Ok(patched.map(drop).map_err(|error| dispatch::Error::request(&id, error))?)
+    }
+
+    /// Deletes a leftover hook or a corrupt revision.
+    pub async fn delete(&self, live: &Value) -> Result<()> {
+        let params = DeleteParams { uid: live.meta_str("uid").to_owned(), ..DeleteParams::background() };
+        self.cluster()?.delete(&self.entry(live)?.identity, &params).await?;
+        Ok(())
+    }
+
+    fn cluster(&self) -> Result<std::sync::Arc<dyn Cluster>> {
+        Ok(self.writer.site(&self.target.cluster)?.cluster)
+    }
+
+    pub async fn history(&self) -> Result<History> {
+        let (api, Target { namespace, name, .. }) = (self.client.api(&SECRETS), &self.target);
+        let label_selector = format!("owner=helm,name={name}");
+        let params = ListParams { label_selector, metadata_only: true, ..ListParams::default() };
+        let mut secrets = api.list(namespace, &params).await?.items;
+        secrets.retain(|secret| parse_name(secret.name()).is_some_and(|(release, _)| release == name));
+        secrets.sort_by_key(|secret| parse_name(secret.name()).map(|(_, revision)| revision));
+        for secret in &mut secrets {
+            secret.set_at(&["apiVersion"], "v1".into());
+            secret.set_at(&["kind"], "Secret".into());
+        }
+        let mut latest = None;
+        for secret in secrets.iter().rev() {
+            if latest.is_none() {
+                latest = api.find(namespace, secret.name()).await?.and_then(Record::read);
+            }
+        }
+        Ok(History { secrets, latest })
+    }
+
+    /// Makes the current version list exactly the Secrets and the `manifests` of a deployed release.
+    pub async fn settle(&self, history: &History, manifests: &[Value]) -> Result<()> {
+        let (mut live, mut wanted) = (history.secrets.clone(), HashSet::new());
+        for manifest in manifests {
+            let mut manifest = manifest.clone();
+            manifest.set_at(&["metadata", "labels", names::CLUSTER], self.target.cluster.clone().into());
+            let entry = self.writer.entry(manifest).await?;
+            let found = self.cluster()?.get(&entry.identity).await?;
+            live.extend(found.filter(|live| self.role(live) == Role::Member));
+            wanted.insert(entry.key());
+        }
+        self.adopt(&live).await?;
+        let entries = live.iter().map(|live| self.entry(live)).collect::<Result<Vec<_>>>()?;
+        wanted.extend(entries.iter().map(Entry::key));
+        let latest = history.latest.as_ref().map_or("", |latest| latest.secret.name());
+
+        let mut dispatcher = self.dispatcher.lock().await;
+        let Trackers { current, root, .. } = &dispatcher.trackers;
+        let missing: Vec<Entry> = entries.into_iter().filter(|it| !lists(current, it) && !lists(root, it)).collect();
+        let update = |tracker: &mut Tracker| {
+            tracker.record(missing)
+                | self.target.retire_members(tracker, &wanted)
+                | self.target.retire_records(tracker, latest, &wanted)
+        };
+        dispatcher.update(Slot::Current, update).await?;
+        if dispatcher.trackers.root.is_some() {
+            dispatcher.update(Slot::Root, |root| self.target.retire_records(root, latest, &wanted)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn lists<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> bool {
+    let mut entries = trackers.into_iter().flat_map(|tracker| &tracker.entries);
+    entries.any(|it| !it.deleted && it.identity.name == entry.identity.name && it.key() == entry.key())
+}
+
+/// Returns whether a tracker that is in effect lists an object.
+pub(super) fn is_tracked(trackers: &Trackers, entry: &Entry) -> bool {
+    lists(trackers.iter().filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()), entry)
+}
+
+/// Prepares a root tracker for an Application that is being deleted and has none.
+fn open_root(trackers: &mut Trackers) {
+    let other = trackers.iter().next().filter(|_| trackers.root.is_none());
+    let root = other.map(|other| {
+        let [namespace, name, uid] = [names::APP_NAMESPACE, names::APP_NAME, names::APP_UID].map(|it| other.label(it));
+        Tracker::root(Owner { namespace, name, uid }, other.compression)
+    });
+    trackers.root = trackers.root.take().or(root);
+}

@@ -1,0 +1,46 @@
+//! `helmchart` components, which are installed by the `helm` program.
+//!
+//! Helm has no credentials and no network. The manager downloads the chart, and Helm sends its requests to a loopback
+//! [`gateway`], which forwards them with the Application's identity. Each write passes the [`gatekeeper`], which records
+//! the object in a tracker first and leaves deletions to garbage collection.
+//!
+//! Afterwards the objects of the release and its latest Secret are dispatched like any others, so healing needs no Helm.
+
+mod archive;
+mod auth;
+mod command;
+mod deploy;
+mod download;
+mod error;
+mod gatekeeper;
+mod gateway;
+mod index;
+mod inventory;
+mod oci;
+mod plan;
+mod process;
+mod record;
+mod request;
+mod settings;
+mod tracked;
+mod uninstall;
+mod upkeep;
+mod values;
+mod workspace;
+
+pub(crate) use deploy::{check, deploy};
+pub(crate) use error::is_busy;
+pub use settings::{Settings, configure};
+pub(crate) use tracked::has_releases;
+pub(crate) use uninstall::run_delete_hooks;
+pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};
+
+/// Returns the SHA-256 digest of some bytes in hexadecimal.
+fn sha256(bytes: &[u8]) -> String {
+    ring::digest::digest(&ring::digest::SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+fn yaml(text: &str) -> object::Value {
+    object::yaml::parse(text.as_bytes()).unwrap()
+}

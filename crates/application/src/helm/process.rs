@@ -1,0 +1,180 @@
+//! Runs the `helm` program with an empty environment and within the limits.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::path::PathBuf;
+use std::process::{self, Child, Stdio};
+use std::time::{Duration, SystemTime};
+
+use object::{Value, json, map};
+use parking_lot::Mutex;
+
+use super::command::{ARCHIVE, Command, Major};
+use super::error::Result;
+use super::gatekeeper::Gatekeeper;
+use super::gateway::{Address, Gateway};
+use super::settings::Settings;
+use super::workspace::Workspace;
+
+const POLL: Duration = Duration::from_millis(20);
+/// The part of Helm's output that is read, in bytes.
+const MAX_OUTPUT: u64 = 256 << 10;
+/// The longest error message, in characters.
+const MAX_MESSAGE: usize = 2000;
+
+/// The major version of the program, with its path and modification time.
+static VERSION: Mutex<Option<((PathBuf, SystemTime), Major)>> = Mutex::new(None);
+
+/// Runs a command for the release of a gatekeeper, which handles Helm's requests.
+pub(super) async fn run(settings: &Settings, command: &Command<'_>, gatekeeper: &Gatekeeper<'_, '_, '_>) -> Result<()> {
+    let gateway = Gateway::bind().await?;
+    let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());
+    let helm = Helm { settings, program, workspace, address };
+    fs::write(helm.workspace.path().join("kubeconfig"), kubeconfig(&helm.address.url()))?;
+    let mut input = Vec::new();
+    if let Command::Deploy(deployment) = command {
+        fs::write(helm.workspace.path().join(ARCHIVE), deployment.archive)?;
+        input.extend(deployment.values);
+    }
+    let target = gatekeeper.target();
+    let arguments = command.arguments(helm.major().await?, &target.namespace, &target.name);
+    let outcome = gateway.serve(gatekeeper, helm.execute(&arguments, input)).await?;
+    Ok(outcome.map(drop).map_err(|reason| format!("helm {} {}: {reason}", command.verb(), target.name))?)
+}
+
+struct Helm<'a> {
+    settings: &'a Settings,
+    program: PathBuf,
+    workspace: Workspace,
+    address: Address,
+}
+
+/// A process that is killed when the reconciliation is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        _ = self.0.kill();
+        _ = self.0.wait();
+    }
+}
+
+impl Helm<'_> {
+    async fn major(&self) -> Result<Major> {
+        let file = (self.program.clone(), self.program.metadata()?.modified()?);
+        let known = VERSION.lock().clone();
+        if let Some((_, major)) = known.filter(|(known, _)| *known == file) {
+            return Ok(major);
+        }
+        let output = self.execute(&["version".to_owned(), "--short".to_owned()], Vec::new()).await?;
+        let major = Major::parse(&output.map_err(|reason| format!("helm version: {reason}"))?)?;
+        *VERSION.lock() = Some((file, major));
+        Ok(major)
+    }
+
+    /// Returns the standard output, or the reason why Helm failed.
+    async fn execute(&self, arguments: &[String], input: Vec<u8>) -> io::Result<Result<String, String>> {
+        let mut running = Running(self.command()?.args(arguments).spawn()?);
+        self.workspace.note_process(running.0.id())?;
+        // Helm renders nothing before it has read its input.
+        limit(&running.0, self.settings)?;
+        if let Some(mut stdin) = running.0.stdin.take() {
+            tokio::task::spawn_blocking(move || stdin.write_all(&input));
+        }
+        let started = std::time::Instant::now();
+        let status = loop {
+            match running.0.try_wait()? {
+                Some(status) => break status,
+                None if started.elapsed() > self.settings.timeout => {
+                    let limit = object::duration::to_text(self.settings.timeout);
+                    return Ok(Err(format!("it did not finish within {limit} (--helm-timeout)")));
+                }
+                None => tokio::time::sleep(POLL).await,
+            }
+        };
+        if status.success() {
+            return Ok(Ok(self.output("stdout")?));
+        }
+        let errors = self.output("stderr")?.replace(&self.address.url(), "");
+        Ok(Err(failure(&errors).unwrap_or_else(|| status.to_string())))
+    }
+
+    fn command(&self) -> io::Result<process::Command> {
+        let directory = self.workspace.path();
+        let mut command = process::Command::new(&self.program);
+        command
+            .current_dir(directory)
+            .env_clear()
+            .envs([("HOME", directory), ("TMPDIR", directory), ("KUBECONFIG", &directory.join("kubeconfig"))])
+            // The gateway rejects every request that is meant for another host.
+            .envs([("HTTP_PROXY", &self.address.origin), ("HTTPS_PROXY", &self.address.origin)])
+            .env("GOMAXPROCS", "2")
+            .env("GOMEMLIMIT", (self.settings.memory / 2).to_string())
+            .stdin(Stdio::piped())
+            .stdout(File::create(directory.join("stdout"))?)
+            .stderr(File::create(directory.join("stderr"))?);
+        Ok(command)
+    }
+
+    fn output(&self, name: &str) -> io::Result<String> {
+        let mut bytes = Vec::new();
+        File::open(self.workspace.path().join(name))?.take(MAX_OUTPUT).read_to_end(&mut bytes)?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+}
+
+/// Sets limits that the kernel enforces, even if the manager is killed.
+#[cfg(target_os = "linux")]
+fn limit(child: &Child, settings: &Settings) -> io::Result<()> {
+    use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+
+    let seconds = settings.timeout.as_secs().max(1);
+    let limits =
+        [(Resource::Data, settings.memory), (Resource::Fsize, 64 << 20), (Resource::Cpu, seconds), (Resource::Core, 0)];
+    for (resource, most) in limits {
+        let most = Some(getrlimit(resource).maximum.map_or(most, |own| own.min(most)));
+        prlimit(Some(Pid::from_child(child)), resource, Rlimit { current: most, maximum: most })?;
+    }
+    Ok(())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn limit(_: &Child, _: &Settings) -> io::Result<()> {
+    Ok(())
+}
+
+fn kubeconfig(server: &str) -> String {
+    let named = |key: &str, value| vec![map! { "name" => "target", key => value }];
+    json::to_string(&Value::from(map! {
+        "apiVersion" => "v1",
+        "kind" => "Config",
+        "clusters" => named("cluster", map! { "server" => server }),
+        "contexts" => named("context", map! { "cluster" => "target" }),
+        "current-context" => "target",
+    }))
+}
+
+/// Returns the error in Helm's output, without the warnings before it.
+fn failure(output: &str) -> Option<String> {
+    let start = output.match_indices("Error: ").find(|(at, _)| *at == 0 || output[..*at].ends_with('\n'));
+    let message = match start {
+        Some((at, label)) => &output[at + label.len()..],
+        None if ["out of memory", "cannot allocate memory", "pthread_create"].iter().any(|it| output.contains(it)) => {
+            "it ran out of memory (--helm-memory-limit)"
+        }
+        None => output.lines().next()?,
+    };
+    Some(message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_error_is_found_among_warnings() {
+        assert_eq!(failure("W1 Error: old API\nError: failed:\n\t* a\n").unwrap(), "failed: * a");
+        assert!(failure("fatal error: runtime: out of memory\n\ngoroutine 1").unwrap().contains("--helm-memory-limit"));
+        assert_eq!(failure(""), None);
+    }
+}

@@ -1,0 +1,184 @@
+//! The Secrets in which Helm stores the revisions of a release.
+
+use std::io::{Read, Write};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use object::{Map, Value, json, map};
+
+use super::archive::Chart;
+use super::sha256;
+use super::values::secret_data;
+use crate::api::names;
+use crate::api::spec::{list, text};
+
+const PREFIX: &str = "sh.helm.release.v1.";
+/// The largest revision after decompression, in bytes.
+const MAX_UNPACKED: u64 = 64 << 20;
+
+/// Annotation with which Helm marks the objects of a release.
+pub(super) const RELEASE_NAME: &str = "meta.helm.sh/release-name";
+pub(super) const RELEASE_NAMESPACE: &str = "meta.helm.sh/release-namespace";
+
+/// One revision of a release.
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub secret: Value,
+    content: Value,
+}
+
+/// Returns the release and the revision that the name of a Secret stands for.
+pub(super) fn parse_name(secret: &str) -> Option<(&str, u64)> {
+    let (release, revision) = secret.strip_prefix(PREFIX)?.rsplit_once(".v")?;
+    Some((release, revision.parse().ok()?))
+}
+
+impl Record {
+    /// Decodes a Secret. Returns `None` if it is corrupt.
+    pub fn read(secret: Value) -> Option<Self> {
+        let mut bytes = STANDARD.decode(secret_data(&secret, "release")?).ok()?;
+        if bytes.starts_with(&[0x1f, 0x8b]) {
+            let packed = std::mem::take(&mut bytes);
+            flate2::read::GzDecoder::new(packed.as_slice()).take(MAX_UNPACKED).read_to_end(&mut bytes).ok()?;
+        }
+        let content = json::parse(&bytes).ok().filter(|content| content.str_at(&["info", "status"]).is_some())?;
+        Some(Record { secret, content })
+    }
+
+    pub fn status(&self) -> &str {
+        self.content.str_at(&["info", "status"]).unwrap_or_default()
+    }
+
+    pub fn description(&self) -> &str {
+        self.content.str_at(&["info", "description"]).unwrap_or_default()
+    }
+
+    pub fn notes(&self) -> &str {
+        self.content.str_at(&["info", "notes"]).unwrap_or_default()
+    }
+
+    /// Returns whether an operation has begun and not ended.
+    pub fn is_pending(&self) -> bool {
+        self.status().starts_with("pending-") || self.status() == "uninstalling"
+    }
+
+    /// Returns the hooks, each with its `kind`, `name`, `events` and `last_run`.
+    pub fn hooks(&self) -> &[Value] {
+        list(&self.content, &["hooks"])
+    }
+
+    /// Returns whether the revision was rendered from a chart and values. Helm stores neither a digest nor subcharts.
+    pub fn is_rendered_from(&self, chart: &Chart, values: &Value) -> bool {
+        let metadata = |key| self.content.str_at(&["chart", "metadata", key]).unwrap_or_default();
+        let template = |it: &Value| (text(it, "name"), sha256(&STANDARD.decode(text(it, "data")).unwrap_or_default()));
+        let config = self.content.get("config").and_then(Value::as_object).cloned().unwrap_or_default();
+        (metadata("name"), metadata("version")) == (&chart.name, &chart.version)
+            && chart.templates == list(&self.content, &["chart", "templates"]).iter().map(template).collect()
+            && Some(&config) == values.as_object()
+    }
+
+    /// Returns the Secret with the status `failed`, after which Helm accepts another operation.
+    pub fn interrupted(mut self) -> std::io::Result<Value> {
+        self.content.set_at(&["info", "status"], "failed".into());
+        self.content.set_at(&["info", "description"], "Interrupted".into());
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
+        encoder.write_all(&json::to_vec(&self.content))?;
+        self.secret.set_at(&["data", "release"], STANDARD.encode(STANDARD.encode(encoder.finish()?)).into());
+        self.secret.set_at(&["metadata", "labels", "status"], "failed".into());
+        Ok(self.secret)
+    }
+
+    /// Returns the objects of the release, with the metadata that Helm adds when it applies them.
+    pub fn objects(&self) -> Result<Vec<Value>, String> {
+        let manifest = self.content.str_at(&["manifest"]).unwrap_or_default();
+        let documents = object::yaml::parse_all(manifest.as_bytes());
+        let documents = documents.map_err(|error| format!("the manifest of the release is invalid: {error}"))?;
+        let mut objects = Vec::new();
+        for (document, _) in documents {
+            let is_list = text(&document, "kind").ends_with("List") && document.get("items").is_some();
+            objects.extend(if is_list { list(&document, &["items"]).to_vec() } else { vec![document] });
+        }
+        objects.retain(|object| object.get("kind").is_some());
+        let (release, namespace) = (text(&self.content, "name"), self.secret.namespace());
+        for object in &mut objects {
+            remove_nulls(object);
+            if object.namespace().is_empty() {
+                object.set_at(&["metadata", "namespace"], namespace.into());
+            }
+            // This label would send the object to another cluster than the one that Helm wrote it to.
+            object.remove_at(&["metadata", "labels", names::CLUSTER]);
+            object.set_at(&["metadata", "labels", "app.kubernetes.io/managed-by"], "Helm".into());
+            let annotations = object.object_entry("metadata").object_entry("annotations");
+            annotations.insert(RELEASE_NAME, release.as_str());
+            annotations.insert(RELEASE_NAMESPACE, namespace);
+            annotations.insert(names::PRODUCER, names::HELM_PRODUCER);
+        }
+        Ok(objects)
+    }
+
+    /// Returns the manifest from which the Secret itself is healed.
+    pub fn manifest(&self) -> Value {
+        let secret = &self.secret;
+        let labels: Map = ["name", "owner", "status", "version"]
+            .into_iter()
+            .filter_map(|key| Some((key, secret.label(key)?)))
+            .collect();
+        let metadata = map! {
+            "name" => secret.name(),
+            "namespace" => secret.namespace(),
+            "labels" => labels,
+            "annotations" => map! { names::PRODUCER => names::HELM_PRODUCER },
+        };
+        let (kind, data) = (secret.get("type").cloned(), secret.get("data").cloned());
+        map! { "apiVersion" => "v1", "kind" => "Secret", "metadata" => metadata, "type" => kind, "data" => data }.into()
+    }
+}
+
+/// Templates often leave a key without a value. In a patch, it would delete what the server or a controller has set.
+fn remove_nulls(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
+        Value::Object(fields) => fields.retain(|_, field| {
+            remove_nulls(field);
+            !field.is_null()
+        }),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::helm::yaml;
+
+    pub fn record(content: &str) -> Record {
+        let mut secret = yaml("metadata: {name: sh.helm.release.v1.web.v1, namespace: team}");
+        secret.set_at(&["data", "release"], STANDARD.encode(STANDARD.encode(json::to_vec(&yaml(content)))).into());
+        Record::read(secret).unwrap()
+    }
+
+    #[test]
+    fn a_name_has_the_release_and_the_revision() {
+        assert_eq!(parse_name("sh.helm.release.v1.a.v2.v10"), Some(("a.v2", 10)));
+        assert_eq!(parse_name("sh.helm.release.v1.a.vx"), None);
+    }
+
+    #[test]
+    fn an_interrupted_revision_keeps_its_content() {
+        let secret = record("{info: {status: pending-upgrade, notes: hello}}").interrupted().unwrap();
+        assert_eq!(secret.label("status"), Some("failed"));
+        let record = Record::read(secret).unwrap();
+        assert_eq!((record.status(), record.notes()), ("failed", "hello"));
+        assert!(Record::read(yaml("data: {release: Y29ycnVwdGVk}")).is_none());
+    }
+
+    #[test]
+    fn objects_keep_empty_maps_and_their_own_namespace() {
+        let manifest = r"---\n# empty\n---\nkind: List\nitems:\n- {kind: Pod, metadata: {name: a, labels: null}, spec: {emptyDir: {}, args: null}}\n---\n{kind: Role, metadata: {name: b, namespace: other}}";
+        let objects = record(&format!("{{name: web, info: {{status: deployed}}, manifest: \"{manifest}\"}}")).objects();
+        let objects = objects.unwrap();
+        assert_eq!(objects.iter().map(Value::namespace).collect::<Vec<_>>(), ["team", "other"]);
+        assert_eq!(objects[0].get("spec"), Some(&yaml("emptyDir: {}")));
+        assert_eq!(objects[1].annotation(RELEASE_NAME), Some("web"));
+    }
+}

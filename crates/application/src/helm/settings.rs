@@ -1,0 +1,103 @@
+//! The location of the `helm` program and the limits on its use. They belong to the process.
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::error::{Error, Result};
+
+/// After waiting this long for a slot, a reconciliation reports its status and tries again.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+static SETTINGS: RwLock<Option<Settings>> = RwLock::new(None);
+static SLOTS: OnceLock<Arc<Semaphore>> = OnceLock::new();
+static NAMESPACE_SLOTS: Mutex<BTreeMap<String, Weak<Semaphore>>> = Mutex::new(BTreeMap::new());
+
+/// How Helm is run.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// A path, or a name to look up in `PATH`.
+    pub program: PathBuf,
+    /// The time after which a process is killed.
+    pub timeout: Duration,
+    /// The memory of one process, in bytes.
+    pub memory: u64,
+    /// The number of concurrent operations.
+    pub concurrency: usize,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Settings { program: "helm".into(), timeout: Duration::from_secs(15 * 60), memory: 512 << 20, concurrency: 4 }
+    }
+}
+
+/// Sets how this process runs Helm.
+pub fn configure(settings: Settings) {
+    *SETTINGS.write() = Some(settings);
+}
+
+/// Returns the settings of a manager. Commands that only render have none.
+pub(super) fn configured() -> Option<Settings> {
+    SETTINGS.read().clone()
+}
+
+impl Settings {
+    /// Returns the absolute path of the program.
+    pub(super) fn locate(&self) -> Result<PathBuf, String> {
+        let candidates: Vec<PathBuf> = match self.program.components().count() {
+            1 => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
+                .map(|directory| directory.join(&self.program))
+                .collect(),
+            _ => vec![self.program.clone()],
+        };
+        let found = candidates.iter().find(|path| is_executable(path)).and_then(|path| std::path::absolute(path).ok());
+        found.ok_or_else(|| {
+            format!(
+                "helmchart components need the helm program, and the manager cannot find {:?}; install Helm 3 or 4, or set --helm-binary",
+                self.program
+            )
+        })
+    }
+
+    /// Waits, without occupying a worker, until an Application in a namespace may start an operation. One namespace gets
+    /// at most half of the slots, because a hook can keep its slot for minutes.
+    pub(super) async fn slot(&self, namespace: &str) -> Result<[OwnedSemaphorePermit; 2]> {
+        if !runtime::internal::release_worker(&format!("namespace/{namespace}")) {
+            return Err(Error::Busy);
+        }
+        let all = SLOTS.get_or_init(|| Arc::new(Semaphore::new(self.concurrency))).clone();
+        let own = {
+            let mut known = NAMESPACE_SLOTS.lock();
+            known.retain(|_, slots| slots.strong_count() > 0);
+            let own = known.get(namespace).and_then(Weak::upgrade);
+            let own = own.unwrap_or_else(|| Arc::new(Semaphore::new(self.concurrency.div_ceil(2))));
+            known.insert(namespace.to_owned(), Arc::downgrade(&own));
+            own
+        };
+        let both = async { Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?]) };
+        tokio::time::timeout(PATIENCE, both).await.ok().flatten().ok_or(Error::Busy)
+    }
+}
+
+fn is_executable(path: &Path) -> bool {
+    path.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_program_is_reported_with_the_remedy() {
+        for program in ["no-such-helm", "/no/such/helm", "/"] {
+            let error = Settings { program: program.into(), ..Settings::default() }.locate().unwrap_err();
+            assert!(error.contains("need the helm program") && error.contains("--helm-binary"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Runs the delete hooks of the releases that garbage collection is about to remove.
+//!
+//! A release without such hooks needs no Helm: its objects and Secrets are deleted like any others.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use keeper::internal::prune::Verdict;
+use object::Value;
+use tokio::sync::Mutex;
+
+use super::command::Command;
+use super::error::{Error, Result};
+use super::gatekeeper::Gatekeeper;
+use super::inventory::Inventory;
+use super::plan::History;
+use super::tracked::{Release, Target, is_of_helmchart};
+use super::{process, settings};
+use crate::api::spec::{depends, list};
+use crate::dispatch::Dispatcher;
+use crate::gc;
+use crate::gc::garbage::{Found, Garbage, Item};
+use crate::tracker::{Entry, ResourceKey};
+
+/// Annotation of an Application: `true` deletes its releases without running their hooks.
+const SKIP_HOOKS: &str = "app.stanchion.dev/skip-delete-hooks";
+
+/// Uninstalls the releases that have delete hooks and whose Secrets are all to be deleted. Returns whether there were any.
+///
+/// # Errors
+///
+/// If a hook fails. Nothing may be deleted then.
+pub(crate) async fn run_delete_hooks(
+    application: &Value,
+    garbage: &Garbage,
+    verdicts: &[Verdict],
+    dispatcher: &mut Dispatcher<'_>,
+) -> Result<bool, String> {
+    if application.annotation(SKIP_HOOKS) == Some("true") {
+        return Ok(false);
+    }
+    let order = dispatcher.writer.policies.collect.by_dependency.then(|| depends(application));
+    let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
+    let mut has_run = false;
+    for target in doomed(&decided, &garbage.wanted, order.as_ref()) {
+        let releases = garbage.trackers.iter().flat_map(|(tracker, _)| Release::all(tracker));
+        if releases.rev().find(|release| release.target == target).is_some_and(|release| release.skips_hooks) {
+            continue;
+        }
+        let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && *verdict == Verdict::Delete);
+        let deletable = deleted.map(|(item, _)| item.entry.key()).collect();
+        let name = target.name.clone();
+        has_run |= uninstall(target, deletable, dispatcher).await.map_err(|error| {
+            format!("failed to run the delete hooks of release {name}: {error}; to skip them, annotate the Application with {SKIP_HOOKS}=true")
+        })?;
+    }
+    Ok(has_run)
+}
+
+/// Returns the releases that lose all their Secrets now.
+fn doomed(
+    decided: &[(&Item, Verdict)],
+    wanted: &[ResourceKey],
+    order: Option<&HashMap<String, Vec<String>>>,
+) -> Vec<Target> {
+    let present = || decided.iter().filter(|(item, _)| matches!(item.found, Found::Present(_)));
+    let deleted = present().filter(|(_, verdict)| *verdict == Verdict::Delete);
+    let deleted: Vec<&Entry> = deleted.map(|(item, _)| &item.entry).collect();
+    let due: HashSet<ResourceKey> = gc::due(&deleted, order).into_iter().map(Entry::key).collect();
+    let mut releases = BTreeMap::new();
+    for (item, _) in present().filter(|(item, _)| is_of_helmchart(&item.entry)) {
+        if let Some(target) = Target::of_record(&item.entry) {
+            *releases.entry(target).or_insert(true) &= due.contains(&item.entry.key());
+        }
+    }
+    let stays = |target: &Target| wanted.iter().any(|key| target.has_record(key));
+    releases.into_iter().filter(|(target, is_due)| *is_due && !stays(target)).map(|(target, _)| target).collect()
+}
+
+async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: &mut Dispatcher<'_>) -> Result<bool> {
+    let (writer, name) = (dispatcher.writer, target.name.clone());
+    // Clean-up has to finish when the Application has lost its permissions, and hooks never get the manager's.
+    let skip = |reason: String| {
+        writer.fleet.journal.note_warning(writer.owner, format!("release {name}: no delete hooks were run: {reason}"));
+        Ok(false)
+    };
+    if let Err(reason) = writer.fleet.admit(&target.cluster, writer.actor) {
+        return skip(reason);
+    }
+    let client = writer.fleet.client_as(&target.cluster, writer.actor)?;
+    let inventory = Inventory { writer, dispatcher: &Mutex::new(dispatcher), client, target, component: None };
+    match inventory.history().await {
+        Err(Error::Cluster(error)) if error.is_forbidden() => return skip(error.to_string()),
+        history => {
+            if !has_hooks_to_run(&history?) {
+                return Ok(false);
+            }
+        }
+    }
+    let settings = settings::configured().unwrap_or_default();
+    let _slot = settings.slot(writer.owner.split_once('/').unwrap_or_default().0).await?;
+    writer.fleet.journal.forget_copies(writer.owner);
+    process::run(&settings, &Command::Uninstall, &Gatekeeper::new(&inventory, deletable)).await?;
+    Ok(true)
+}
+
+fn has_hooks_to_run(history: &History) -> bool {
+    let Some(latest) = history.latest.as_ref().filter(|it| it.status() != "uninstalled" && history.was_deployed())
+    else {
+        return false;
+    };
+    let of = |event: &'static str| {
+        latest.hooks().iter().filter(move |hook| list(hook, &["events"]).contains(&event.into())).collect::<Vec<_>>()
+    };
+    let (before, after) = (of("pre-delete"), of("post-delete"));
+    // If Helm was interrupted after these, the objects that they need may be gone.
+    let have_succeeded = before.iter().all(|hook| hook.str_at(&["last_run", "phase"]) == Some("Succeeded"));
+    !(latest.status() == "uninstalling" && have_succeeded || before.is_empty()) || !after.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::helm::record::tests::record;
+    use crate::helm::yaml;
+
+    #[test]
+    fn helm_runs_only_for_the_delete_hooks_of_an_installed_release() {
+        for (status, hook, expected) in [
+            ("deployed", "{events: [pre-delete]}", true),
+            ("deployed", "{events: [post-delete]}", true),
+            ("deployed", "{events: [pre-install, test]}", false),
+            ("failed", "{events: [pre-delete]}", false),
+            ("uninstalling", "{events: [pre-delete], last_run: {phase: Running}}", true),
+            ("uninstalling", "{events: [pre-delete], last_run: {phase: Succeeded}}", false),
+        ] {
+            let history = History {
+                secrets: vec![yaml(&format!("metadata: {{labels: {{status: {status}}}}}"))],
+                latest: Some(record(&format!("{{info: {{status: {status}}}, hooks: [{hook}]}}"))),
+            };
+            assert_eq!(has_hooks_to_run(&history), expected, "{status} {hook}");
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Reads the `valuesFrom` sources of a release and merges values.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::Client;
+use client::resources::{CONFIG_MAPS, SECRETS};
+use object::{Map, Value};
+
+use super::error::Result;
+
+/// A key of a ConfigMap or a Secret in the Application's cluster.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Source {
+    pub is_secret: bool,
+    pub namespace: String,
+    pub name: String,
+    pub key: String,
+    pub is_optional: bool,
+}
+
+/// Returns the merged values of sources, which must be in the namespace of the Application or of the release.
+pub(super) async fn load(client: &Client, sources: &[Source], application: &str, release: &str) -> Result<Value> {
+    let mut merged = Value::from(Map::new());
+    for source in sources {
+        let Source { namespace, name, .. } = source;
+        let failed = |reason| format!("failed to load values from {} {name:?}: {reason}", source.kind());
+        if namespace != application && namespace != release {
+            return Err(failed(format!(
+                "cross-namespace valuesFrom sources are not permitted: it is in namespace {namespace:?}, the Application in {application:?} and the release in {release:?}"
+            ))
+            .into());
+        }
+        let api = client.api(&if source.is_secret { SECRETS } else { CONFIG_MAPS });
+        let object = api.find(namespace, name).await?;
+        merge(&mut merged, source.values(object.as_ref()).map_err(failed)?.into());
+    }
+    Ok(merged)
+}
+
+/// Merges maps recursively. Any other value replaces the earlier one; so does null, which unsets a default of the chart.
+pub(super) fn merge(base: &mut Value, overlay: Value) {
+    match (base, overlay) {
+        (Value::Object(base), Value::Object(mut overlay)) => {
+            for (key, value) in overlay.iter_mut() {
+                merge(base.get_or_insert(key, Value::default), std::mem::take(value));
+            }
+        }
+        (base, overlay) => *base = overlay,
+    }
+}
+
+/// Returns the decoded value of a key of a Secret.
+pub(super) fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
+    STANDARD.decode(secret.str_at(&["data", key])?).ok()
+}
+
+impl Source {
+    pub fn kind(&self) -> &'static str {
+        if self.is_secret { "Secret" } else { "ConfigMap" }
+    }
+
+    fn values(&self, object: Option<&Value>) -> Result<Map, String> {
+        let key = self.key.as_str();
+        let missing = |reason: String| if self.is_optional { Ok(Map::new()) } else { Err(reason) };
+        let Some(object) = object else { return missing(format!("not found in namespace {:?}", self.namespace)) };
+        if object.at(&["binaryData", key]).is_some() {
+            return Err(format!("key {key:?} is in binaryData, but must be in data"));
+        }
+        let text = if self.is_secret { secret_data(object, key) } else { object.str_at(&["data", key]).map(Vec::from) };
+        let Some(text) = text else { return missing(format!("key {key:?} not found")) };
+        match object::yaml::parse(&text) {
+            Ok(Value::Object(values)) => Ok(values),
+            Ok(Value::Null) => Ok(Map::new()),
+            Ok(_) => Err(format!("key {key:?}: invalid YAML: values must be a map")),
+            // The parser's message may quote the Secret.
+            Err(_) if self.is_secret => Err(format!("key {key:?}: invalid YAML")),
+            Err(error) => Err(format!("key {key:?}: invalid YAML: {error}")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::helm::yaml;
+
+    #[test]
+    fn maps_merge_and_everything_else_is_replaced() {
+        let mut values = yaml("{a: {x: 1, z: 2}, list: [1, 2], gone: {b: 1}}");
+        merge(&mut values, yaml("{a: {z: 3}, list: [3], gone: null, new: {c: 1}}"));
+        assert_eq!(values, yaml("{a: {x: 1, z: 3}, list: [3], gone: null, new: {c: 1}}"));
+    }
+
+    #[test]
+    fn optional_excuses_absence_but_not_invalid_content() {
+        let source =
+            Source { is_secret: false, namespace: "a".into(), name: "b".into(), key: "v".into(), is_optional: true };
+        assert_eq!(source.values(None), Ok(Map::new()));
+        assert_eq!(source.values(Some(&yaml("data: {other: x}"))), Ok(Map::new()));
+        assert_eq!(source.values(Some(&yaml("data: {v: ''}"))), Ok(Map::new()));
+        for object in ["data: {v: 'a: [1'}", "data: {v: '- 1'}", "binaryData: {v: YQ==}"] {
+            assert!(source.values(Some(&yaml(object))).is_err(), "{object}");
+        }
+        assert!(Source { is_optional: false, ..source }.values(None).is_err());
+    }
+}
