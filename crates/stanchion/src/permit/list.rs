@@ -32,7 +32,7 @@ pub struct Args {
     /// Watch for changes after listing
     #[arg(short, long)]
     watch: bool,
-    /// With -o json or yaml, print summaries, which contain no Secrets, instead of the permits
+    /// With -o json or yaml, print summaries without parameters and objects instead of the permits
     #[arg(long)]
     summary: bool,
 }

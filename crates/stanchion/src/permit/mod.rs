@@ -45,7 +45,7 @@ enum Command {
         #[arg(long)]
         name: Option<String>,
         #[command(flatten)]
-        request: Request,
+        request: RequestArgs,
         #[command(flatten)]
         wait: Wait,
     },
@@ -127,7 +127,7 @@ enum Command {
 
 /// The content of a request.
 #[derive(Debug, ClapArgs)]
-struct Request {
+struct RequestArgs {
     /// Template parameter; can be repeated. VALUE is parsed as JSON unless that would change a number, such as 1.10. Dots in KEY address nested fields
     #[arg(short, long = "param", value_name = "KEY=VALUE")]
     params: Vec<String>,

@@ -1,36 +1,36 @@
-//! How far a permit has come for somebody who waits.
+//! The progress of a permit, for commands that wait.
 
 use jiff::Timestamp;
-use manager::permit::Phase;
-use manager::permit::record::phase;
 use manager::status::condition;
 use object::Value;
+use tenancy::permit::Phase;
+use tenancy::permit::record::phase;
 
-/// For what somebody waits.
+/// The state that a command waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// That somebody looked at it: that it could be prepared.
+    /// The controller has prepared the permit.
     Prepared,
-    /// That it can be reviewed, or what its template approves by itself is active.
+    /// It can be reviewed, or is active after an automatic approval.
     Reviewable,
-    /// That it is active, or will be by itself at a later time.
+    /// It is active, or approved with a later start time.
     Active,
-    /// That it is over and everything is cleaned up: it is gone, or kept for the time that its template says.
+    /// It has expired and its objects are deleted. The permit itself is deleted or retained.
     Over,
 }
 
-/// What somebody who waits learns from a look.
+/// The state of a permit in relation to a goal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Look {
-    /// It is as wished; what that is.
+    /// The goal is reached, with this outcome.
     Done(String),
-    /// It will not get there by itself; why.
+    /// The goal cannot be reached without intervention, for this reason.
     Failed(String),
-    /// Not yet; how far it is.
+    /// The goal is not reached yet; this is the progress.
     Waits(String),
 }
 
-/// Looks at a permit; one that is not there any more is none.
+/// Compares a permit with a goal. `None` is a deleted permit.
 pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
     let Some(permit) = permit else {
         return match goal {
@@ -41,13 +41,13 @@ pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
     let state = phase(permit);
     let ready = condition(permit, "Ready");
     let message = ready.and_then(|c| c.str_at(&["message"])).unwrap_or_default();
-    let told = format!("{state}: {message}").trim_start_matches(": ").to_owned();
+    let progress = format!("{state}: {message}").trim_start_matches(": ").to_owned();
     let is_wrong = ready.is_some_and(|c| c.str_at(&["status"]) == Some("False"));
     let is_auto = permit.at(&["status", "request", "approvals", "auto"]).and_then(Value::as_bool) == Some(true);
     let start = permit.str_at(&["status", "request", "startTime"]).and_then(|t| t.parse::<Timestamp>().ok());
     match (goal, state) {
         (Goal::Over, Phase::Expired) => over(permit, now),
-        (Goal::Over, _) => Look::Waits(told),
+        (Goal::Over, _) => Look::Waits(progress),
         (_, Phase::Active) => match permit.str_at(&["status", "active", "until"]) {
             Some(until) => Look::Done(format!("active until {until}")),
             None => Look::Done("active with no expiration".to_owned()),
@@ -64,16 +64,16 @@ pub fn look(permit: Option<&Value>, goal: Goal, now: Timestamp) -> Look {
             Look::Done("waiting for review".to_owned())
         }
         (Goal::Active, Phase::Requested | Phase::Pending) => Look::Done("waiting for review".to_owned()),
-        // The controller tries again by itself, but nothing becomes of it unless somebody changes something.
+        // The controller retries, but cannot succeed until the permit or its inputs change.
         (_, Phase::Created) if is_wrong => Look::Failed(format!("failed to prepare the permit: {message}")),
         // Until the controller acts, the condition still describes the previous phase.
         (_, Phase::Approved) if !is_wrong => Look::Waits("Approved: waiting for activation".to_owned()),
-        _ => Look::Waits(told),
+        _ => Look::Waits(progress),
     }
 }
 
-/// How far an expired permit is. One that is not kept is deleted by the controller: only when it is gone is everything
-/// done, and whoever waits is told the same however often they look.
+/// Returns the progress of an expired permit. One that is not retained is done only when it is deleted, so that the
+/// outcome does not depend on the time of the poll.
 fn over(permit: &Value, now: Timestamp) -> Look {
     let left = permit.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
     let kept_until = permit.str_at(&["status", "keepUntil"]);
@@ -93,7 +93,7 @@ mod tests {
     use object::yaml;
 
     #[test]
-    fn somebody_who_waits_is_told_when_to_stop() {
+    fn a_wait_ends_at_the_goal_or_at_a_failure() {
         use Goal::*;
         let done = |t: &str| Look::Done(t.to_owned());
         let failed = |t: &str| Look::Failed(t.to_owned());

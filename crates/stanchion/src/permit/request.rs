@@ -3,7 +3,7 @@
 use super::commands::Session;
 use super::errors::{explain, suggestion, when_started};
 use super::progress::{Goal, Look, look};
-use super::{Request, input};
+use super::{RequestArgs, input};
 use crate::cluster::Failure;
 use crate::terminal::{LOOK, Wait, note};
 use client::{Resource, WriteParams};
@@ -30,7 +30,7 @@ pub async fn run(
     session: &Session,
     template: &str,
     name: Option<String>,
-    request: Request,
+    request: RequestArgs,
     wait: Wait,
 ) -> Result<(), Failure> {
     let params = input::params(input::read(request.params_file.as_deref())?, &request.params)?;
@@ -63,7 +63,7 @@ pub async fn run(
     }
 }
 
-fn manifest(template: &Template, name: Option<String>, params: &Map, request: Request) -> Value {
+fn manifest(template: &Template, name: Option<String>, params: &Map, request: RequestArgs) -> Value {
     let reference = map! { "kind" => &*template.resource.kind, "name" => template.name.as_str() };
     let mut spec = map! {
         "template" => reference, "params" => Some(params.clone()).filter(|params| !params.is_empty()),

@@ -1,12 +1,12 @@
-//! What is shown of permits: texts made of objects.
+//! Permits as tables and text.
 
 use crate::terminal::{Colour, Style, printable, table};
 use jiff::Timestamp;
 use kinds::table::{age, human};
-use manager::permit::Phase;
-use manager::permit::record::phase;
 use manager::status::condition;
 use object::{Value, json};
+use tenancy::permit::Phase;
+use tenancy::permit::record::phase;
 
 fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {
     value.str_at(path).unwrap_or_default()
@@ -16,7 +16,7 @@ fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
     value.at(path).and_then(Value::as_array).unwrap_or_default()
 }
 
-/// A row for each permit.
+/// Formats a table with a row for each permit.
 pub fn permits(all: &[Value], with_namespace: bool, wide: bool, now: Timestamp) -> String {
     let columns = ["NAMESPACE", "NAME", "TEMPLATE", "REQUESTER", "PHASE", "READY", "ITEMS", "LEFT", "AGE"];
     let more = ["REASON", "DURATION", "START", "REVIEWER", "MESSAGE"];
@@ -54,7 +54,7 @@ pub fn permits(all: &[Value], with_namespace: bool, wide: bool, now: Timestamp) 
     if rows.is_empty() { "No permits found\n".to_owned() } else { table(&head, &rows) }
 }
 
-/// How long an active permit still lasts.
+/// Returns the remaining time of an active permit.
 fn left(permit: &Value, now: Timestamp) -> String {
     if phase(permit) != Phase::Active {
         return String::new();
@@ -65,7 +65,7 @@ fn left(permit: &Value, now: Timestamp) -> String {
     }
 }
 
-/// Who asks for what, and what became of it.
+/// Formats the request and its history.
 pub fn facts(permit: &Value, style: Style) -> String {
     let permit = &printable(permit);
     let at = |path: &[&str]| text(permit, path).to_owned();
@@ -146,7 +146,7 @@ fn history(permit: &Value) -> String {
     out
 }
 
-/// What is wrong with a permit, if something is.
+/// Formats the Ready condition if it is false.
 fn problem(permit: &Value, style: Style) -> String {
     let ready = condition(permit, "Ready").filter(|c| text(c, &["status"]) == "False");
     let Some(ready) = ready else { return String::new() };
@@ -191,8 +191,8 @@ status:
     }
 
     #[test]
-    fn the_facts_of_a_permit_stand_in_lines() {
-        let told = facts(&permit(), Style::plain());
+    fn each_fact_of_a_permit_has_a_line() {
+        let shown = facts(&permit(), Style::plain());
         for line in [
             "Permit        solar-a/p\n",
             "Requester     bob (User), groups dev\n",
@@ -202,7 +202,7 @@ status:
             "  2026-01-01T00:00:00Z Active by capsule-controller: m\n",
             "Failed        no\n",
         ] {
-            assert!(told.contains(line), "{line:?} is not in {told}");
+            assert!(shown.contains(line), "{line:?} is not in {shown}");
         }
     }
 
