@@ -12,7 +12,7 @@
 //! [`api`] has the kinds, and [`multicluster`] the connections to managed clusters.
 //!
 //! A module imports only those before it in this order: `cue_template`, `egress`, `api`, `merge`, `policy`, `tracker`,
-//! `multicluster`, `render`, `definition`, `dispatch`, `gc`, `health`, `workflow`, `version`, `ops`, `admission`,
+//! `multicluster`, `render`, `definition`, `dispatch`, `gc`, `helm`, `health`, `workflow`, `version`, `ops`, `admission`,
 //! `controller`.
 
 pub mod admission;
@@ -39,12 +39,20 @@ pub use controller::{Controller, Options};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::ops::diff::forecast;
-    pub use crate::ops::forecast::Forecast;
+    pub use crate::api::suggestion::did_you_mean;
+
+    /// The operations that the command line and the console share.
+    pub mod operations {
+        pub use crate::ops::applications::Applications;
+        pub use crate::ops::error::OperationError as Error;
+        pub use crate::ops::rollback::RollbackRequest;
+        pub use crate::ops::seen::Seen;
+        pub use crate::ops::summary::summary;
+    }
 
     /// Objects that the deletion guard holds.
     pub mod held {
-        pub use crate::ops::held::{decide, list};
+        pub use crate::ops::held::{Held, decide, list};
         pub use crate::tracker::held::Hold;
     }
 

@@ -103,7 +103,8 @@ pub enum Reason {
 }
 
 impl Reason {
-    const ALL: [Reason; 6] = [
+    /// Every reason.
+    pub const ALL: [Reason; 6] = [
         Reason::NotRemovedByEdit,
         Reason::Moved,
         Reason::InUse,

@@ -12,3 +12,4 @@ pub mod revision;
 pub(crate) mod roles;
 pub mod spec;
 pub mod status;
+pub(crate) mod suggestion;

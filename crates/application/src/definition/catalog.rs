@@ -11,6 +11,7 @@ use object::{Map, Value, map};
 use parking_lot::Mutex;
 
 use super::kind::{DefinitionKind, LATEST_REVISION};
+use super::suggestion::nearest_type;
 use super::{library, revisions, workload};
 use crate::api::kinds::{
     COMPONENT_DEFINITIONS, DEFINITION_REVISIONS, POLICIES, POLICY_DEFINITIONS, TRAIT_DEFINITIONS,
@@ -406,8 +407,9 @@ impl Known {
             finding.add(DefinitionKind::Policy, kind, &mut self.policy_definitions).await?;
             if !self.policy_definitions.contains_key(kind) && !policy::BUILT_IN.contains(&bare(kind)) {
                 let name = declared.str_at(&["name"]).unwrap_or(kind);
+                let nearest = nearest_type(catalogue, DefinitionKind::Policy, application.namespace(), kind);
                 return Err(format!(
-                    "policy {name}: policy definition {kind} not found, and no built-in policy has that name"
+                    "policy {name}: policy definition {kind} not found, and no built-in policy has that name{nearest}"
                 ));
             }
         }
@@ -507,15 +509,22 @@ impl Known {
     }
 
     /// Checks that every component and trait has a definition.
-    pub(crate) fn complete(&self, components: &[Component]) -> Result<(), String> {
+    pub(crate) fn complete(
+        &self,
+        catalogue: &Catalogue,
+        namespace: &str,
+        components: &[Component],
+    ) -> Result<(), String> {
         for component in components {
-            let of =
-                |kind: &str, what: &str| format!("component {}: {what} definition {kind} not found", component.name);
+            let of = |kind: &str, what: &str, of: DefinitionKind| {
+                let nearest = nearest_type(catalogue, of, namespace, kind);
+                format!("component {}: {what} definition {kind} not found{nearest}", component.name)
+            };
             if !BUILT_IN.contains(&bare(&component.kind)) && !self.components.contains_key(&component.kind) {
-                return Err(of(&component.kind, "component"));
+                return Err(of(&component.kind, "component", DefinitionKind::Component));
             }
             if let Some(attached) = component.traits.iter().find(|attached| !self.traits.contains_key(&attached.kind)) {
-                return Err(of(&attached.kind, "trait"));
+                return Err(of(&attached.kind, "trait", DefinitionKind::Trait));
             }
         }
         Ok(())

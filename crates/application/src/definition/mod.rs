@@ -9,6 +9,7 @@ mod mentions;
 pub mod parameters;
 pub(crate) mod revisions;
 pub(crate) mod schema_config_map;
+pub(crate) mod suggestion;
 pub(crate) mod validation;
 pub(crate) mod workload;
 

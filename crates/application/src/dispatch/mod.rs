@@ -3,7 +3,7 @@
 pub(crate) mod autoscaling;
 mod confinement;
 mod copies;
-mod drift;
+pub(crate) mod drift;
 mod error;
 mod first;
 pub(crate) mod record;

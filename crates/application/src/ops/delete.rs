@@ -39,6 +39,7 @@ pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) 
         Ok(())
     })
     .await
+    .map_err(Error::from)
 }
 
 /// Deletes an Application without the manager, and without waiting for its objects to disappear. Garbage collection
@@ -89,7 +90,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         finalizers.retain(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer));
         ignore_not_found(set_finalizers(client, &current, finalizers).await)
     });
-    match released.await {
+    match released.await.map_err(Error::from) {
         Ok(()) | Err(Error::NotFound { .. }) => Ok(left),
         Err(error) => Err(error),
     }

@@ -3,41 +3,31 @@
 use std::collections::BTreeMap;
 
 use client::{Client, PatchParams, WriteParams};
+use keeper::internal::prune::Reason;
 use object::Value;
 
-use super::dry_run::{check_structure, mask_secrets};
-use super::forecast::{Forecast, name_revision};
-use super::{Error, resources, rollback};
+pub use super::change::Action;
+use super::change::{Change, Effect};
+use super::clusters::{Clusters, entry_of};
+use super::dry_run::check_structure;
+use super::forecast::Forecast;
+use super::{Error, history, namespaced, resources, rollback};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::Component;
 use crate::dispatch::write::{MANAGER, Writer};
 use crate::dispatch::{located, named};
 use crate::merge::normalize;
-use crate::merge::three_way::{self, Access, Change};
+use crate::merge::three_way::{self, Access, Change as Write};
 use crate::multicluster::Fleet;
+use crate::policy::placement::Directory;
 use crate::policy::{Policies, Stage};
-use crate::tracker::{Entry, ResourceKey, TrackerKind, Trackers};
-use crate::version::preview::Omission;
+use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
+use crate::version::preview::{Omission, Preview};
 use crate::version::removal::Renderer;
 use crate::version::{Version, pinned_revision, publish_version};
 use crate::workflow::upgrade;
-
-/// What the manager would do with an object.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Action {
-    /// It is created.
-    Create,
-    /// It is patched or replaced.
-    Update,
-    /// It is deleted and created again.
-    Recreate,
-    /// Garbage collection deletes it.
-    Delete,
-    /// It stays, but the Application no longer manages it.
-    Orphan,
-    /// It cannot be read or applied, for this reason.
-    Error(String),
-}
 
 /// The difference for one object. The values of Secrets are masked.
 #[derive(Clone, Debug)]
@@ -69,18 +59,47 @@ pub struct Diff {
 ///
 /// If the policies of the dispatched version cannot be read.
 pub async fn drift(fleet: &Fleet, application: &Value, trackers: &Trackers) -> Result<Diff, Error> {
-    let (owner, mut diff) = (client::cache::key(application), Diff::default());
-    diff.warnings = super::namespaced::unknown_manifests(trackers);
-    let is_complete = application.str_at(&["status", "workflow", "status"]) == Some("succeeded");
-    for (tracker, entry) in trackers.kept(is_complete).into_values() {
-        let policies = tracker.policies().transpose().unwrap_or_else(|| Policies::read(application));
-        let policies = &policies.map_err(Error::Rejected)?;
-        if !policies.apply_once && !tracker.has_finished(entry) {
-            let writer = Writer { fleet, owner: &owner, policies, orphans: false, actor: None };
-            diff.add(entry, predict(writer, entry, Stage::Keep).await);
-        }
+    Ok(uncorrected(Clusters::all(fleet), application, trackers).await?.into())
+}
+
+/// Like [`drift`], for the clusters that the caller can see.
+pub(super) async fn uncorrected(
+    clusters: Clusters<'_>,
+    application: &Value,
+    trackers: &Trackers,
+) -> Result<Forecast, Error> {
+    let mut forecast = Forecast { warnings: namespaced::unknown_manifests(trackers), ..Forecast::default() };
+    for (tracker, entry) in healed(application, trackers).into_values().filter(|(_, entry)| entry.raw.is_some()) {
+        forecast.changes.extend(match clusters.read(entry).await {
+            Ok(live) => healing(clusters.fleet, application, tracker, entry, live).await.map_err(Error::Rejected)?,
+            Err(why) => Some(Change::unknown(entry, why)),
+        });
     }
-    Ok(diff)
+    Ok(forecast)
+}
+
+/// Returns the entries whose drift the manager corrects.
+pub(super) fn healed<'a>(
+    application: &Value,
+    trackers: &'a Trackers,
+) -> BTreeMap<ResourceKey, (&'a Tracker, &'a Entry)> {
+    trackers.kept(application.str_at(&["status", "workflow", "status"]) == Some("succeeded"))
+}
+
+/// Returns the change that would correct the drift of a `live` object, or the reason why its policies are invalid.
+pub(super) async fn healing(
+    fleet: &Fleet,
+    application: &Value,
+    tracker: &Tracker,
+    entry: &Entry,
+    live: Option<Value>,
+) -> Result<Option<Change>, String> {
+    let policies = &tracker.policies().transpose().unwrap_or_else(|| Policies::read(application))?;
+    if policies.apply_once || tracker.has_finished(entry) {
+        return Ok(None);
+    }
+    let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
+    Ok(predict(writer, entry, live, Stage::Keep).await)
 }
 
 /// Returns what applying `application` would change, including what garbage collection would delete. Definitions,
@@ -91,34 +110,34 @@ pub async fn drift(fleet: &Fleet, application: &Value, trackers: &Trackers) -> R
 ///
 /// If the Application is invalid, or a request to the control plane fails.
 pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Diff, Error> {
-    let Forecast { mut diff, held } = forecast(client, fleet, application, files).await?;
-    diff.warnings.extend(held);
-    Ok(diff)
+    Ok(forecast(client, Clusters::all(fleet), application, files).await?.into())
 }
 
-/// [`plan`], with the objects that would be held listed separately.
-///
-/// # Errors
-///
-/// If the Application is invalid, or a request to the control plane fails.
-#[doc(hidden)]
-pub async fn forecast(client: &Client, fleet: &Fleet, application: &Value, files: &[Value]) -> Result<Forecast, Error> {
+/// Like [`plan`], for the clusters that the caller can see.
+pub(super) async fn forecast(
+    client: &Client,
+    clusters: Clusters<'_>,
+    application: &Value,
+    files: &[Value],
+) -> Result<Forecast, Error> {
     check_structure(application)?;
-    let (namespace, name) = (application.namespace(), application.name());
+    let (namespace, name, fleet) = (application.namespace(), application.name(), clusters.fleet);
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
-    let mut trackers = match &live {
+    let trackers = match &live {
         Some(live) => resources::trackers(client, live).await?,
         None => Trackers::default(),
     };
     let revisions = rollback::history(client, application).await?;
     let pinned = pinned_revision(client, application, &revisions).await?;
-    let (catalogue, incomplete) = super::namespaced::catalogue(client, namespace, files).await?;
+    let (catalogue, incomplete) = namespaced::catalogue(client, namespace, files).await?;
+    // A revision has recorded its definitions.
+    let incomplete = incomplete.filter(|_| pinned.is_none());
     let rejected =
         |why: String| Error::Rejected(Vec::from_iter([why].into_iter().chain(incomplete.clone())).join("; "));
     let mut version =
         Version::resolve(&catalogue, application, pinned.as_ref()).await.map_err(|it| Error::Rejected(it.why))?;
     version.load_definitions(&catalogue, true).await.map_err(rejected)?;
-    let holds = |revision: &&crate::api::revision::Revision| {
+    let holds = |revision: &&Revision| {
         revision.publish_version == publish_version(application) && version.is_held_by(application, revision)
     };
     let next = revisions.last().map_or(1, |last| last.number.saturating_add(1));
@@ -126,65 +145,96 @@ pub async fn forecast(client: &Client, fleet: &Fleet, application: &Value, files
     let revision = revision.map_or_else(|| format!("{name}-v{next}"), |revision| revision.name.clone());
     let mut warnings = Vec::from_iter(rollback::hidden_edit(client, application).await?.into_iter().chain(incomplete));
     if let Some(live) = &live
-        && live.str_at(&["status", "latestRevision", "name"]) == Some(&revision)
+        && history::current(live) == revision
         && live.str_at(&["status", "workflow", "status"]) == Some("succeeded")
     {
         // The manager does not render a deployed version again.
-        let mut forecast = Forecast::of_deployed(client, fleet, live, &trackers, files).await?;
-        forecast.diff.warnings.splice(..0, warnings);
+        let mut forecast = Forecast::of_deployed(client, clusters, live, &trackers, files).await?;
+        forecast.warnings.splice(..0, warnings);
         return Ok(forecast);
     }
     version.definitions.load_referred(fleet, None, namespace, &version.components).await.map_err(Error::Rejected)?;
-    let preview = version
-        .validate()
-        .and_then(|()| version.preview(&version.context(&revision), fleet))
-        .map_err(Error::Rejected)?;
-    warnings.extend(preview.omissions.iter().map(|omission| format!("not compared: {}", omission.message)));
-    let (owner, policies) =
-        (client::cache::key(application), Policies::read(&version.application).map_err(Error::Rejected)?);
-    let writer = Writer { fleet, owner: &owner, policies: &policies, orphans: false, actor: None };
-    let mut desired: BTreeMap<ResourceKey, Entry> = BTreeMap::new();
-    for mut object in preview.objects {
-        let mut components = version.components.iter().filter(|it| object.label(names::COMPONENT) == Some(&it.name));
-        if object.label(names::TRAIT_TYPE).is_none() && components.any(|it| upgrade::concerns(it, &version.definitions))
-        {
-            upgrade::preserve(std::slice::from_mut(&mut object), &trackers);
-        }
-        // The kind may be one whose CRD an earlier step installs.
-        let entry = writer.entry(object.clone()).await.ok().or_else(|| Entry::of(&object));
-        desired.extend(entry.map(|entry| (entry.key(), entry)));
-    }
-    let mut diff = Diff { differences: Vec::new(), warnings, is_uncertain: !preview.omissions.is_empty() };
-    for entry in desired.values() {
-        diff.add(entry, predict(writer, entry, Stage::Update).await);
-    }
-    let mut garbage = trackers.kept(false);
-    garbage.retain(|key, (tracker, _)| {
-        !policies.collect.keep_legacy && !desired.contains_key(key) && tracker.kind != TrackerKind::Root
+    let assumed = clusters.directory(live.as_ref().unwrap_or(application));
+    let preview = version.validate().and_then(|()| {
+        let directory: &dyn Directory = if clusters.denial.is_some() { &assumed } else { fleet };
+        version.preview(&version.context(&revision), directory)
     });
-    let mut desired: Vec<Entry> = desired.into_values().collect();
-    for (_, entry) in garbage.into_values() {
-        let may_apply = |omission: &Omission| omission.component.as_ref().is_none_or(|name| *name == entry.component);
-        if preview.omissions.iter().any(may_apply) {
-            diff.warnings.push(format!("{} is deleted unless a part that was not compared applies it", named(entry)));
-            desired.push(entry.clone());
-        }
+    let Preview { objects, omissions } = preview.map_err(Error::Rejected)?;
+    warnings.extend(
+        omissions.iter().map(|omission| format!("not compared: {}", omission.message)).chain(assumed.warning()),
+    );
+    let is_uncertain = !omissions.is_empty() || assumed.warning().is_some();
+    let mut forecast = Forecast { warnings, is_uncertain, ..Forecast::default() };
+    let policies = Policies::read(&version.application).map_err(Error::Rejected)?;
+    let writer =
+        Writer { fleet, owner: &client::cache::key(application), policies: &policies, orphans: false, actor: None };
+    let desired = desired_entries(client, writer, &version, objects, &trackers).await;
+    for entry in desired.values() {
+        forecast.changes.extend(match clusters.read(entry).await {
+            Ok(live) => predict(writer, entry, live, Stage::Update).await,
+            Err(why) => Some(Change::unknown(entry, why)),
+        });
     }
-    live.iter().for_each(|live| name_revision(&mut trackers, live));
+    let undecided = if policies.collect.keep_legacy { Vec::new() } else { undecided(&trackers, &desired, &omissions) };
+    let warn = |entry: &Entry| format!("{} is deleted unless a part that was not compared applies it", named(entry));
+    forecast.warnings.extend(undecided.iter().map(warn));
     let mut next = application.clone();
     pinned.iter().for_each(|pinned| next.set_at(&["spec"], pinned.spec()));
     let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
-    let mut forecast = Forecast { diff, held: Vec::new() };
-    forecast.add_garbage(&renderer, writer, trackers, desired, (&next, &revision)).await?;
+    let staying = desired.into_values().chain(undecided).collect();
+    forecast.add_garbage(&renderer, (clusters, writer), trackers, staying, (&next, &revision)).await?;
     Ok(forecast)
+}
+
+/// Returns the entries that the manager would record for rendered objects.
+async fn desired_entries(
+    client: &Client,
+    writer: Writer<'_>,
+    version: &Version,
+    objects: Vec<Value>,
+    trackers: &Trackers,
+) -> BTreeMap<ResourceKey, Entry> {
+    let mut desired = BTreeMap::new();
+    for mut object in objects {
+        let is_concerned = |it: &Component| {
+            object.label(names::COMPONENT) == Some(&it.name) && upgrade::concerns(it, &version.definitions)
+        };
+        if object.label(names::TRAIT_TYPE).is_none() && version.components.iter().any(is_concerned) {
+            upgrade::preserve(std::slice::from_mut(&mut object), trackers);
+        }
+        let entry = match writer.entry(object.clone()).await {
+            Ok(entry) => Some(entry),
+            // An earlier step may install the CRD, or the cluster is not visible.
+            Err(_) => entry_of(client, &object).await,
+        };
+        desired.extend(entry.map(|entry| (entry.key(), entry)));
+    }
+    desired
+}
+
+/// Returns the deployed objects that are not `desired`, but that an omitted part may still apply.
+fn undecided(trackers: &Trackers, desired: &BTreeMap<ResourceKey, Entry>, omissions: &[Omission]) -> Vec<Entry> {
+    let mut garbage = trackers.kept(false);
+    garbage.retain(|key, (tracker, entry)| {
+        let may_apply = |omission: &Omission| omission.component.as_ref().is_none_or(|name| *name == entry.component);
+        !desired.contains_key(key) && tracker.kind != TrackerKind::Root && omissions.iter().any(may_apply)
+    });
+    garbage.into_values().map(|(_, entry)| entry.clone()).collect()
+}
+
+/// Returns what applying an entry would change in the `live` object.
+async fn predict(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage) -> Option<Change> {
+    match simulate(writer, entry, live, stage).await {
+        Ok(prediction) => prediction.and_then(|(action, before, after)| Change::new(entry, action, before, after)),
+        Err(why) => Some(Change::unknown(entry, why.into())),
+    }
 }
 
 /// An action with the states before and after it, or `None` if nothing would happen.
 type Prediction = Result<Option<(Action, Option<Value>, Option<Value>)>, String>;
 
-async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction {
-    let Some(desired) = &entry.raw else { return Ok(None) };
-    let (live, policies) = (writer.fleet.live(entry).await?, writer.policies);
+async fn simulate(writer: Writer<'_>, entry: &Entry, live: Option<Value>, stage: Stage) -> Prediction {
+    let (Some(desired), policies) = (&entry.raw, writer.policies) else { return Ok(None) };
     let Access::Write(_) = three_way::access(live.as_ref(), writer.owner, policies.rights(desired), &named(entry))?
     else {
         return Ok(None);
@@ -198,15 +248,15 @@ async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction 
     let Some(live) = live else { return Ok(Some((Action::Create, None, Some(wanted)))) };
     // A server-side dry run adds the defaults of custom resources and the changes of webhooks.
     let (tried, local) = match three_way::change(Some(&live), &wanted, desired, &policies.strategy(desired))? {
-        Change::None => return Ok(None),
-        Change::Create(object) | Change::Recreate(object) => {
+        Write::None => return Ok(None),
+        Write::Create(object) | Write::Recreate(object) => {
             return Ok(Some((Action::Recreate, Some(live), Some(normalize::stored(object)))));
         }
-        Change::Patch(patch) => {
+        Write::Patch(patch) => {
             let params = PatchParams { field_manager: MANAGER.into(), dry_run: true, ..PatchParams::default() };
             (cluster.patch(&entry.identity, &patch, &params).await, three_way::merge(&live, &wanted)?.1)
         }
-        Change::Replace(object) => {
+        Write::Replace(object) => {
             let params = WriteParams { field_manager: MANAGER.into(), dry_run: true, ..WriteParams::default() };
             (cluster.replace(&entry.identity, &object, &params).await, object)
         }
@@ -218,31 +268,23 @@ async fn predict(writer: Writer<'_>, entry: &Entry, stage: Stage) -> Prediction 
     Ok(Some((Action::Update, Some(normalize::stored(live)), Some(normalize::stored(after)))))
 }
 
-impl Diff {
-    pub(super) fn add(&mut self, entry: &Entry, prediction: Prediction) {
-        let Some((action, before, after)) = prediction.unwrap_or_else(|why| Some((Action::Error(why), None, None)))
-        else {
-            return;
-        };
-        let (mut before, mut after) = (before.map(displayed), after.map(displayed));
-        if action == Action::Update && before == after {
-            return;
+impl From<Forecast> for Diff {
+    fn from(Forecast { changes, outlook, mut warnings, is_uncertain }: Forecast) -> Diff {
+        let mut differences = Vec::new();
+        for Change { entry, effect, before, after } in changes {
+            let object = located(&entry);
+            match effect {
+                Effect::Action(action) => differences.push(Difference { object, action, before, after }),
+                Effect::NotVisible(why) => {
+                    differences.push(Difference { object, action: Action::Error(why), before, after })
+                }
+                Effect::Hold(Reason::Moved) => {
+                    warnings.push(format!("{object} would move, and be held: {}", Reason::Moved))
+                }
+                Effect::Hold(reason) => warnings.push(format!("{object} would be held: {reason}")),
+            }
         }
-        let unmasked = before.clone();
-        before.iter_mut().for_each(|before| mask_secrets(before, after.as_ref(), "before"));
-        after.iter_mut().for_each(|after| mask_secrets(after, unmasked.as_ref(), "after"));
-        self.differences.push(Difference { object: located(entry), action, before, after });
+        warnings.extend(outlook);
+        Diff { differences, warnings, is_uncertain }
     }
-}
-
-/// Removes the status, and the metadata that changes with every version.
-fn displayed(mut object: Value) -> Value {
-    object.remove_at(&["status"]);
-    for label in [names::APP_REVISION, names::REVISION_HASH] {
-        object.remove_at(&["metadata", "labels", label]);
-    }
-    for annotation in [names::PUBLISH_VERSION, "kubectl.kubernetes.io/last-applied-configuration"] {
-        object.remove_at(&["metadata", "annotations", annotation]);
-    }
-    normalize::without_bookkeeping(normalize::manifest(object))
 }

@@ -1,45 +1,43 @@
 //! Predicts what garbage collection and the deletion guard would do. Writes nothing.
 
 use client::Client;
-use keeper::internal::prune::{Guard, Reason, Verdict};
+use keeper::internal::prune::{Guard, Verdict};
 use object::{Value, map};
 
-use super::diff::{self, Action, Diff};
-use super::{Error, namespaced};
-use crate::api::names;
+use super::change::{Action, Change, Effect};
+use super::clusters::{Clusters, Unreadable};
+use super::{Error, diff, history, namespaced};
 use crate::api::revision::Revision;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::{Found, Garbage};
-use crate::multicluster::Fleet;
 use crate::tracker::{Entry, Tracker, Trackers};
 use crate::version::removal::Renderer;
 
-/// A comparison, with the objects that would be held.
+/// What the manager would do.
 #[derive(Clone, Debug, Default)]
-pub struct Forecast {
-    /// The objects that would change.
-    pub diff: Diff,
-    /// A sentence for each object that would be held.
-    pub held: Vec<String>,
+pub(super) struct Forecast {
+    pub changes: Vec<Change>,
+    /// A sentence for each object of a deployed version that its next version would move or hold.
+    pub outlook: Vec<String>,
+    /// The limits of the comparison.
+    pub warnings: Vec<String>,
+    /// Whether a new version has parts that cannot be compared in advance.
+    pub is_uncertain: bool,
 }
 
 impl Forecast {
     /// Returns the drift of a deployed Application, and the objects that its next version would move or hold.
-    ///
-    /// # Errors
-    ///
-    /// If its policies cannot be read, or a request to the control plane fails.
     pub async fn of_deployed(
         client: &Client,
-        fleet: &Fleet,
+        clusters: Clusters<'_>,
         application: &Value,
         trackers: &Trackers,
         files: &[Value],
     ) -> Result<Self, Error> {
-        let mut forecast = Forecast { diff: diff::drift(fleet, application, trackers).await?, held: Vec::new() };
-        let name = application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default();
+        let mut forecast = diff::uncorrected(clusters, application, trackers).await?;
+        let (name, fleet) = (history::current(application), clusters.fleet);
         let revision = match Revision::fetch(client, application.namespace(), name).await {
             Err(error) if error.is_forbidden() => None,
             fetched => fetched?,
@@ -54,10 +52,10 @@ impl Forecast {
             let object = located(entry);
             if let Some(namespace) = today.destination(&entry.key(), &current.entries) {
                 let sentence = format!("{object} would move to namespace {namespace} with the next version");
-                forecast.held.push(format!("{sentence}, and the old object would be {fate}"));
+                forecast.outlook.push(format!("{sentence}, and the old object would be {fate}"));
             } else if today.is_complete && rules.bears_data(&entry.identity.object()) {
                 forecast
-                    .held
+                    .outlook
                     .push(format!("{object} is no longer rendered, and would be {fate} with the next version"));
             }
         }
@@ -66,42 +64,55 @@ impl Forecast {
 
     /// Adds the objects that would be pruned after a version with the `desired` entries has been rolled out. `next` is
     /// the Application with the spec of that version.
-    pub(super) async fn add_garbage(
+    pub async fn add_garbage(
         &mut self,
         renderer: &Renderer<'_>,
-        writer: Writer<'_>,
+        (clusters, writer): (Clusters<'_>, Writer<'_>),
         mut trackers: Trackers,
         desired: Vec<Entry>,
         (next, revision): (&Value, &str),
     ) -> Result<(), Error> {
+        let is_inferred = namespaced::are_inferred(&trackers);
         let guard = Guard::of(&trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default(), next);
         let successor = Tracker { entries: desired, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
         trackers.history.extend(trackers.current.replace(successor));
         let mut garbage = Garbage::find(writer, &trackers, Occasion::Succeeded).await.map_err(Error::Rejected)?;
         renderer.explain(&mut garbage, &guard.rules, next, revision).await?;
-        let decided = garbage.items.iter().zip(garbage.decide(&guard));
-        for (item, verdict) in decided.filter(|(item, _)| item.tracker.is_some()) {
-            let prediction = match (&item.found, verdict) {
-                (Found::Gone, _) => continue,
-                (_, Verdict::Hold(reason)) => {
-                    let verb = if reason == Reason::Moved { "would move, and be held" } else { "would be held" };
-                    self.held.push(format!("{} {verb}: {reason}", located(&item.entry)));
-                    continue;
-                }
-                (Found::Unreachable(why) | Found::Failed(why), _) => Err(why.clone()),
-                (Found::Present(_), Verdict::Release) => Ok(Some((Action::Orphan, None, None))),
-                (Found::Present(live), Verdict::Delete) => Ok(Some((Action::Delete, Some(live.clone()), None))),
-            };
-            self.diff.add(&item.entry, prediction);
+        let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
+        for (item, verdict) in garbage.items.iter().zip(verdicts) {
+            let entry = &item.entry;
+            self.changes.extend(match (&item.found, verdict) {
+                _ if item.tracker.is_none() => None,
+                (Found::Gone, _) => None,
+                (Found::Unreachable(why) | Found::Failed(why), _) => match (clusters.read(entry).await, verdict) {
+                    (Err(Unreadable::NotVisible(why)), _) => Some(Change::bare(
+                        entry,
+                        Effect::NotVisible(format!("it may be deleted, because the version lacks it; {why}")),
+                    )),
+                    (_, Verdict::Hold(reason)) => Some(Change::bare(entry, Effect::Hold(reason))),
+                    _ => Some(Change::unknown(entry, why.clone().into())),
+                },
+                (Found::Present(_), Verdict::Hold(reason)) => Some(Change::bare(entry, Effect::Hold(reason))),
+                (Found::Present(_), Verdict::Release) => Some(Change::bare(entry, Effect::Action(Action::Orphan))),
+                (Found::Present(live), Verdict::Delete) => Change::new(entry, Action::Delete, Some(live.clone()), None),
+            });
+        }
+        if is_inferred && self.changes.len() > known {
+            let warning = "the manager's settings for the deletion guard are not visible, so the defaults are assumed";
+            self.warnings.push(warning.to_owned());
         }
         Ok(())
     }
-}
 
-/// Gives an inferred tracker the revision that the status reports.
-pub(super) fn name_revision(trackers: &mut Trackers, application: &Value) {
-    let name = application.str_at(&["status", "latestRevision", "name"]).filter(|_| namespaced::are_inferred(trackers));
-    if let (Some(current), Some(name)) = (&mut trackers.current, name) {
-        current.metadata.set_at(&["labels", names::APP_REVISION], name.into());
+    /// Returns the forecast as a result.
+    pub fn to_value(&self) -> Value {
+        let is_unknown = |it: &Change| matches!(it.effect, Effect::NotVisible(_) | Effect::Action(Action::Error(_)));
+        map! {
+            "changes" => self.changes.iter().map(Change::to_value).collect::<Vec<_>>(),
+            "outlook" => self.outlook.clone(),
+            "uncertain" => self.is_uncertain || self.changes.iter().any(is_unknown),
+            "warnings" => self.warnings.clone(),
+        }
+        .into()
     }
 }

@@ -1,23 +1,35 @@
 //! Operations that users perform on Applications. They return data and print nothing.
 
 pub mod adopt;
+pub(crate) mod applications;
+mod change;
+mod clusters;
+mod compare;
 pub mod delete;
 pub mod detach;
 pub mod diff;
 pub mod dry_run;
 pub mod endpoints;
-pub(crate) mod forecast;
+pub(crate) mod error;
+mod forecast;
 pub(crate) mod held;
+mod history;
+mod mask;
+mod messages;
 mod namespaced;
 pub mod resources;
 pub(crate) mod review;
 pub mod rollback;
+pub(crate) mod seen;
+mod status;
+pub(crate) mod summary;
 pub mod workflow;
 
 use client::Client;
 use object::Value;
 
 use crate::api::kinds::APPLICATIONS;
+use error::OperationError;
 
 /// The field manager with which users' Applications are written.
 pub const FIELD_MANAGER: &str = "stanchion-app";
@@ -64,17 +76,22 @@ pub fn is_application(object: &Value) -> bool {
 }
 
 /// Runs an update on the latest state of an Application, again if it conflicts with another write.
-async fn update<T>(
+async fn update<T, E: Into<OperationError>, F: Future<Output = Result<T, E>>>(
     client: &Client,
     namespace: &str,
     name: &str,
-    write: impl AsyncFn(Value) -> Result<T, Error>,
-) -> Result<T, Error> {
+    write: impl Fn(Value) -> F,
+) -> Result<T, OperationError> {
     let mut attempts = 10;
     loop {
-        match write(get(client, namespace, name).await?).await {
-            Err(Error::Request(error)) if error.is_conflict() && attempts > 1 => attempts -= 1,
+        match write(get(client, namespace, name).await?).await.map_err(Into::into) {
+            Err(OperationError::Failed(Error::Request(error))) if error.is_conflict() && attempts > 1 => attempts -= 1,
             outcome => return outcome,
         }
     }
+}
+
+/// Converts a count to a JSON integer.
+fn count(number: usize) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
 }

@@ -2,54 +2,118 @@
 //!
 //! ResourceTrackers are cluster-scoped and hold every Application's Secrets, so tenant members never get access to them.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use client::{Client, ListParams};
+use futures_util::FutureExt;
 use keeper::{Cluster, Identity, Kind};
-use object::{Value, json};
+use object::{Value, json, map};
 
-use super::Error;
+use super::clusters::Placements;
+use super::compare::Rendered;
+use super::{Error, history, rollback};
 use crate::api::kinds::{POLICIES, POLICY_DEFINITIONS, WORKFLOWS};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::{Catalogue, SYSTEM_NAMESPACE};
 use crate::definition::kind::DefinitionKind;
+use crate::dispatch::{named, side_by_side};
 use crate::merge::normalize::is_core;
+use crate::merge::three_way;
 use crate::policy::Policies;
-use crate::tracker::{Entry, Tracker, Trackers};
-use crate::version::Version;
-use crate::version::preview::AnyCluster;
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
 
-/// Infers a tracker from `status.appliedResources`, the live objects and the latest revision. It is never stored.
+/// Infers trackers from `status.appliedResources`, the live objects and the revisions. They are never stored.
 pub(super) async fn trackers(client: &Client, application: &Value) -> Result<Trackers, Error> {
-    let name = application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default();
-    let revision = match Revision::fetch(client, application.namespace(), name).await {
+    let revision = match Revision::fetch(client, application.namespace(), history::current(application)).await {
         Err(error) if error.is_forbidden() => None,
         fetched => fetched?,
     };
-    let (mut tracker, mut rendered) = (Tracker::default(), HashMap::new());
-    if let Some(revision) = &revision {
-        tracker.set_json_annotation(names::POLICIES, &Policies::list_of(revision.application()));
-        rendered.extend(render(revision).await.iter().filter_map(Entry::of).map(|entry| (entry.key(), entry)));
-    }
-    for applied in list(application, &["status", "appliedResources"]) {
-        let kind = Kind::new(&text(applied, "apiVersion"), &text(applied, "kind"));
-        let identity =
-            Identity { kind, namespace: text(applied, "namespace").into(), name: text(applied, "name").into() };
-        let mut entry = Entry { identity, cluster: text(applied, "cluster").into(), ..Entry::default() };
+    let (mut current, mut rendered) = match &revision {
+        Some(revision) => (tracker_of(revision), render(client, application, revision).await),
+        None => Default::default(),
+    };
+    let applied = list(application, &["status", "appliedResources"]).iter().map(applied_entry).collect();
+    for (mut entry, live) in with_live(client, applied).await {
         // An error is reported when the operation reads the object itself.
-        let live =
-            if entry.cluster.is_empty() { Cluster::get(client, &entry.identity).await.ok().flatten() } else { None };
-        let known = live.as_ref().and_then(last_applied).or_else(|| rendered.remove(&entry.key()));
+        let live = live.flatten();
+        let known = live.as_ref().and_then(last_applied).or_else(|| rendered.entries.remove(&entry.key()));
         if let Some(Entry { component, from_trait, raw, .. }) = known {
             // Only the real tracker knows whether a missing Job has finished.
             let raw = raw.filter(|_| live.is_some() || entry.identity.kind.kind != "Job");
             entry = Entry { component, from_trait, raw, ..entry };
         }
-        tracker.entries.push(entry);
+        current.entries.push(entry);
     }
-    Ok(Trackers { current: Some(tracker), ..Trackers::default() })
+    let has_succeeded = application.str_at(&["status", "workflow", "status"]) == Some("succeeded");
+    let history =
+        if has_succeeded || revision.is_none() { Vec::new() } else { earlier(client, application, &current).await? };
+    Ok(Trackers { current: Some(current), history, ..Trackers::default() })
+}
+
+/// Infers the trackers of the versions whose objects remain until the current one succeeds, oldest first.
+async fn earlier(client: &Client, application: &Value, current: &Tracker) -> Result<Vec<Tracker>, Error> {
+    let mut revisions = match rollback::history(client, application).await {
+        Err(Error::Request(error)) if error.is_forbidden() => Vec::new(),
+        listed => listed?,
+    };
+    revisions.retain(|revision| revision.name != history::current(application));
+    let complete = revisions.iter().filter(|it| it.succeeded).max_by_key(|it| (history::completed_at(it), it.number));
+    let complete = complete.map_or(0, |revision| revision.number);
+    revisions.retain(|it| it.number == complete || it.number > complete && !it.succeeded);
+    let (owner, mut trackers) = (client::cache::key(application), Vec::new());
+    let mut known: HashSet<ResourceKey> = current.entries.iter().map(Entry::key).collect();
+    while let Some(revision) = revisions.pop() {
+        let mut entries = render(client, application, &revision).await.entries;
+        entries.retain(|key, _| !known.contains(key));
+        let is_own = |live: &Value| {
+            three_way::owner_of(live).as_ref() == Some(&owner)
+                && live.label(names::APP_REVISION) == Some(&revision.name)
+        };
+        let mut tracker = tracker_of(&revision);
+        for (entry, live) in with_live(client, entries.into_values().collect()).await {
+            // An object that cannot be read may still exist.
+            if live.as_ref().is_none_or(|live| live.as_ref().is_some_and(is_own)) {
+                let raw = live.flatten().as_ref().and_then(last_applied).and_then(|it| it.raw).or(entry.raw);
+                tracker.entries.push(Entry { raw, ..entry });
+            }
+        }
+        known.extend(tracker.entries.iter().map(Entry::key));
+        trackers.insert(0, tracker);
+    }
+    Ok(trackers)
+}
+
+/// Returns an empty tracker with the name and the policies of a revision.
+fn tracker_of(revision: &Revision) -> Tracker {
+    let name = revision.name.as_str();
+    let metadata = map! { "name" => name, "labels" => map! { names::APP_REVISION => name } };
+    let mut tracker = Tracker { metadata: metadata.into(), ..Tracker::default() };
+    tracker.set_json_annotation(names::POLICIES, &Policies::list_of(revision.application()));
+    tracker
+}
+
+fn applied_entry(applied: &Value) -> Entry {
+    let kind = Kind::new(&text(applied, "apiVersion"), &text(applied, "kind"));
+    let identity = Identity { kind, namespace: text(applied, "namespace").into(), name: text(applied, "name").into() };
+    Entry { identity, cluster: text(applied, "cluster").into(), ..Entry::default() }
+}
+
+/// Reads the objects of the local cluster concurrently. The outer `None` stands for an object that cannot be read.
+async fn with_live(client: &Client, entries: Vec<Entry>) -> Vec<(Entry, Option<Option<Value>>)> {
+    let mut reads = Vec::new();
+    for entry in entries {
+        let cluster = entry.cluster.clone();
+        let read = async move {
+            let live = if entry.cluster.is_empty() { Cluster::get(client, &entry.identity).await.ok() } else { None };
+            (entry, live)
+        };
+        reads.push((cluster, read.boxed()));
+    }
+    let mut all = side_by_side(reads).await;
+    all.sort_by_key(|(entry, _)| entry.key());
+    all
 }
 
 /// Returns whether trackers were inferred rather than read.
@@ -60,8 +124,12 @@ pub(super) fn are_inferred(trackers: &Trackers) -> bool {
 /// Returns a warning for each object whose desired state could not be inferred.
 pub(super) fn unknown_manifests(trackers: &Trackers) -> Vec<String> {
     let entries = trackers.iter().filter(|tracker| !tracker.is_stored()).flat_map(|tracker| &tracker.entries);
-    let unknown = entries.filter(|entry| entry.raw.is_none()).map(crate::dispatch::named);
-    unknown.map(|name| format!("not compared: the manifest of {name} is only in a ResourceTracker")).collect()
+    entries.filter(|entry| entry.raw.is_none()).map(unknown_manifest).collect()
+}
+
+/// Returns the warning about an object whose desired state could not be inferred.
+pub(super) fn unknown_manifest(entry: &Entry) -> String {
+    format!("not compared: the manifest of {} is only in a ResourceTracker", named(entry))
 }
 
 /// Returns the manifest that was last applied. That of a ConfigMap or Secret is recorded without its values.
@@ -71,14 +139,8 @@ fn last_applied(live: &Value) -> Option<Entry> {
 }
 
 /// Returns the objects of a revision that can be rendered without running its workflow.
-async fn render(revision: &Revision) -> Vec<Value> {
-    let catalogue = Catalogue::offline(&[]);
-    let Ok(mut version) = Version::resolve(&catalogue, revision.application(), Some(revision)).await else {
-        return Vec::new();
-    };
-    let loaded = version.load_definitions(&catalogue, false).await;
-    let preview = loaded.and_then(|()| version.preview(&version.context(&revision.name), &AnyCluster));
-    preview.map(|preview| preview.objects).unwrap_or_default()
+async fn render(client: &Client, application: &Value, revision: &Revision) -> Rendered {
+    Rendered::of(client, revision, &Placements::new(None, application)).await.unwrap_or_default()
 }
 
 /// Returns the catalogue of a namespace, and a warning if it lacks the definitions of the system namespace.

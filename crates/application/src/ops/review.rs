@@ -4,7 +4,7 @@
 //! the Application is rendered again without it.
 
 use std::fmt;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
 use client::Client;
 use object::Value;
@@ -17,12 +17,11 @@ use crate::definition::catalog::Catalogue;
 use crate::definition::declared::{Segment, Undeclared, undeclared};
 use crate::definition::kind::DefinitionKind;
 use crate::definition::library;
+use crate::definition::suggestion::NATIVE;
 use crate::policy;
 
 /// The most properties that are reported for one Application. Each one costs a rendering.
 const MAX_UNKNOWN: usize = 50;
-
-static NATIVE: LazyLock<Vec<Arc<Value>>> = LazyLock::new(|| library::native().into_iter().map(Arc::new).collect());
 
 /// What an Application would apply, and what it would ignore.
 #[derive(Debug)]
@@ -109,7 +108,8 @@ impl Usage<'_> {
             return None;
         }
         let kind = self.kind.resource().kind;
-        let native = || NATIVE.iter().find(|it| it.name() == name && it.str_at(&["kind"]) == Some(&kind)).cloned();
+        let native =
+            || NATIVE.iter().find(|it| it.name() == name && it.str_at(&["kind"]) == Some(&kind)).cloned().map(Arc::new);
         catalogue.find(self.kind, namespace, self.name, true).await.ok()?.or_else(native)
     }
 

@@ -1,14 +1,44 @@
 //! The revision history, and rollbacks.
 
-use client::{Client, Patch, PatchParams, WriteParams};
+use client::{Client, Patch, PatchParams, Resource, WriteParams};
 use jiff::Timestamp;
 use object::{Value, map};
 
-use super::{Error, FIELD_MANAGER, update};
+use super::history::{self, ROLLBACKS, Record, completed_at};
+use super::seen::{Aspect, Seen};
+use super::{Error, FIELD_MANAGER, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::revision::Revision;
 use crate::api::{names, status};
 use crate::version::{has_spec_of, pinned_revision, publish_version};
+
+/// The field manager that shares the record of rollbacks, so that the next `app up` does not remove it.
+const RECORD_MANAGER: &str = "stanchion-rollback";
+
+/// The most characters of a reason.
+const MAX_REASON: usize = 500;
+
+const SELF_REVIEWS: Resource =
+    Resource::known("authentication.k8s.io", "v1", "selfsubjectreviews", "SelfSubjectReview", false);
+
+/// The parameters of a rollback.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RollbackRequest<'a> {
+    /// The name, publish version or number of the target. The default is as for [`rollback`].
+    pub to: Option<&'a str>,
+    /// The reason to record.
+    pub reason: &'a str,
+    /// The precondition.
+    pub seen: Option<&'a Seen>,
+}
+
+/// The outcome of [`request`].
+pub(super) struct Requested {
+    pub application: Value,
+    pub record: Record,
+    pub warning: Option<String>,
+}
 
 /// A rollback that has been requested.
 #[derive(Clone, Debug)]
@@ -48,38 +78,63 @@ pub async fn hidden_edit(client: &Client, application: &Value) -> Result<Option<
     }))
 }
 
-/// Rolls an Application back to a revision or publish version. The default is the last version that succeeded before
-/// the one that the Application declares now.
+/// Rolls an Application back to a revision, given by name, publish version or number. The default is the last version
+/// that succeeded before the one that the Application declares now.
 ///
 /// # Errors
 ///
 /// If there is no such revision or it is damaged. The Application is unchanged in that case.
 pub async fn rollback(client: &Client, namespace: &str, name: &str, to: Option<&str>) -> Result<Rollback, Error> {
-    update(client, namespace, name, async |application| {
-        let revisions = history(client, &application).await?;
-        let target = Revision::decode(target(&application, &revisions, to).map_err(Error::Rejected)?.object.clone())?;
-        Ok(Rollback { application: declare(client, application, &target).await?, revision: target.name })
-    })
-    .await
+    let requested = request(client, namespace, name, RollbackRequest { to, ..RollbackRequest::default() }).await?;
+    Ok(Rollback { revision: requested.record.to, application: requested.application })
 }
 
-fn target<'a>(application: &Value, revisions: &'a [Revision], to: Option<&str>) -> Result<&'a Revision, String> {
-    let name = application.name();
-    if let Some(to) = to {
-        let found = revisions.iter().rev().find(|it| it.name == to || !to.is_empty() && it.publish_version == to);
-        return found.ok_or_else(|| {
-            let known: Vec<&str> = revisions.iter().map(|revision| revision.name.as_str()).collect();
-            format!(
-                "application {name:?} has no revision or publish version {to:?}; its revisions are {}",
-                known.join(", ")
-            )
-        });
+/// Rolls an Application back, and records the rollback in the same write.
+pub(super) async fn request(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    RollbackRequest { to, reason, seen }: RollbackRequest<'_>,
+) -> Result<Requested, OperationError> {
+    if reason.chars().count() > MAX_REASON {
+        return Err(OperationError::rejected(format!("the reason must not be longer than {MAX_REASON} characters")));
     }
+    // A rollback must not fail because the server cannot name the user.
+    let review = client.api(&SELF_REVIEWS).create("", &map! { "metadata" => map! {} }.into()).await.unwrap_or_default();
+    let user = review.str_at(&["status", "userInfo", "username"]).unwrap_or_default();
+    let (application, record) = update(client, namespace, name, |application| async move {
+        seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
+        let target = target(&application, &history(client, &application).await?, to)?;
+        let record = Record {
+            time: format!("{:.0}", Timestamp::now()),
+            user: user.to_owned(),
+            reason: reason.to_owned(),
+            from: history::current(&application).to_owned(),
+            to: target.name.clone(),
+        };
+        let mut next = pinned_to(application, &target);
+        record.add_to(&mut next);
+        Ok::<_, OperationError>((declare(client, next).await?, record))
+    })
+    .await?;
+    let warning = share_record(client, &application).await.err();
+    let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
+    Ok(Requested { application, record, warning })
+}
+
+/// Returns the decoded revision that `to` names, or else the default target.
+pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&str>) -> Result<Revision, Error> {
+    let found = to.map_or_else(|| previous(application, revisions), |to| history::find(application, revisions, to));
+    Ok(Revision::decode(found.map_err(Error::Rejected)?.object.clone())?)
+}
+
+fn previous<'a>(application: &Value, revisions: &'a [Revision]) -> Result<&'a Revision, String> {
+    let name = application.name();
     // After an edit that produced no revision, the latest revision is the one to return to.
     let is_rejected =
         application.str_at(&["status", "status"]) == Some("rendering") && status::failure(application).is_some();
     let is_declared = |revision: &Revision| {
-        application.str_at(&["status", "latestRevision", "name"]) == Some(&revision.name)
+        history::current(application) == revision.name
             && revision.publish_version == publish_version(application)
             && (!revision.publish_version.is_empty() || has_spec_of(application, revision) && !is_rejected)
     };
@@ -89,13 +144,8 @@ fn target<'a>(application: &Value, revisions: &'a [Revision], to: Option<&str>) 
     })
 }
 
-fn completed_at(revision: &Revision) -> Option<Timestamp> {
-    let paths = [["status", "workflowContext", names::COMPLETED_AT], ["status", "workflow", "endTime"]];
-    paths.iter().filter_map(|path| revision.object.str_at(path)?.parse().ok()).max()
-}
-
-/// Sets the spec and the pin in one write, because a state in between would be deployed as a version of its own.
-async fn declare(client: &Client, mut application: Value, target: &Revision) -> Result<Value, client::Error> {
+/// Returns an Application with the spec of a revision, and the annotation that pins it to that revision.
+pub(super) fn pinned_to(mut application: Value, target: &Revision) -> Value {
     const PINS: [&str; 2] = [names::PUBLISH_VERSION, names::ROLLBACK_TO];
     application.set_at(&["spec"], target.spec());
     let annotations = application.object_entry("metadata").object_entry("annotations");
@@ -106,9 +156,14 @@ async fn declare(client: &Client, mut application: Value, target: &Revision) -> 
         annotations.remove(names::AUTO_UPDATE);
         annotations.insert(names::PUBLISH_VERSION, target.publish_version.as_str());
     }
+    application
+}
+
+/// Writes the spec and the pin together, because a state in between would be deployed as a version of its own.
+async fn declare(client: &Client, application: Value) -> Result<Value, client::Error> {
     let mut metadata = application.metadata().cloned().unwrap_or_default();
     metadata.retain(|key, _| ["name", "namespace", "resourceVersion", "labels", "annotations"].contains(&key));
-    let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => target.spec() };
+    let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata, "spec" => application.get("spec").cloned() };
     // Applying lets the next `up` remove what its file lacks, but it does not remove the fields of other managers.
     let apply = Patch::Apply { object: object.into(), manager: FIELD_MANAGER.to_owned(), force: true };
     let (api, namespace, name) = (client.api(&APPLICATIONS), application.namespace(), application.name());
@@ -119,4 +174,14 @@ async fn declare(client: &Client, mut application: Value, target: &Revision) -> 
     }
     api.update_with(&application, "", &WriteParams { field_manager: FIELD_MANAGER.into(), ..WriteParams::default() })
         .await
+}
+
+async fn share_record(client: &Client, application: &Value) -> Result<Value, client::Error> {
+    let annotations = map! { ROLLBACKS => application.annotation(ROLLBACKS) };
+    // With the UID, this cannot create an Application that has been deleted in the meantime.
+    let metadata =
+        map! { "name" => application.name(), "uid" => application.meta_str("uid"), "annotations" => annotations };
+    let object = map! { "apiVersion" => APPLICATIONS.api_version(), "kind" => "Application", "metadata" => metadata };
+    let apply = Patch::Apply { object: object.into(), manager: RECORD_MANAGER.to_owned(), force: false };
+    client.api(&APPLICATIONS).patch(application.namespace(), application.name(), &apply, &PatchParams::default()).await
 }

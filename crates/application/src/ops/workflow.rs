@@ -3,10 +3,12 @@
 use client::{Client, Patch, PatchParams};
 use object::{Value, map};
 
-use super::{Error, update};
+use super::seen::{Aspect, Seen};
+use super::{Error, OperationError, update};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
-use crate::api::spec::text;
+use crate::api::spec::{list, text};
+use crate::api::suggestion::did_you_mean;
 
 /// A change to a workflow that has not finished.
 #[derive(Clone, Copy, Debug)]
@@ -25,47 +27,81 @@ pub enum Control<'a> {
 ///
 /// If the workflow is not in a state that allows it, or a request fails.
 pub async fn control(client: &Client, namespace: &str, name: &str, control: Control<'_>) -> Result<(), Error> {
-    update(client, namespace, name, async |application| {
-        let rejected = |why: &str| Err(Error::Rejected(format!("the workflow of application {name:?} {why}")));
-        let Some(mut workflow) = application.at(&["status", "workflow"]).cloned() else {
-            return rejected("has not started");
-        };
-        let is_suspended = workflow.get("suspend") == Some(&Value::Bool(true));
-        match control {
-            _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
-                return rejected(&format!("has already finished: {}", text(&workflow, "status")));
-            }
-            Control::Suspend if is_suspended => return rejected("is already suspended"),
-            Control::Resume(_) if !is_suspended => return rejected("is not suspended"),
-            Control::Suspend => workflow.set_at(&["suspend"], true.into()),
-            Control::Terminate => workflow.set_at(&["terminated"], true.into()),
-            Control::Resume(step) => {
-                if let (0, Some(step)) = (resume_steps(workflow.get_mut("steps"), step), step) {
-                    return rejected(&format!("has no suspended step {step:?}"));
-                }
-                workflow.set_at(&["suspend"], false.into());
-            }
-        }
+    Ok(control_seen(client, namespace, name, control, None).await.map(drop)?)
+}
+
+/// Like [`control`], with a precondition. Returns the names of the resumed steps.
+pub(super) async fn control_seen(
+    client: &Client,
+    namespace: &str,
+    name: &str,
+    control: Control<'_>,
+    seen: Option<&Seen>,
+) -> Result<Vec<String>, OperationError> {
+    update(client, namespace, name, |application| async move {
+        seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Suspension))?;
+        let rejected = |why| OperationError::rejected(format!("the workflow of application {name:?} {why}"));
+        let (workflow, resumed) = controlled(&application, control).map_err(rejected)?;
         let metadata = map! { "resourceVersion" => application.meta_str("resourceVersion") };
         let patch = Patch::Merge(map! { "metadata" => metadata, "status" => map! { "workflow" => workflow } }.into());
         client.api(&APPLICATIONS).patch(namespace, name, &patch, &PatchParams::status()).await?;
-        Ok(())
+        Ok::<_, OperationError>(resumed)
     })
     .await
 }
 
-/// Marks suspended steps as running, as `vela workflow resume` does. Returns their number.
-fn resume_steps(steps: Option<&mut Value>, only: Option<&str>) -> usize {
-    let mut count = 0;
-    for step in steps.and_then(Value::as_array_mut).into_iter().flatten() {
-        let only = only.filter(|only| text(step, "name") != *only);
-        count += resume_steps(step.get_mut("subSteps"), only);
-        if only.is_none() && text(step, "phase") == "suspending" {
-            step.set_at(&["phase"], "running".into());
-            count += 1;
+/// Returns the changed `status.workflow` with the names of the resumed steps, or the reason why it cannot change.
+fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<String>), String> {
+    let mut workflow = application.at(&["status", "workflow"]).cloned().ok_or("has not started")?;
+    let (is_suspended, mut resumed) = (can_resume(application), Vec::new());
+    match control {
+        _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
+            return Err(format!("has already finished: {}", text(&workflow, "status")));
+        }
+        Control::Suspend if is_suspended => return Err("is already suspended".to_owned()),
+        Control::Resume(_) if !is_suspended => return Err("is not suspended".to_owned()),
+        Control::Suspend => workflow.set_at(&["suspend"], true.into()),
+        Control::Terminate => workflow.set_at(&["terminated"], true.into()),
+        Control::Resume(step) => {
+            resume_steps(workflow.get_mut("steps"), step, &mut resumed);
+            if let Some(step) = step.filter(|_| resumed.is_empty()) {
+                return Err(format!(
+                    "has no suspended step {step:?}{}",
+                    did_you_mean(step, suspended_steps(&workflow))
+                ));
+            }
+            workflow.set_at(&["suspend"], false.into());
         }
     }
-    count
+    Ok((workflow, resumed))
+}
+
+/// Marks suspended steps as running, as `vela workflow resume` does, and adds their names to `resumed`.
+fn resume_steps(steps: Option<&mut Value>, only: Option<&str>, resumed: &mut Vec<String>) {
+    for step in steps.and_then(Value::as_array_mut).into_iter().flatten() {
+        let only = only.filter(|only| text(step, "name") != *only);
+        resume_steps(step.get_mut("subSteps"), only, resumed);
+        if only.is_none() && text(step, "phase") == "suspending" {
+            step.set_at(&["phase"], "running".into());
+            resumed.push(text(step, "name"));
+        }
+    }
+}
+
+/// Returns whether the workflow of an Application is suspended and has not finished.
+pub(super) fn can_resume(application: &Value) -> bool {
+    let is_set = |key| application.at(&["status", "workflow", key]) == Some(&Value::Bool(true));
+    is_set("suspend") && !is_set("finished")
+}
+
+/// Returns the names of the suspended steps in the status of a workflow or a step group.
+pub(super) fn suspended_steps(parent: &Value) -> Vec<&str> {
+    let mut names = Vec::new();
+    for step in ["steps", "subSteps"].into_iter().flat_map(|key| list(parent, &[key])) {
+        names.extend(step.str_at(&["name"]).filter(|_| step.str_at(&["phase"]) == Some("suspending")));
+        names.extend(suspended_steps(step));
+    }
+    names
 }
 
 /// Requests another run of the workflow.

@@ -5,6 +5,7 @@ pub(crate) mod overrides;
 use object::{Map, Value, map};
 
 use crate::api::spec::{Component, bare, list, text, texts};
+use crate::api::suggestion::did_you_mean;
 
 pub use overrides::overridden;
 
@@ -220,7 +221,8 @@ pub(crate) fn of_step(application: &Value, properties: &Value) -> Result<Vec<Pol
     let all = read(list(application, &["spec", "policies"]));
     let find = |name: String| {
         let policy = all.iter().find(|policy| policy.name == name).cloned();
-        policy.ok_or_else(|| format!("policy {name} not found"))
+        let nearest = || did_you_mean(&name, all.iter().map(|policy| policy.name.as_str()));
+        policy.ok_or_else(|| format!("policy {name} not found{}", nearest()))
     };
     let mut named = texts(properties, "policies").into_iter().map(find).collect::<Result<Vec<_>, _>>()?;
     named.extend(read(list(properties, &["inlinePolicies"])));

@@ -15,6 +15,8 @@ use crate::api::names;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::{self, Component, components, list, text};
 use crate::definition::catalog::{BUILT_IN_STEPS, Catalogue, Known};
+use crate::definition::kind::DefinitionKind;
+use crate::definition::suggestion::nearest_type;
 use crate::policy::placement;
 use crate::render::{Context, Definitions, render_policy};
 use crate::workflow::{self, Plan, builtin};
@@ -142,9 +144,13 @@ impl Version {
                 .load_step(catalogue, self.application.namespace(), &step.kind, &step.properties, is_new)
                 .await?;
         }
-        self.definitions.complete(&self.components)?;
+        let namespace = self.application.namespace();
+        self.definitions.complete(catalogue, namespace, &self.components)?;
         let mut defined = self.plan.all().filter(|step| !BUILT_IN_STEPS.contains(&spec::bare(&step.kind)));
-        defined.try_for_each(|step| builtin::check(step, self.definitions.step(&step.kind)))
+        defined.try_for_each(|step| {
+            builtin::check(step, self.definitions.step(&step.kind))
+                .map_err(|why| why + &nearest_type(catalogue, DefinitionKind::WorkflowStep, namespace, &step.kind))
+        })
     }
 
     /// Returns the context in which templates are rendered for a revision.

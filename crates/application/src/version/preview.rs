@@ -4,7 +4,10 @@ use object::Value;
 
 use super::Version;
 use crate::api::spec::{Component, bare, text};
-use crate::cue_template::meter;
+use crate::api::suggestion::did_you_mean;
+use crate::cue_template::registry::{Function, Io};
+use crate::cue_template::{Call, meter};
+use crate::helm;
 use crate::policy::placement::{self, Directory, Placement};
 use crate::render::{Context, Definitions, Environment, is_deferred, needs_live, object_of_step, render_in};
 use crate::workflow::Step;
@@ -76,7 +79,9 @@ impl Version {
                     let component = self.components.iter().find(|component| component.name == wanted);
                     // As in KubeVela, this fails the step and not the Application's admission.
                     let Some(component) = component else {
-                        preview.omit(Some(wanted), format!("step {name} will fail: component {wanted} not found"));
+                        let nearest = did_you_mean(wanted, self.components.iter().map(|it| it.name.as_str()));
+                        let message = format!("step {name} will fail: component {wanted} not found{nearest}");
+                        preview.omit(Some(wanted), message);
                         continue;
                     };
                     let component = Component { inputs: step.inputs.clone(), ..component.clone() };
@@ -132,7 +137,11 @@ impl Version {
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
-        let environment = Environment::offline(&self.application).at(target).deployed(is_deploy);
+        let check = |call: &Call| match call.function {
+            Function::Io(Io::Helm) => helm::check(&call.arguments, name, &context),
+            _ => Ok(()),
+        };
+        let environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
         match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
             Err(message) if is_deferred(&message) => preview.omit(Some(name), message),
             rendered => preview.objects.extend(rendered?),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::Version;
 use super::preview::AnyCluster;
 use crate::api::spec::bare;
+use crate::api::suggestion::did_you_mean;
 use crate::cue_template::meter;
 use crate::definition::validation::missing_parameters;
 use crate::policy::{Policies, placement, schema};
@@ -60,7 +61,8 @@ fn check_dependencies(what: &str, mut pending: Vec<(&str, &[String])>) -> Result
     let known = names(&pending);
     for (name, needs) in &pending {
         if let Some(unknown) = needs.iter().find(|need| !known.contains(*need)) {
-            return Err(format!("{what} {name}: dependsOn: {what} {unknown} not found"));
+            let nearest = did_you_mean(unknown, known.iter().map(String::as_str).filter(|other| other != name));
+            return Err(format!("{what} {name}: dependsOn: {what} {unknown} not found{nearest}"));
         }
     }
     while !pending.is_empty() {

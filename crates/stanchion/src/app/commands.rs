@@ -5,14 +5,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use application::api::kinds::APPLICATIONS;
+use application::internal::operations::{self, Applications, Seen, summary};
 use application::multicluster::Fleet;
 use application::ops::workflow::Control;
-use application::ops::{self, FIELD_MANAGER, adopt, delete, endpoints, resources, rollback, workflow};
-use application::tracker::{Entry, Trackers};
+use application::ops::{self, FIELD_MANAGER, adopt, delete, resources, rollback, workflow};
+use application::tracker::Trackers;
 use client::{Client, ListParams, Patch, PatchParams};
 use object::Value;
 
-use super::{Shown, files, view};
+use super::{files, view};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Document, Output, Wait, note, print, say};
 
@@ -28,6 +29,21 @@ impl Session {
     /// Gets an Application of the namespace.
     pub async fn application(&self, name: &str) -> Result<Value, ops::Error> {
         ops::get(&self.client, &self.namespace, name).await
+    }
+
+    /// Returns the operations that the console uses too.
+    pub fn applications(&self) -> Applications {
+        Applications::new(self.client.clone(), Arc::new(Connections), &self.cluster_namespace)
+    }
+
+    /// Adds the nearest name to an error about an Application that does not exist.
+    pub async fn with_suggestion(&self, error: Failure) -> Failure {
+        let cause = match error.downcast_ref() {
+            Some(operations::Error::Failed(cause)) => Some(cause),
+            _ => error.downcast_ref(),
+        };
+        let Some(ops::Error::NotFound { namespace, name }) = cause else { return error };
+        format!("{error}{}", self.applications().suggestion(namespace, name).await).into()
     }
 
     /// Returns all clusters, or only the local one if the user may not read the Secrets of the others.
@@ -122,80 +138,48 @@ impl Session {
     }
 
     /// Lists Applications.
-    pub async fn list(&self, all_namespaces: bool, selector: &str, output: Option<Output>) -> Result<(), Failure> {
+    pub async fn list(
+        &self,
+        all_namespaces: bool,
+        selector: &str,
+        is_summary: bool,
+        output: Option<Output>,
+    ) -> Result<(), Failure> {
         let namespace = if all_namespaces { "" } else { &self.namespace };
         let params = ListParams { label_selector: selector.to_owned(), ..ListParams::default() };
         let list = self.client.api(&APPLICATIONS).list(namespace, &params).await;
         let list = list.map_err(|error| if error.is_unserved() { ops::Error::NotServed } else { error.into() })?;
+        let summaries = || list.items.iter().map(summary).collect::<Vec<_>>();
         match Document::of(output) {
+            Some(document) if is_summary => print(&document.one(summaries().into())),
             Some(document) => print(&document.list(list.items)),
             None if list.items.is_empty() => match namespace {
                 "" => note!("No Applications found."),
                 namespace => note!("No Applications found in namespace {namespace}."),
             },
+            None if is_summary => print(&view::summaries(&summaries())),
             None => print(&view::applications(&list.items, output == Some(Output::Wide))),
         }
         Ok(())
     }
 
-    /// Shows one Application.
-    pub async fn status(&self, name: &str, shown: Shown, output: Option<Output>) -> Result<(), Failure> {
-        let (application, document) = (self.application(name).await?, Document::of(output));
-        if shown == Shown::Summary {
-            print(&document.map_or_else(|| view::status(&application), |document| document.one(application.clone())));
-            return Ok(());
-        }
-        let trackers = resources::trackers(&self.client, &application).await?;
-        if shown == Shown::Endpoints {
-            print(&view::endpoints(
-                &endpoints::endpoints(&*self.fleet_of(&trackers).await?, &trackers).await?,
-                document,
-            ));
-            return Ok(());
-        }
-        let is_detailed = shown == Shown::Details || output == Some(Output::Wide);
-        let live = if is_detailed {
-            resources::live(&*self.fleet_of(&trackers).await?, &trackers).await
-        } else {
-            BTreeMap::new()
-        };
-        let detail = |entry: &Entry| live.get(&entry.key()).cloned().map(view::detail).unwrap_or_default();
-        let leaves = view::leaves(&application, &trackers, is_detailed.then_some(&detail));
-        match document {
-            Some(document) => print(&document.one(leaves.iter().map(view::Leaf::to_value).collect::<Vec<_>>().into())),
-            None => print(&view::tree(&leaves, is_detailed)),
-        }
-        Ok(())
-    }
-
-    /// Lists revisions.
-    pub async fn history(&self, name: &str, output: Option<Output>) -> Result<(), Failure> {
-        let application = self.application(name).await?;
-        let revisions = rollback::history(&self.client, &application).await?;
-        let revisions: Vec<Value> = revisions.into_iter().map(|revision| revision.object).collect();
-        let current = application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default();
-        match Document::of(output) {
-            Some(document) => print(&document.list(revisions)),
-            None => print(&view::history(&revisions, current, output == Some(Output::Wide))),
-        }
-        Ok(())
-    }
-
-    /// Rolls an Application back.
-    pub async fn rollback(&self, name: &str, to: Option<&str>, wait: Wait) -> Result<(), Failure> {
-        let rollback = rollback::rollback(&self.client, &self.namespace, name, to).await?;
-        say!("{name} rolling back to {}", rollback.revision);
-        if wait.wait { self.until_running(&rollback.application, wait).await } else { Ok(()) }
-    }
-
-    /// Suspends, resumes or terminates a workflow.
-    pub async fn control(&self, name: &str, control: Control<'_>) -> Result<(), Failure> {
+    /// Suspends or terminates a workflow. `outcome` is the word that reports it.
+    pub async fn control(&self, name: &str, control: Control<'_>, outcome: &str) -> Result<(), Failure> {
         workflow::control(&self.client, &self.namespace, name, control).await?;
-        match control {
-            Control::Suspend => say!("{name} suspended"),
-            Control::Resume(_) => say!("{name} resumed"),
-            Control::Terminate => say!("{name} terminated"),
-        }
+        say!("{name} {outcome}");
+        Ok(())
+    }
+
+    /// Resumes a workflow.
+    pub async fn resume(
+        &self,
+        name: &str,
+        step: Option<&str>,
+        seen: Option<&Seen>,
+        document: Option<Document>,
+    ) -> Result<(), Failure> {
+        let result = self.applications().resume(&self.namespace, name, step, seen).await?;
+        print(&document.map_or_else(|| format!("{name} resumed\n"), |document| document.one(result)));
         Ok(())
     }
 

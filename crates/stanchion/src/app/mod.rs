@@ -1,16 +1,20 @@
 //! `stanchion app`: deploying and inspecting Applications.
 
+mod changes;
 mod commands;
 mod definitions;
 mod files;
 mod preview;
 mod prune;
+mod revisions;
+mod status;
 mod validation;
 mod view;
 mod wait;
 
 use crate::cluster::{ClusterArgs, Failure};
-use crate::terminal::{Output, Wait, note};
+use crate::terminal::{Document, Output, Wait, note};
+use application::internal::operations::{RollbackRequest, Seen};
 use application::multicluster::names::NAMESPACE;
 use application::ops::adopt::Mode;
 use application::ops::workflow::Control;
@@ -87,6 +91,9 @@ enum Action {
         /// Label selector to filter on
         #[arg(short = 'l', long, value_name = "LABELS", default_value = "")]
         selector: String,
+        /// Print one short record for each Application
+        #[arg(long)]
+        summary: bool,
         #[command(flatten)]
         form: Form,
     },
@@ -103,12 +110,15 @@ enum Action {
         /// List the addresses of its Services and Ingresses
         #[arg(long, conflicts_with_all = ["tree", "detail"])]
         endpoint: bool,
+        /// Show the clusters, components, objects and Pods, with workflow steps, drift and held objects
+        #[arg(long, conflicts_with_all = ["tree", "detail", "endpoint"])]
+        full: bool,
         #[command(flatten)]
         form: Form,
     },
-    /// Show the drift of an Application, or the changes that applying a file would cause
+    /// Show the drift of an Application, compare two of its revisions, or preview a file
     Diff {
-        /// Name of the Application whose drift is shown
+        /// Name of the Application
         #[arg(required_unless_present = "file", conflicts_with_all = ["file", "publish_version"])]
         name: Option<String>,
         /// File with Applications and the definitions they use; - for standard input; repeatable
@@ -117,6 +127,14 @@ enum Action {
         /// Version that the Applications would be published under
         #[arg(short = 'v', long, value_name = "VERSION")]
         publish_version: Option<String>,
+        /// Revision to compare instead of showing drift: its name, publish version or number
+        #[arg(long, value_name = "REVISION", conflicts_with = "file")]
+        from: Option<String>,
+        /// Revision to compare it with [default: the current one]
+        #[arg(long, value_name = "REVISION", requires = "from", conflicts_with = "file")]
+        to: Option<String>,
+        #[command(flatten)]
+        report: Report,
         /// Exit with 1 if there are differences, and with 2 on errors
         #[arg(long)]
         exit_code: bool,
@@ -142,6 +160,9 @@ enum Action {
     History {
         /// Name of the Application
         name: String,
+        /// Also list the rollbacks; in JSON and YAML, print short records instead of ApplicationRevisions
+        #[arg(long)]
+        full: bool,
         #[command(flatten)]
         form: Form,
     },
@@ -149,9 +170,19 @@ enum Action {
     Rollback {
         /// Name of the Application
         name: String,
-        /// Revision or publish version [default: the last one that succeeded before the current spec]
+        /// Name, publish version or number of a revision [default: the last one that succeeded before the current spec]
         #[arg(long, value_name = "REVISION")]
         to: Option<String>,
+        /// Reason to record in the history
+        #[arg(long, value_name = "TEXT")]
+        reason: Option<String>,
+        /// Only show what would be created, changed, deleted and held
+        #[arg(long, conflicts_with_all = ["wait", "uid"])]
+        dry_run: bool,
+        #[command(flatten)]
+        precondition: Precondition,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         wait: Wait,
     },
@@ -167,6 +198,10 @@ enum Action {
         /// Resume only this step or step group
         #[arg(long, value_name = "NAME")]
         step: Option<String>,
+        #[command(flatten)]
+        precondition: Precondition,
+        #[command(flatten)]
+        report: Report,
     },
     /// Terminate an Application's workflow without deleting applied resources
     Terminate {
@@ -183,11 +218,13 @@ enum Action {
         /// Name of the Application
         name: String,
         /// Delete the held objects with these UIDs, or all that are held now
-        #[arg(long, value_name = "UID,...|all", value_delimiter = ',', conflicts_with = "output")]
+        #[arg(long, value_name = "UID,...|all", value_delimiter = ',')]
         approve: Vec<String>,
         /// Leave the held objects with these UIDs in place, and stop managing them
-        #[arg(long, value_name = "UID,...|all", value_delimiter = ',', conflicts_with = "output")]
+        #[arg(long, value_name = "UID,...|all", value_delimiter = ',')]
         release: Vec<String>,
+        #[command(flatten)]
+        precondition: Precondition,
         #[command(flatten)]
         form: Form,
     },
@@ -226,6 +263,54 @@ struct Form {
     output: Option<Output>,
 }
 
+/// The output format of a result that is not a list of objects.
+#[derive(Clone, Copy, Debug, ClapArgs)]
+struct Report {
+    /// Output format [default: text]
+    #[arg(short, long, value_enum, value_name = "FORMAT")]
+    output: Option<ReportFormat>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum ReportFormat {
+    /// JSON
+    Json,
+    /// YAML
+    Yaml,
+}
+
+impl Report {
+    fn document(self) -> Option<Document> {
+        self.output.map(|format| match format {
+            ReportFormat::Json => Document::Json,
+            ReportFormat::Yaml => Document::Yaml,
+        })
+    }
+}
+
+/// The state of the Application that a write requires.
+#[derive(Clone, Debug, ClapArgs)]
+#[group(skip)]
+#[command(group = clap::ArgGroup::new("seen").multiple(true).requires("uid"))]
+struct Precondition {
+    /// Fail unless the Application has this UID; requires --resource-version or --digest
+    #[arg(long, value_name = "UID", requires = "seen")]
+    uid: Option<String>,
+    /// Fail if the Application has another resourceVersion, unless --digest matches
+    #[arg(long, value_name = "VERSION", group = "seen")]
+    resource_version: Option<String>,
+    /// Fail if the Application has changed in a way that affects this command; see `seen` in `status --full -o json`
+    #[arg(long, value_name = "DIGEST", group = "seen")]
+    digest: Option<String>,
+}
+
+impl Precondition {
+    fn seen(self) -> Option<Seen> {
+        let (resource_version, digest) = (self.resource_version.unwrap_or_default(), self.digest.unwrap_or_default());
+        self.uid.map(|uid| Seen { uid, resource_version, digest })
+    }
+}
+
 /// How much of an Application is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Shown {
@@ -237,16 +322,8 @@ enum Shown {
     Details,
     /// The addresses of its Services and Ingresses.
     Endpoints,
-}
-
-impl Shown {
-    fn of(tree: bool, detail: bool) -> Self {
-        match (tree, detail) {
-            (_, true) => Shown::Details,
-            (true, false) => Shown::Tree,
-            (false, false) => Shown::Summary,
-        }
-    }
+    /// Its objects and Pods, its workflow, its drift and its held objects.
+    Full,
 }
 
 /// Runs the command.
@@ -276,34 +353,66 @@ async fn execute(args: Args) -> Result<ExitCode, Failure> {
     };
     let (client, namespace) = args.cluster.session()?;
     let session = commands::Session { client, namespace, cluster_namespace: args.cluster_namespace };
+    match dispatch(&session, action).await {
+        Err(error) => Err(session.with_suggestion(error).await),
+        code => code,
+    }
+}
+
+async fn dispatch(session: &commands::Session, action: Action) -> Result<ExitCode, Failure> {
     match action {
         Action::Up { file, publish_version, skip_check, wait } => {
             session.up(&file, publish_version.as_deref(), skip_check, wait).await?;
         }
-        Action::List { all_namespaces, selector, form } => session.list(all_namespaces, &selector, form.output).await?,
-        Action::Status { name, tree, detail, endpoint, form } => {
-            session
-                .status(&name, if endpoint { Shown::Endpoints } else { Shown::of(tree, detail) }, form.output)
-                .await?;
+        Action::List { all_namespaces, selector, summary, form } => {
+            session.list(all_namespaces, &selector, summary, form.output).await?;
         }
-        Action::Diff { name, file, publish_version, exit_code } => {
-            let differs = session.diff(name.as_deref(), &file, publish_version.as_deref()).await?;
+        Action::Status { full: true, form: Form { output: Some(Output::Name) }, .. }
+        | Action::History { full: true, form: Form { output: Some(Output::Name) }, .. } => {
+            return Err("--full cannot be used with -o name".into());
+        }
+        Action::Status { name, tree, detail, endpoint, full, form } => {
+            let flags =
+                [(full, Shown::Full), (endpoint, Shown::Endpoints), (detail, Shown::Details), (tree, Shown::Tree)];
+            let shown = flags.into_iter().find_map(|(is_set, shown)| is_set.then_some(shown));
+            session.status(&name, shown.unwrap_or(Shown::Summary), form.output).await?;
+        }
+        Action::Diff { name, file, publish_version, from, to, report, exit_code } => {
+            let differs = match (name, from) {
+                (Some(name), Some(from)) => session.compare(&name, &from, to.as_deref(), report.document()).await?,
+                (Some(name), None) => session.drift(&name, report.document()).await?,
+                (None, _) => session.plan(&file, publish_version.as_deref(), report.document()).await?,
+            };
             return Ok(ExitCode::from(u8::from(differs && exit_code)));
         }
         Action::Adopt { objects, app_name, mode, apply, wait } => {
             let mode = if mode == AdoptMode::ReadOnly { Mode::ReadOnly } else { Mode::TakeOver };
             session.adopt(&objects, app_name.as_deref(), mode, apply.then_some(wait)).await?;
         }
-        Action::History { name, form } => session.history(&name, form.output).await?,
-        Action::Rollback { name, to, wait } => session.rollback(&name, to.as_deref(), wait).await?,
-        Action::Suspend { name } => session.control(&name, Control::Suspend).await?,
-        Action::Resume { name, step } => session.control(&name, Control::Resume(step.as_deref())).await?,
-        Action::Terminate { name } => session.control(&name, Control::Terminate).await?,
-        Action::Restart { name } => session.restart(&name).await?,
-        Action::Prune { name, approve, release, form } if approve.is_empty() && release.is_empty() => {
-            session.held(&name, form.output).await?;
+        Action::History { name, full, form } => session.history(&name, full, form.output).await?,
+        Action::Rollback { name, to, dry_run: true, report, .. } => {
+            session.preview_rollback(&name, to.as_deref(), report.document()).await?;
         }
-        Action::Prune { name, approve, release, .. } => session.prune(&name, &approve, &release).await?,
+        Action::Rollback { name, to, reason, precondition, report, wait, .. } => {
+            let (seen, reason) = (precondition.seen(), reason.unwrap_or_default());
+            let request = RollbackRequest { to: to.as_deref(), reason: &reason, seen: seen.as_ref() };
+            session.rollback(&name, request, wait, report.document()).await?;
+        }
+        Action::Suspend { name } => session.control(&name, Control::Suspend, "suspended").await?,
+        Action::Resume { name, step, precondition, report } => {
+            session.resume(&name, step.as_deref(), precondition.seen().as_ref(), report.document()).await?;
+        }
+        Action::Terminate { name } => session.control(&name, Control::Terminate, "terminated").await?,
+        Action::Restart { name } => session.restart(&name).await?,
+        Action::Prune { name, approve, release, precondition, form } => {
+            match (precondition.seen(), approve.len() + release.len()) {
+                (None, 0) => session.held(&name, form.output).await?,
+                (Some(_), 0) => return Err("--uid requires --approve or --release".into()),
+                (seen, _) => {
+                    session.prune(&name, [&approve, &release], seen.as_ref(), Document::of(form.output)).await?
+                }
+            }
+        }
         Action::Delete { name, orphan, force, yes: _, wait } => session.delete(&name, orphan, force, wait).await?,
     }
     Ok(ExitCode::SUCCESS)

@@ -1,17 +1,16 @@
 //! `stanchion app dry-run` and `stanchion app diff`.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use application::internal::review::Review;
-use application::internal::{Forecast, forecast};
-use application::ops::diff::Action;
-use application::ops::{self, dry_run, resources};
+use application::ops::{self, dry_run};
 use object::Value;
 
 use super::commands::Session;
-use super::{files, validation};
+use super::{changes, files, validation};
 use crate::cluster::Failure;
-use crate::terminal::{Colour, Document, Output, Style, note, print, say};
+use crate::terminal::{Document, Output, note, print, say};
 
 /// Reads files that must contain an Application. Objects without a namespace get `namespace`.
 fn read(paths: &[PathBuf], publish_version: Option<&str>, namespace: &str) -> Result<Vec<Value>, Failure> {
@@ -25,8 +24,8 @@ fn read(paths: &[PathBuf], publish_version: Option<&str>, namespace: &str) -> Re
     if objects.iter().any(ops::is_application) { Ok(objects) } else { Err("the files contain no Application".into()) }
 }
 
-fn about(application: &Value) -> impl Fn(ops::Error) -> String {
-    move |error| format!("application {:?}: {error}", application.name())
+fn about(application: &Value, error: impl Display) -> String {
+    format!("application {:?}: {error}", application.name())
 }
 
 /// Returns the objects that the Applications in the files render.
@@ -40,7 +39,7 @@ pub async fn render(paths: &[PathBuf], namespace: &str, skip_check: bool) -> Res
             Ok(ref preview) => preview.omissions.iter().for_each(|it| note!("warning: not rendered: {}", it.message)),
             Err(error) => {
                 validation::warn_of_unknown(application, &review.unknown);
-                return Err(about(application)(error).into());
+                return Err(about(application, error).into());
             }
         }
         reviewed.push((application, review));
@@ -65,65 +64,55 @@ pub fn print_objects(mut rendered: Vec<Value>, show_secrets: bool, output: Optio
 }
 
 impl Session {
-    /// Prints the changes that the files would cause, or without files the drift. Returns whether there are any.
-    pub async fn diff(
+    /// Prints the drift of an Application. Returns whether there is any.
+    pub async fn drift(&self, name: &str, document: Option<Document>) -> Result<bool, Failure> {
+        let forecast = self.applications().drift(&self.namespace, name).await?;
+        let differs = changes::has_changes(&forecast);
+        Ok(report(forecast, differs, document, changes::print_forecast))
+    }
+
+    /// Prints the differences between two revisions. Returns whether there are any.
+    pub async fn compare(
         &self,
-        name: Option<&str>,
+        name: &str,
+        from: &str,
+        to: Option<&str>,
+        document: Option<Document>,
+    ) -> Result<bool, Failure> {
+        let comparison = self.applications().compare(&self.namespace, name, from, to).await?;
+        let differs = changes::revisions_differ(&comparison);
+        Ok(report(comparison, differs, document, changes::print_comparison))
+    }
+
+    /// Prints the changes that applying files would cause. Returns whether there are any.
+    pub async fn plan(
+        &self,
         paths: &[PathBuf],
         publish_version: Option<&str>,
+        document: Option<Document>,
     ) -> Result<bool, Failure> {
-        let mut diffs = Vec::new();
-        if let Some(name) = name {
-            let application = self.application(name).await?;
-            let trackers = resources::trackers(&self.client, &application).await?;
-            let fleet = self.fleet_of(&trackers).await?;
-            diffs.push(Forecast::of_deployed(&self.client, &fleet, &application, &trackers, &[]).await?);
-        } else {
-            let (objects, fleet) = (read(paths, publish_version, &self.namespace)?, self.fleet().await?);
-            for application in objects.iter().filter(|object| ops::is_application(object)) {
-                diffs.push(forecast(&self.client, &fleet, application, &objects).await.map_err(about(application))?);
-            }
+        let (objects, mut forecasts) = (read(paths, publish_version, &self.namespace)?, Vec::new());
+        for application in objects.iter().filter(|object| ops::is_application(object)) {
+            let mut forecast =
+                self.applications().plan(application, &objects).await.map_err(|it| about(application, it))?;
+            forecast.set_at(&["namespace"], application.namespace().into());
+            forecast.set_at(&["name"], application.name().into());
+            forecasts.push(forecast);
         }
-        diffs.iter().for_each(show);
-        let differs =
-            diffs.iter().any(|it| it.diff.is_uncertain || !it.diff.differences.is_empty() || !it.held.is_empty());
-        if !differs {
-            say!("no differences");
-        }
-        Ok(differs)
+        let differs = forecasts.iter().any(changes::has_changes);
+        let print_all = |all: &Value| all.as_array().unwrap_or_default().iter().for_each(changes::print_forecast);
+        Ok(report(forecasts.into(), differs, document, print_all))
     }
 }
 
-fn show(Forecast { diff, held }: &Forecast) {
-    let style = Style::of_stdout();
-    for warning in &diff.warnings {
-        note!("warning: {warning}");
+/// Prints a result as a document or as text, and returns `differs`.
+fn report(result: Value, differs: bool, document: Option<Document>, print_text: impl Fn(&Value)) -> bool {
+    match document {
+        Some(document) => print(&document.one(result)),
+        None => print_text(&result),
     }
-    for sentence in held {
-        say!("{}", style.paint(Colour::Bold, &format!("# {sentence}")));
+    if !differs && document.is_none() {
+        say!("no differences");
     }
-    for difference in &diff.differences {
-        let object = &difference.object;
-        let summary = match &difference.action {
-            Action::Create => format!("# {object} would be created"),
-            Action::Update => format!("# {object} would be updated"),
-            Action::Recreate => format!("# {object} would be deleted and recreated"),
-            Action::Delete => format!("# {object} would be deleted by garbage collection"),
-            Action::Orphan => format!("# {object} would be left in place and no longer managed"),
-            Action::Error(why) => format!("# {object}: error: {why}"),
-        };
-        say!("{}", style.paint(Colour::Bold, &summary));
-        let [before, after] = [&difference.before, &difference.after]
-            .map(|it| it.clone().map(|it| Document::Yaml.one(it)).unwrap_or_default());
-        let lines = similar::TextDiff::from_lines(&before, &after);
-        for line in
-            lines.unified_diff().header(&format!("{object} (live)"), &format!("{object} (desired)")).to_string().lines()
-        {
-            match line.as_bytes().first() {
-                Some(b'-') => say!("{}", style.paint(Colour::Red, line)),
-                Some(b'+') => say!("{}", style.paint(Colour::Green, line)),
-                _ => say!("{line}"),
-            }
-        }
-    }
+    differs
 }

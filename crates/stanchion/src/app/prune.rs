@@ -1,25 +1,24 @@
 //! `stanchion app prune`: listing held objects, and deciding about them.
 
 use application::api::status;
-use application::internal::held;
+use application::internal::held::{self, Held};
+use application::internal::operations::Seen;
 use keeper::internal::prune::DELETION_HELD;
 use object::{Value, map};
 
 use super::commands::Session;
+use super::view::list;
 use crate::cluster::Failure;
-use crate::terminal::{Document, Output, note, print, printable, say, table};
+use crate::terminal::{Document, Output, note, print, say, table};
 
 impl Session {
     /// Lists the held objects of an Application.
     pub async fn held(&self, name: &str, output: Option<Output>) -> Result<(), Failure> {
         let application = self.application(name).await?;
-        let Some(held) = held::list(&self.client, &application).await? else {
-            if Document::of(output).is_some() {
-                return Err("this output format requires permission to list ResourceTrackers".into());
-            }
-            say!("{}", message(&printable(&application)).unwrap_or("No objects are held."));
-            return Ok(());
-        };
+        let Held { objects: held, omitted } = held::list(&self.client, &application).await?;
+        if omitted > 0 {
+            note!("warning: {omitted} more objects are held; they are listed after you have decided about these");
+        }
         let objects = held.iter().map(|(entry, hold)| {
             Value::from(map! {
                 "cluster" => if entry.cluster.is_empty() { "local" } else { &entry.cluster },
@@ -46,10 +45,21 @@ impl Session {
     }
 
     /// Approves the deletion of some held objects, and releases others.
-    pub async fn prune(&self, name: &str, approve: &[String], release: &[String]) -> Result<(), Failure> {
-        let [approved, released] = held::decide(&self.client, &self.application(name).await?, approve, release).await?;
-        approved.iter().for_each(|uid| say!("{uid} approved for deletion"));
-        released.iter().for_each(|uid| say!("{uid} released"));
+    pub async fn prune(
+        &self,
+        name: &str,
+        [approve, release]: [&[String]; 2],
+        seen: Option<&Seen>,
+        document: Option<Document>,
+    ) -> Result<(), Failure> {
+        let result = self.applications().decide_held(&self.namespace, name, approve, release, seen).await?;
+        if let Some(document) = document {
+            print(&document.one(result));
+            return Ok(());
+        }
+        let [approved, released] = ["approved", "released"].map(|key| list(&result, &[key]));
+        approved.iter().filter_map(Value::as_str).for_each(|uid| say!("{uid} approved for deletion"));
+        released.iter().filter_map(Value::as_str).for_each(|uid| say!("{uid} released"));
         if approved.is_empty() && released.is_empty() {
             note!("No objects are held.");
         }

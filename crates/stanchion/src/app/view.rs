@@ -1,4 +1,4 @@
-//! What is shown of Applications: texts made of objects.
+//! The text and tables that show Applications.
 
 use crate::terminal::{Document, printable, table};
 use application::api::{names, status};
@@ -7,12 +7,40 @@ use application::ops::endpoints::Endpoint;
 use application::tracker::{Entry, Tracker, Trackers};
 use object::{Map, Value, map};
 
-fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {
+/// Returns the string at a path, or an empty one.
+pub fn text<'a>(value: &'a Value, path: &[&str]) -> &'a str {
     value.str_at(path).unwrap_or_default()
 }
 
-fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
+/// Returns the list at a path, or an empty one.
+pub fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
     value.at(path).and_then(Value::as_array).unwrap_or_default()
+}
+
+/// Returns the object key in a field of a result as text, with its cluster unless that is the local one.
+pub fn object_name(parent: &Value, field: &str) -> String {
+    let [cluster, kind, namespace, name] =
+        ["cluster", "kind", "namespace", "name"].map(|key| text(parent, &[field, key]));
+    let name = if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") };
+    match cluster {
+        "local" => format!("{kind} {name}"),
+        "*" => format!("{kind} {name} in one of its clusters"),
+        _ => format!("{kind} {name} in {cluster}"),
+    }
+}
+
+/// Returns a table of summaries, with a row for each Application.
+pub fn summaries(all: &[Value]) -> String {
+    let row = |it: &Value| {
+        let [healthy, all, held] = ["healthyComponents", "components", "held"]
+            .map(|key| it.get(key).and_then(Value::as_int).unwrap_or_default());
+        let cell = |key| text(it, &[key]).to_owned();
+        let clusters = list(it, &["clusters"]).iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",");
+        let counted = [format!("{healthy}/{all}"), clusters, held.to_string(), cell("message")];
+        ["namespace", "name", "revision", "phase", "health"].map(cell).into_iter().chain(counted).collect()
+    };
+    let head = ["NAMESPACE", "APP", "REVISION", "PHASE", "HEALTH", "COMPONENTS", "CLUSTERS", "HELD", "MESSAGE"];
+    table(&head, &all.iter().map(row).collect::<Vec<_>>())
 }
 
 /// A row for each component; a `wide` one says which version it is, and where.
@@ -195,7 +223,8 @@ pub fn endpoints(all: &[Endpoint], document: Option<Document>) -> String {
     document.one(Value::Array(leaves.map(item).collect()))
 }
 
-fn steps(step: &Value, indent: usize, out: &mut String) {
+/// Appends a line for a step and for each of its sub-steps.
+pub fn steps(step: &Value, indent: usize, out: &mut String) {
     let why = [text(step, &["reason"]), text(step, &["message"])];
     let why: Vec<&str> = why.into_iter().filter(|part| !part.is_empty()).collect();
     *out +=

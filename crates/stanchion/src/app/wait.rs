@@ -64,7 +64,11 @@ impl Session {
             if begin.elapsed() > Duration::from_secs(wait.timeout) {
                 let state = Some(progress.said()).filter(|it| !it.is_empty());
                 let state = state.unwrap_or("it has not been reconciled; check that a manager is running");
-                return Err(format!("application {name:?} is not running after {} s: {state}", wait.timeout).into());
+                let pod =
+                    self.unready_pods(&application).await.first().map(|pod| format!("; {pod}")).unwrap_or_default();
+                return Err(
+                    format!("application {name:?} is not running after {} s: {state}{pod}", wait.timeout).into()
+                );
             }
             tokio::time::sleep(LOOK).await;
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use application::api::{kinds, names};
-use application::internal::{forecast, held};
+use application::internal::held;
 use application::multicluster::{Access, Connector, Credential, Fleet};
 use application::ops::workflow::{self, Control};
 use application::tracker::Tracker;
@@ -142,7 +142,7 @@ impl Hub {
 
     /// Returns the UID and the reason of each held object, by `CLUSTER/NAMESPACE/NAME`.
     pub async fn held(&self) -> BTreeMap<String, (String, &'static str)> {
-        let held = held::list(&self.f.client, &self.app().await).await.unwrap().unwrap();
+        let held = held::list(&self.f.client, &self.app().await).await.unwrap().objects;
         let place = |entry: &application::tracker::Entry| {
             format!("{}/{}/{}", entry.cluster, entry.identity.namespace, entry.identity.name)
         };
@@ -180,7 +180,7 @@ impl Hub {
     }
 
     pub async fn decide(&self, approve: &[String], release: &[String]) {
-        held::decide(&self.f.client, &self.app().await, approve, release).await.unwrap();
+        held::decide(&self.f.client, &self.app().await, approve, release, None).await.unwrap();
     }
 
     async fn has_event(&self, reason: &str) {
@@ -196,7 +196,8 @@ impl Hub {
     async fn forecast(&self, spec: &str) -> Vec<String> {
         let mut application = self.app().await;
         application.set_at(&["spec"], Fixture::parse(spec));
-        forecast(&self.f.client, &Fleet::local(&self.f.client), &application, &[]).await.unwrap().held
+        let diff = application::ops::diff::plan(&self.f.client, &Fleet::local(&self.f.client), &application, &[]).await;
+        diff.unwrap().warnings.into_iter().filter(|warning| warning.contains(" would ")).collect()
     }
 }
 
@@ -259,7 +260,7 @@ async fn a_decision_covers_only_the_object_that_is_held_now() {
     let hub = deployed(Rules::default()).await;
     let [a, b] = [0, 1].map(async |index| hub.claims().await.values().nth(index).unwrap().meta_str("uid").to_owned());
     let (a, b) = ([a.await], [b.await]);
-    assert!(held::decide(&hub.f.client, &hub.app().await, &a, &[]).await.is_err());
+    assert!(held::decide(&hub.f.client, &hub.app().await, &a, &[], None).await.is_err());
     hub.define("false", NAMED).await;
     hub.deploy(&format!("{{{APPROVE}: '{}'}}", a[0]), &spec(&[db("a", "value: 1"), db("b", "")])).await;
     let both = "; held /default/a-data NotRemovedByEdit; held /default/b-data NotRemovedByEdit";

@@ -1,0 +1,200 @@
+//! The operations that the command line and the console share. Each result is the JSON that a command prints.
+
+use std::sync::Arc;
+
+use client::{Client, ListParams};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use object::{Value, map};
+
+use super::clusters::{Clusters, LOCAL, reported};
+use super::compare::{self, Rendered};
+use super::forecast::Forecast;
+use super::rollback::{self, RollbackRequest};
+use super::seen::Seen;
+use super::workflow::{self, Control};
+use super::{Error, OperationError, diff, get, held, history, resources, status};
+use crate::api::kinds::APPLICATIONS;
+use crate::api::revision::Revision;
+use crate::api::suggestion::did_you_mean;
+use crate::multicluster::{Connector, Fleet};
+use crate::tracker::Trackers;
+
+/// The result of an operation.
+type Outcome<'a> = BoxFuture<'a, Result<Value, OperationError>>;
+
+/// The Applications of a cluster, with the permissions of a client. Those of a namespace's admin are sufficient.
+#[derive(Clone)]
+pub struct Applications {
+    client: Client,
+    connector: Arc<dyn Connector>,
+    cluster_namespace: String,
+}
+
+/// A fleet, and the reason why it lacks the member clusters.
+struct Connected {
+    fleet: Arc<Fleet>,
+    denial: Option<String>,
+}
+
+impl Connected {
+    fn clusters(&self) -> Clusters<'_> {
+        Clusters { fleet: &self.fleet, denial: self.denial.as_deref() }
+    }
+}
+
+impl Applications {
+    /// Creates the operations. `cluster_namespace` has the Secrets of member clusters, which `connector` connects to.
+    pub fn new(client: Client, connector: Arc<dyn Connector>, cluster_namespace: &str) -> Self {
+        Applications { client, connector, cluster_namespace: cluster_namespace.to_owned() }
+    }
+
+    /// Returns the workflow, the tree of clusters, components, objects and Pods, the drift and the held objects.
+    pub fn status<'a>(&'a self, namespace: &'a str, name: &'a str) -> Outcome<'a> {
+        Box::pin(async move {
+            let (application, trackers, connected) = self.deployed(namespace, name).await?;
+            Ok(status::read(&self.client, connected.clusters(), &application, &trackers).await)
+        })
+    }
+
+    /// Returns the revisions and the recorded rollbacks.
+    pub fn history<'a>(&'a self, namespace: &'a str, name: &'a str) -> Outcome<'a> {
+        Box::pin(async move {
+            let application = get(&self.client, namespace, name).await?;
+            Ok(history::describe(&application, &rollback::history(&self.client, &application).await?))
+        })
+    }
+
+    /// Compares two revisions. The default for `to` is the current one.
+    pub fn compare<'a>(&'a self, namespace: &'a str, name: &'a str, from: &'a str, to: Option<&'a str>) -> Outcome<'a> {
+        Box::pin(async move {
+            let application = get(&self.client, namespace, name).await?;
+            let revisions = Revision::list(&self.client, &application).await?;
+            let find = |wanted: &str| -> Result<Revision, Error> {
+                let found = history::find(&application, &revisions, wanted).map_err(Error::Rejected)?;
+                Ok(Revision::decode(found.object.clone())?)
+            };
+            let (from, to) = (find(from)?, find(to.unwrap_or(history::current(&application)))?);
+            let connected = self.connect(true).await?;
+            Ok(compare::revisions(&self.client, &from, &to, &connected.clusters().directory(&application)).await)
+        })
+    }
+
+    /// Returns the drift that has not been corrected, as changes.
+    pub fn drift<'a>(&'a self, namespace: &'a str, name: &'a str) -> Outcome<'a> {
+        Box::pin(async move {
+            let (application, trackers, connected) = self.deployed(namespace, name).await?;
+            let forecast = Forecast::of_deployed(&self.client, connected.clusters(), &application, &trackers, &[]);
+            Ok(forecast.await?.to_value())
+        })
+    }
+
+    /// Returns what applying `application` would change. `files` take precedence over the definitions in the cluster.
+    pub fn plan<'a>(&'a self, application: &'a Value, files: &'a [Value]) -> Outcome<'a> {
+        Box::pin(async move {
+            let connected = self.connect(true).await?;
+            Ok(diff::forecast(&self.client, connected.clusters(), application, files).await?.to_value())
+        })
+    }
+
+    /// Returns what a rollback would create, change, delete and hold. Nothing is written.
+    pub fn preview_rollback<'a>(&'a self, namespace: &'a str, name: &'a str, to: Option<&'a str>) -> Outcome<'a> {
+        Box::pin(async move {
+            let application = get(&self.client, namespace, name).await?;
+            let revisions = rollback::history(&self.client, &application).await?;
+            let target = rollback::target(&application, &revisions, to)?;
+            let (connected, next) = (self.connect(true).await?, rollback::pinned_to(application.clone(), &target));
+            let mut preview = diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.to_value();
+            let (directory, mut rendered) = (connected.clusters().directory(&application), Vec::new());
+            let current = revisions.iter().find(|it| it.name == history::current(&application));
+            for revision in Vec::from_iter(current.into_iter().chain([&target])) {
+                rendered.extend(Rendered::of(&self.client, revision, &directory).await.ok());
+            }
+            let spec = application.get("spec").cloned().unwrap_or_default();
+            preview.set_at(&["spec"], compare::specs(spec, target.spec(), &rendered));
+            preview.set_at(&["seen"], Seen::describe(&application));
+            preview.set_at(&["from"], history::current(&application).into());
+            preview.set_at(&["to"], target.name.into());
+            Ok(preview)
+        })
+    }
+
+    /// Rolls back, and records who did so and why.
+    pub fn rollback<'a>(&'a self, namespace: &'a str, name: &'a str, request: RollbackRequest<'a>) -> Outcome<'a> {
+        Box::pin(async move {
+            let requested = rollback::request(&self.client, namespace, name, request).await?;
+            let mut result = requested.record.to_value();
+            result.set_at(&["warnings"], Vec::from_iter(requested.warning).into());
+            Ok(named(namespace, name, result))
+        })
+    }
+
+    /// Resumes one step or step group, or with `None` the whole workflow.
+    pub fn resume<'a>(
+        &'a self,
+        namespace: &'a str,
+        name: &'a str,
+        step: Option<&'a str>,
+        seen: Option<&'a Seen>,
+    ) -> Outcome<'a> {
+        let resumed = workflow::control_seen(&self.client, namespace, name, Control::Resume(step), seen);
+        resumed.map(|steps| Ok(named(namespace, name, map! { "steps" => steps? }.into()))).boxed()
+    }
+
+    /// Approves the deletion of the held objects with the UIDs in `approve`, and releases those in `release`.
+    pub fn decide_held<'a>(
+        &'a self,
+        namespace: &'a str,
+        name: &'a str,
+        approve: &'a [String],
+        release: &'a [String],
+        seen: Option<&'a Seen>,
+    ) -> Outcome<'a> {
+        Box::pin(async move {
+            let application = get(&self.client, namespace, name).await?;
+            let [approved, released] = held::decide(&self.client, &application, approve, release, seen).await?;
+            Ok(named(namespace, name, map! { "approved" => approved, "released" => released }.into()))
+        })
+    }
+
+    /// Returns a question that names the Application which a misspelt name most likely means, or an empty string.
+    pub fn suggestion<'a>(&'a self, namespace: &'a str, name: &'a str) -> BoxFuture<'a, String> {
+        Box::pin(async move {
+            let params = ListParams { metadata_only: true, limit: 5000, ..ListParams::default() };
+            let all =
+                self.client.api(&APPLICATIONS).list(namespace, &params).await.map(|it| it.items).unwrap_or_default();
+            did_you_mean(name, all.iter().map(Value::name))
+        })
+    }
+
+    /// Reads an Application and its trackers, and connects to the clusters that they name.
+    async fn deployed(&self, namespace: &str, name: &str) -> Result<(Value, Trackers, Connected), Error> {
+        let application = get(&self.client, namespace, name).await?;
+        let trackers = resources::trackers(&self.client, &application).await?;
+        let has_members = resources::entries(&trackers).any(|entry| !entry.cluster.is_empty())
+            || reported(&application).into_iter().any(|name| name != LOCAL);
+        let connected = self.connect(has_members).await?;
+        Ok((application, trackers, connected))
+    }
+
+    /// Returns the local cluster, and on request the member clusters whose Secrets the caller may read.
+    async fn connect(&self, with_members: bool) -> Result<Connected, Error> {
+        let local = |denial| Connected { fleet: Fleet::local(&self.client), denial };
+        if !with_members {
+            return Ok(local(None));
+        }
+        let namespace = &self.cluster_namespace;
+        match Fleet::read(&self.client, self.connector.clone(), namespace).await {
+            Err(error) if error.is_forbidden() => {
+                Ok(local(Some(format!("reading member clusters requires permission to list Secrets in {namespace}"))))
+            }
+            fleet => Ok(Connected { fleet: fleet?, denial: None }),
+        }
+    }
+}
+
+fn named(namespace: &str, name: &str, mut result: Value) -> Value {
+    result.set_at(&["namespace"], namespace.into());
+    result.set_at(&["name"], name.into());
+    result
+}

@@ -1,0 +1,143 @@
+//! The revisions of an Application, and the record of its rollbacks.
+
+use jiff::Timestamp;
+use object::{Value, json, map};
+
+use super::seen::Seen;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::{list, text};
+use crate::api::suggestion::did_you_mean;
+
+/// Annotation of an Application: its latest rollbacks as a JSON list, newest first.
+pub(super) const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
+
+/// The number of rollbacks that are recorded.
+const RECORDED: usize = 10;
+
+/// The record of one rollback. The client writes it, so it is no proof of identity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Record {
+    pub time: String,
+    pub user: String,
+    pub reason: String,
+    pub from: String,
+    pub to: String,
+}
+
+impl Record {
+    /// Returns the recorded rollbacks, newest first. A damaged annotation has none.
+    fn all(application: &Value) -> Vec<Record> {
+        let stored = application.annotation(ROLLBACKS).and_then(|it| json::parse(it.as_bytes()).ok());
+        let read = |record: &Value| {
+            let [time, user, reason, from, to] = ["time", "user", "reason", "from", "to"].map(|key| text(record, key));
+            Record { time, user, reason, from, to }
+        };
+        list(&stored.unwrap_or_default(), &[]).iter().map(read).collect()
+    }
+
+    /// Adds the record to an Application.
+    pub fn add_to(&self, application: &mut Value) {
+        let earlier = Record::all(application);
+        let all: Vec<Value> = [self].into_iter().chain(&earlier).take(RECORDED).map(Record::to_value).collect();
+        application.set_at(&["metadata", "annotations", ROLLBACKS], json::to_string(&all.into()).into());
+    }
+
+    pub fn to_value(&self) -> Value {
+        let Record { time, user, reason, from, to } = self.clone();
+        map! { "time" => time, "user" => user, "reason" => reason, "from" => from, "to" => to }.into()
+    }
+}
+
+/// Returns the name of the revision that the status of an Application reports.
+pub(super) fn current(application: &Value) -> &str {
+    application.str_at(&["status", "latestRevision", "name"]).unwrap_or_default()
+}
+
+/// Finds a revision by its name, its publish version or its number, in that order.
+pub(super) fn find<'a>(application: &Value, revisions: &'a [Revision], wanted: &str) -> Result<&'a Revision, String> {
+    let number = wanted.strip_prefix('v').unwrap_or(wanted).parse().ok();
+    let named = revisions.iter().find(|it| it.name == wanted);
+    let published = || revisions.iter().rev().find(|it| !wanted.is_empty() && it.publish_version == wanted);
+    named.or_else(published).or_else(|| revisions.iter().find(|it| Some(it.number) == number)).ok_or_else(|| {
+        let known: Vec<&str> = revisions.iter().map(|revision| revision.name.as_str()).collect();
+        let versions = revisions.iter().map(|revision| revision.publish_version.as_str());
+        // Another number is no misspelling.
+        let stem = |name: &str| name.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
+        let candidates = known.iter().copied().chain(versions).filter(|name| stem(name) != stem(wanted));
+        let known = if known.is_empty() { "none".to_owned() } else { known.join(", ") };
+        format!(
+            "application {:?} has no revision or publish version {wanted:?}; its revisions are {known}{}",
+            application.name(),
+            did_you_mean(wanted, candidates)
+        )
+    })
+}
+
+/// Returns when the workflow of a revision last ended.
+pub(super) fn completed_at(revision: &Revision) -> Option<Timestamp> {
+    let paths = [["status", "workflowContext", names::COMPLETED_AT], ["status", "workflow", "endTime"]];
+    paths.iter().filter_map(|path| revision.object.str_at(path)?.parse().ok()).max()
+}
+
+/// Returns the history as a result. `revisions` are ordered oldest first.
+pub(super) fn describe(application: &Value, revisions: &[Revision]) -> Value {
+    let row = |revision: &Revision| {
+        let components = list(revision.application(), &["spec", "components"]).iter();
+        let components = components.map(|it| map! { "name" => text(it, "name"), "type" => text(it, "type") });
+        let is_current = revision.name == current(application);
+        // A revision records its workflow only at the end.
+        let run = if is_current { application } else { &revision.object };
+        map! {
+            "name" => revision.name.as_str(),
+            "number" => revision.number,
+            "publishVersion" => revision.publish_version.as_str(),
+            "hash" => revision.hash.as_str(),
+            "created" => revision.object.meta_str("creationTimestamp"),
+            "completed" => completed_at(revision).map(|time| format!("{time:.0}")).unwrap_or_default(),
+            "succeeded" => revision.succeeded,
+            "workflow" => run.str_at(&["status", "workflow", "status"]).unwrap_or_default(),
+            "current" => is_current,
+            "components" => components.collect::<Vec<_>>(),
+            "error" => Revision::decode(revision.object.clone()).err().map(|it| it.to_string()).unwrap_or_default(),
+        }
+    };
+    map! {
+        "seen" => Seen::describe(application),
+        "current" => current(application),
+        "revisions" => revisions.iter().rev().map(row).collect::<Vec<_>>(),
+        "rollbacks" => Record::all(application).iter().map(Record::to_value).collect::<Vec<_>>(),
+    }
+    .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_rollbacks_are_read_and_limited() {
+        let mut application = json::parse(include_bytes!("rollbacks.fixture.json")).unwrap();
+        let [time, user, reason, from, to] =
+            ["2026-12-26T06:30:00Z", "alice", "checkout fails", "shop-v2", "shop-v1"].map(str::to_owned);
+        let stored = Record { time, user, reason, from, to };
+        assert_eq!(Record::all(&application), std::slice::from_ref(&stored));
+        (0..12).for_each(|index| Record { reason: index.to_string(), ..stored.clone() }.add_to(&mut application));
+        let reasons: Vec<String> = Record::all(&application).into_iter().map(|it| it.reason).collect();
+        assert_eq!(reasons.join(" "), "11 10 9 8 7 6 5 4 3 2");
+    }
+
+    #[test]
+    fn a_revision_is_found_by_name_version_or_number() {
+        let revisions = [(1, "stable"), (2, "v1"), (3, "")].map(|(number, version)| {
+            let annotations = map! { names::PUBLISH_VERSION => version };
+            let metadata = map! { "name" => format!("shop-v{number}"), "annotations" => annotations };
+            Revision::read(map! { "metadata" => metadata }.into()).unwrap()
+        });
+        let found = |wanted| find(&Value::Null, &revisions, wanted).map(|it| it.number);
+        assert_eq!(["shop-v3", "stable", "v1", "1", "v3"].map(found), [3, 1, 2, 1, 3].map(Ok));
+        for (wanted, end) in [("stabel", "\"stable\"?"), ("shpo-v2", "\"shop-v2\"?"), ("shop-v4", "v3"), ("", "v3")] {
+            assert!(found(wanted).is_err_and(|error| error.ends_with(end)), "{wanted}: {:?}", found(wanted));
+        }
+    }
+}

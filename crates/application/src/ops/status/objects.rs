@@ -1,0 +1,146 @@
+//! The live state of each object of an Application.
+
+use futures_util::FutureExt;
+use object::{Value, map};
+
+use super::drift;
+use super::pods::{self, Diagnosis, Pods};
+use crate::api::names;
+use crate::api::spec::{list, text};
+use crate::dispatch::{located, side_by_side};
+use crate::health;
+use crate::merge::normalize::is_core;
+use crate::ops::change::{Action, Change, Effect};
+use crate::ops::clusters::{Clusters, Unreadable, key};
+use crate::ops::summary::State;
+use crate::ops::{count, diff};
+use crate::render::AUXILIARY;
+use crate::tracker::{Entry, Tracker, Trackers};
+
+/// An object with what was read about it.
+pub(super) struct Inspected<'a> {
+    pub entry: &'a Entry,
+    /// The component, which only the live object names if the entry was inferred without a manifest.
+    pub component: String,
+    /// The UID, or an empty string if the object was not read.
+    pub uid: String,
+    pub diagnosis: Diagnosis,
+    /// Whether only an earlier version has it.
+    pub is_outdated: bool,
+    /// The drifted fields, as they appear in the result.
+    pub drift: Vec<Value>,
+    /// The reason why its drift is unknown.
+    pub warning: Option<String>,
+    pods: Pods,
+}
+
+/// Reads all objects concurrently, except for the held ones.
+pub(super) async fn inspect<'a>(
+    clusters: Clusters<'_>,
+    application: &Value,
+    trackers: &'a Trackers,
+) -> Vec<Inspected<'a>> {
+    let healed = diff::healed(application, trackers);
+    let mut reads = Vec::new();
+    for (key, (tracker, entry)) in trackers.kept(false).into_iter().filter(|(_, (_, entry))| !entry.deleted) {
+        let is_outdated = trackers.history.iter().any(|earlier| std::ptr::eq(earlier, tracker));
+        let healing = healed.contains_key(&key).then_some(application);
+        reads.push((entry.cluster.clone(), read(clusters, tracker, entry, healing, is_outdated).boxed()));
+    }
+    let mut all = side_by_side(reads).await;
+    all.retain(|object| !object.is_outdated || object.diagnosis.state != State::Missing || !object.drift.is_empty());
+    all.sort_by_key(|object| object.entry.key());
+    all
+}
+
+/// Reads one object. Its drift is compared if `healing` is the Application that heals it.
+async fn read<'a>(
+    clusters: Clusters<'_>,
+    tracker: &Tracker,
+    entry: &'a Entry,
+    healing: Option<&Value>,
+    is_outdated: bool,
+) -> Inspected<'a> {
+    let unread = |diagnosis| Inspected {
+        entry,
+        component: entry.component.to_string(),
+        uid: String::new(),
+        diagnosis,
+        is_outdated,
+        drift: Vec::new(),
+        warning: None,
+        pods: Pods::default(),
+    };
+    let live = match clusters.read(entry).await {
+        Ok(live) => live,
+        Err(Unreadable::NotVisible(why)) => return unread(Diagnosis::new(State::NotVisible, "Forbidden", why)),
+        Err(Unreadable::Failed(why)) => return unread(Diagnosis::new(State::Unknown, "", why)),
+    };
+    // An inferred entry has no manifest for a Job that may have finished.
+    let has_finished = tracker.has_finished(entry) || entry.raw.is_none() && entry.identity.kind.kind == "Job";
+    let mut object = match &live {
+        None if has_finished => unread(Diagnosis::new(State::Unknown, "Deleted", "it runs once and no longer exists")),
+        None => unread(Diagnosis::new(State::Missing, "NotFound", "")),
+        Some(live) => {
+            let pods = pods::of(clusters, entry, live).await;
+            let mut object = unread(diagnose(live, pods.as_ref()));
+            if object.component.is_empty() {
+                object.component = live.label(names::COMPONENT).unwrap_or_default().to_owned();
+            }
+            Inspected { uid: live.meta_str("uid").to_owned(), pods: pods.unwrap_or_default(), ..object }
+        }
+    };
+    let Some(application) = healing else { return object };
+    match diff::healing(clusters.fleet, application, tracker, entry, live.clone()).await {
+        Err(why) | Ok(Some(Change { effect: Effect::Action(Action::Error(why)), .. })) => {
+            object.warning = Some(format!("failed to compare {} with its manifest: {why}", located(entry)));
+        }
+        Ok(change) => object.drift = change.map(|change| drift::fields(&change, live.as_ref())).unwrap_or_default(),
+    }
+    object
+}
+
+/// Returns the health of a live object. A workload that is not ready is progressing unless something has failed.
+fn diagnose(live: &Value, pods: Option<&Pods>) -> Diagnosis {
+    let health = health::of(live);
+    if health.healthy {
+        return Diagnosis::new(State::Healthy, "", health.message);
+    }
+    if is_core(live, "Pod") {
+        return pods::diagnose(live);
+    }
+    let has_failed = |condition: &&Value| {
+        let (kind, status) = (text(condition, "type"), text(condition, "status"));
+        matches!((&*kind, &*status), ("ReplicaFailure" | "Failed", "True") | ("Progressing", "False"))
+    };
+    let failure = list(live, &["status", "conditions"]).iter().find(has_failed);
+    match (pods.and_then(|pods| pods.worst.as_ref()), failure) {
+        (Some(pod), _) if pod.state == State::Unhealthy => {
+            Diagnosis::new(State::Unhealthy, &pod.reason, health.message)
+        }
+        (_, Some(condition)) => Diagnosis::from_fields(State::Unhealthy, condition),
+        (Some(pod), None) if pod.state == State::Progressing => Diagnosis::new(pod.state, &pod.reason, health.message),
+        _ if pods.is_some_and(|pods| pods.message.is_empty()) => Diagnosis::new(State::Progressing, "", health.message),
+        _ => Diagnosis::new(State::Unhealthy, "", health.message),
+    }
+}
+
+impl Inspected<'_> {
+    /// Returns the object as it appears in the result.
+    pub fn to_value(&self) -> Value {
+        map! {
+            "key" => key(self.entry),
+            "uid" => self.uid.as_str(),
+            "health" => self.diagnosis.state,
+            "reason" => self.diagnosis.reason.as_str(),
+            "message" => self.diagnosis.message.as_str(),
+            "trait" => if self.entry.from_trait == AUXILIARY { "" } else { self.entry.from_trait.as_str() },
+            "outdated" => self.is_outdated,
+            "drifted" => !self.drift.is_empty(),
+            "pods" => self.pods.shown.clone(),
+            "podsOmitted" => count(self.pods.omitted),
+            "podsMessage" => self.pods.message.as_str(),
+        }
+        .into()
+    }
+}

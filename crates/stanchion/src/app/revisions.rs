@@ -1,0 +1,83 @@
+//! `stanchion app history` and `stanchion app rollback`.
+
+use application::internal::operations::RollbackRequest;
+use application::ops::rollback;
+use object::Value;
+
+use super::changes;
+use super::commands::Session;
+use super::view::{self, list, text};
+use crate::cluster::Failure;
+use crate::terminal::{Document, Output, Wait, note, print, say, table};
+
+impl Session {
+    /// Lists the revisions, and if `is_full` also the rollbacks.
+    pub async fn history(&self, name: &str, is_full: bool, output: Option<Output>) -> Result<(), Failure> {
+        let document = Document::of(output);
+        if let (true, Some(document)) = (is_full, document) {
+            print(&document.one(self.applications().history(&self.namespace, name).await?));
+            return Ok(());
+        }
+        let application = self.application(name).await?;
+        let revisions = rollback::history(&self.client, &application).await?;
+        let revisions: Vec<Value> = revisions.into_iter().map(|revision| revision.object).collect();
+        let current = text(&application, &["status", "latestRevision", "name"]);
+        match document {
+            Some(document) => print(&document.list(revisions)),
+            None => print(&view::history(&revisions, current, output == Some(Output::Wide))),
+        }
+        if is_full {
+            let history = self.applications().history(&self.namespace, name).await?;
+            let row =
+                |it: &Value| ["time", "from", "to", "user", "reason"].map(|key| text(it, &[key]).to_owned()).to_vec();
+            let rows: Vec<_> = list(&history, &["rollbacks"]).iter().rev().map(row).collect();
+            if !rows.is_empty() {
+                print(&format!("\n{}", table(&["ROLLED_BACK", "FROM", "TO", "USER", "REASON"], &rows)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Shows what a rollback would do.
+    pub async fn preview_rollback(
+        &self,
+        name: &str,
+        to: Option<&str>,
+        document: Option<Document>,
+    ) -> Result<(), Failure> {
+        let preview = self.applications().preview_rollback(&self.namespace, name, to).await?;
+        if let Some(document) = document {
+            print(&document.one(preview));
+            return Ok(());
+        }
+        let to = text(&preview, &["to"]);
+        say!("{name} would roll back from {} to {to}", text(&preview, &["from"]));
+        changes::print_hunks(list(&preview, &["spec"]), "spec", ["current", to]);
+        changes::print_forecast(&preview);
+        if !changes::has_changes(&preview) {
+            say!("no object would change");
+        }
+        let [uid, digest] = ["uid", "digest"].map(|key| text(&preview, &["seen", key]));
+        note!(
+            "To roll back only if nothing has changed since this preview, add: --to {to} --uid {uid} --digest {digest}"
+        );
+        Ok(())
+    }
+
+    /// Rolls an Application back.
+    pub async fn rollback(
+        &self,
+        name: &str,
+        request: RollbackRequest<'_>,
+        wait: Wait,
+        document: Option<Document>,
+    ) -> Result<(), Failure> {
+        let result = self.applications().rollback(&self.namespace, name, request).await?;
+        changes::print_warnings(&result);
+        match document {
+            Some(document) => print(&document.one(result)),
+            None => say!("{name} rolling back to {}", text(&result, &["to"])),
+        }
+        if wait.wait { self.until_running(&self.application(name).await?, wait).await } else { Ok(()) }
+    }
+}
