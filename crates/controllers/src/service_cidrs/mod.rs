@@ -1,11 +1,12 @@
-//! `service-cidr-controller`: a ServiceCIDR is ready when it is there, and stays until no service has an address that
-//! is in none other.
+//! `service-cidr-controller`: marks ServiceCIDRs as ready, and delays the deletion of one while a Service has an address
+//! that no other range contains.
 
 mod rules;
 
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::pods::{is_deleting, seconds, time};
+use crate::written::{SOON, Written};
 use client::cache::Selection;
 use client::resources::{IP_ADDRESSES, SERVICE_CIDRS};
 use client::{Cache, Patch, PatchParams, Result};
@@ -27,11 +28,12 @@ const READY: &str = "Kubernetes Service CIDR is ready";
 const IN_USE: &str =
     "There are still IPAddresses referencing the ServiceCIDR, please remove them or create a new ServiceCIDR";
 
-/// Looks after ServiceCIDRs; the keys are theirs.
+/// Reconciles ServiceCIDRs by name.
 pub struct ServiceCidrs {
     context: Context,
     ranges: Arc<Cache>,
     addresses: Arc<Cache>,
+    written: Arc<Written>,
 }
 
 impl Controller for ServiceCidrs {
@@ -41,8 +43,10 @@ impl Controller for ServiceCidrs {
         let ranges = wiring.cache(&SERVICE_CIDRS);
         let given = Selection { label_selector: GIVEN.to_owned(), metadata_only: true, ..Selection::default() };
         let addresses = wiring.cache_of(&IP_ADDRESSES, given);
-        let all = ranges.clone();
+        let written = Arc::new(Written::default());
+        let (all, pending) = (ranges.clone(), written.clone());
         wiring.on(&ranges, move |change, queue| {
+            pending.observe(change);
             queue.add(change.key());
             // A range that comes may set others free that it overlaps.
             if change.old.is_none() {
@@ -60,12 +64,15 @@ impl Controller for ServiceCidrs {
                 going.for_each(|range| queue.add(range.name().to_owned()));
             }
         });
-        ServiceCidrs { context: wiring.context().clone(), ranges, addresses }
+        ServiceCidrs { context: wiring.context().clone(), ranges, addresses, written }
     }
 
     async fn sync(&self, name: &str) -> Result<Option<Duration>> {
+        if !self.written.is_shown(name, &self.ranges) {
+            return Ok(Some(SOON));
+        }
         let Some(range) = self.ranges.get_key(name) else { return Ok(None) };
-        let outcome = if is_deleting(&range) { self.let_go(&range).await } else { self.keep(&range).await };
+        let outcome = if is_deleting(&range) { self.release(&range).await } else { self.protect(&range).await };
         match outcome {
             Err(error) if error.is_not_found() => Ok(None),
             outcome => outcome,
@@ -74,21 +81,21 @@ impl Controller for ServiceCidrs {
 }
 
 impl ServiceCidrs {
-    async fn keep(&self, range: &Value) -> Result<Option<Duration>> {
+    async fn protect(&self, range: &Value) -> Result<Option<Duration>> {
         if !range.meta_list("finalizers").contains(&FINALIZER) {
             self.patch(range, map! { "finalizers" => vec![FINALIZER] }).await?;
         }
-        self.tell(range, "True", "", READY).await?;
+        self.set_ready(range, "True", "", READY).await?;
         Ok(None)
     }
 
-    async fn let_go(&self, range: &Value) -> Result<Option<Duration>> {
+    async fn release(&self, range: &Value) -> Result<Option<Duration>> {
         let all: Vec<(String, Vec<Network>)> =
             self.ranges.list().iter().map(|range| (range.name().to_owned(), networks(range))).collect();
         let addresses = self.addresses.list();
         let given = addresses.iter().filter_map(|address| address.name().parse().ok());
         if is_needed(range.name(), &all, given) {
-            self.tell(range, "False", "Terminating", IN_USE).await?;
+            self.set_ready(range, "False", "Terminating", IN_USE).await?;
             return Ok(None);
         }
         let since = time(range.sub("metadata"), "deletionTimestamp");
@@ -109,11 +116,12 @@ impl ServiceCidrs {
         self.context.api(&SERVICE_CIDRS).patch("", range.name(), &patch, &PatchParams::default()).await.map(drop)
     }
 
-    /// Says in the status whether addresses are given from a range.
-    async fn tell(&self, range: &Value, status: &str, reason: &str, message: &str) -> Result<()> {
+    /// Sets the Ready condition, unless the range already has it.
+    async fn set_ready(&self, range: &Value, status: &str, reason: &str, message: &str) -> Result<()> {
         let conditions = range.sub("status").list("conditions");
-        let said = |c: &&Value| c.text("type") == "Ready" && c.text("status") == status && c.text("message") == message;
-        if conditions.iter().any(|c| said(&c)) {
+        let is_current =
+            |c: &&Value| c.text("type") == "Ready" && c.text("status") == status && c.text("message") == message;
+        if conditions.iter().any(|c| is_current(&c)) {
             return Ok(());
         }
         let now = seconds(self.context.now());
@@ -127,6 +135,8 @@ impl ServiceCidrs {
             "status" => map! { "conditions" => vec![condition] },
         });
         let patch = Patch::Apply { object, manager: Self::NAME.to_owned(), force: true };
-        self.context.api(&SERVICE_CIDRS).patch("", range.name(), &patch, &PatchParams::status()).await.map(drop)
+        let stored = self.context.api(&SERVICE_CIDRS).patch("", range.name(), &patch, &PatchParams::status()).await?;
+        self.written.wrote(range.name(), &stored);
+        Ok(())
     }
 }
