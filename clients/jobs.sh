@@ -12,6 +12,7 @@ client_jobs() {
     job tenancy/embedded "$client_needs" clients/tenancy/run
     job tenancy/inherited "$client_needs" clients/tenancy/run inherited
     job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
+    job console "$client_needs node chromium" clients/console/run
     job go/client go clients/go/run
     job kube-rs "" clients/kube-rs/run
     for page in README.md docs/*.md; do

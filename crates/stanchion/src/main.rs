@@ -7,9 +7,11 @@ mod check;
 mod cluster;
 mod clusters;
 mod config;
+mod console;
 mod cue;
 mod def;
 mod envtest;
+mod help;
 mod manager;
 mod ownership;
 mod permit;
@@ -49,6 +51,7 @@ struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run the API server
+    #[command(mut_args = help::hide_uncommon, after_help = help::MORE_FLAGS, after_long_help = "")]
     Server(Box<server::Args>),
     /// Run the controllers of tenants, permits and Applications against a cluster
     Manager(Box<manager::Args>),
@@ -56,6 +59,8 @@ enum Command {
     Check(check::Args),
     /// Save the CRDs and admission policies of a cluster for check
     Schemas(schemas::Args),
+    /// Open a local page for Applications, permits and traces
+    Console(console::Args),
     /// Deploy and inspect Applications
     App(app::Args),
     /// List, inspect, validate and apply definitions of components, traits, policies and workflow steps
@@ -119,6 +124,7 @@ fn main() -> ExitCode {
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
         Command::Schemas(args) => schemas::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Console(args) => console::run(args).map(|()| ExitCode::SUCCESS),
         Command::App(args) => app::run(args),
         Command::Def(args) => def::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
@@ -161,6 +167,11 @@ fn finish(outcome: Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_definition_of_every_command_is_consistent() {
+        Cli::command().debug_assert();
+    }
 
     #[test]
     fn programs_that_run_for_long_take_each_flag_from_a_file_and_the_environment() {

@@ -54,8 +54,13 @@ impl ClusterArgs {
 
     /// Returns a client, which connects on first use, and the default namespace.
     pub fn session(&self) -> Result<(Client, String), Failure> {
+        self.configured_client().map(|(client, config)| (client, config.namespace))
+    }
+
+    /// Returns a client, which connects on first use, and its configuration.
+    pub fn configured_client(&self) -> Result<(Client, Kubeconfig), Failure> {
         let (config, files) = self.load()?;
-        Ok((Client::new(Arc::new(Connection::reloading(&config, files)?)), config.namespace))
+        Ok((Client::new(Arc::new(Connection::reloading(&config, files)?)), config))
     }
 
     /// Returns a client, which connects on first use.

@@ -1,5 +1,6 @@
 //! `stanchion trace`: flags, exit codes, and the output that its commands share.
 
+mod html;
 mod rbac;
 mod report;
 mod show;
@@ -29,6 +30,8 @@ enum Command {
     Report(report::Args),
     /// Compare a client's requests with its roles, or print its minimal role
     Rbac(rbac::Args),
+    /// Save the timeline of all writes as one HTML file
+    Html(html::Args),
 }
 
 #[derive(Debug, ClapArgs)]
@@ -73,6 +76,7 @@ pub fn run(args: Args) -> ExitCode {
         Command::Show(args) => show::run(&args),
         Command::Report(args) => report::run(args),
         Command::Rbac(args) => rbac::run(args),
+        Command::Html(args) => html::run(&args).map(|()| true),
     };
     match passed {
         Ok(true) => ExitCode::SUCCESS,

@@ -8,6 +8,7 @@ mod object;
 pub mod overview;
 pub mod rbac;
 pub mod report;
+pub mod timeline;
 
 pub use client::{Client, ClientFilter};
 pub use faults::FaultActivity;

@@ -1,0 +1,263 @@
+// One Application: its held deletions, workflow, resources and drift.
+
+import { statusBadges } from "./applications.js";
+import { actionButton } from "./dialog.js";
+import { objectName } from "./diff.js";
+import { h } from "./dom.js";
+import { follow, loaded } from "./live.js";
+import { objectLink } from "./ownership.js";
+import { quotaPanel } from "./quota.js";
+import { revisionsTab } from "./revisions.js";
+import { hrefOf } from "./route.js";
+import { resourceTree } from "./tree.js";
+import { ago, badge, counted, notice, placeholder, section, symbol, table } from "./widgets.js";
+
+/** @import {Child} from "./dom.js" */
+
+/** @type {Record<string, import("./widgets.js").Tone>} */
+const STEP_TONES = { succeeded: "good", running: "busy", suspending: "warn", failed: "bad" };
+
+/**
+ * @param {Target} target
+ * @param {string | undefined} tab
+ */
+export function applicationScreen(target, tab) {
+  /** @type {import("./live.js").Source<ApplicationStatus>} */
+  const source = follow("application", target);
+  const path = ["applications", target.namespace, target.name];
+  const summary = source.data?.summary;
+  const tabLink = (/** @type {string} */ text, /** @type {string | undefined} */ name) =>
+    h("a", { href: hrefOf(name ? [...path, name] : path), "aria-current": tab === name && "page" }, text);
+  return [
+    h(
+      "div.title",
+      null,
+      h("a.muted", { href: hrefOf(["applications"], { namespace: target.namespace }) }, target.namespace),
+      h("span.muted", null, "/"),
+      h("h1", null, target.name),
+      summary && [
+        statusBadges(summary),
+        h("span.muted", null, [summary.revision, summary.publishVersion].filter(Boolean).join(" · ")),
+      ],
+      h(
+        "nav.tools.tabs",
+        { "aria-label": "Application" },
+        tabLink("Overview", undefined),
+        tabLink("Revisions", "revisions"),
+      ),
+    ),
+    tab === "revisions"
+      ? revisionsTab(target)
+      : loaded(source, "this Application", (status) => overview(target, status)),
+  ];
+}
+
+/**
+ * @param {Target} target
+ * @param {ApplicationStatus} status
+ * @returns {Child}
+ */
+function overview(target, status) {
+  const { summary, workflow, clusters, warnings } = status;
+  return [
+    summary.health === "unhealthy" && summary.message && notice("bad", summary.message),
+    warnings.map((warning) => notice("warn", warning)),
+    status.held.length > 0 && heldSection(target, status),
+    workflow && workflowSection(target, status, workflow),
+    section(
+      "Resources",
+      null,
+      clusters.length ? resourceTree(clusters) : placeholder("Nothing is deployed yet", summary.message),
+    ),
+    h("div.columns", { key: "panels" }, driftSection(status), quotaPanel(target.namespace)),
+  ];
+}
+
+/**
+ * @param {Target} target
+ * @param {ApplicationStatus} status
+ */
+function heldSection(target, { held, heldOmitted, seen }) {
+  const rows = held.map((item) =>
+    h(
+      "tr",
+      { key: item.uid || objectName(item.object) },
+      h(
+        "td",
+        null,
+        objectLink(item.object),
+        item.object.cluster !== "local" && h("span.muted", null, ` in ${item.object.cluster}`),
+      ),
+      h("td.main", null, h("strong", null, item.reason), " ", h("span.muted", null, item.message)),
+      h(
+        "td.actions",
+        null,
+        item.decision
+          ? badge("busy", item.decision === "approved" ? "Deleting" : "Releasing")
+          : heldActions(target, seen, item),
+      ),
+    ),
+  );
+  const aside = h(
+    "span.muted",
+    null,
+    "No longer rendered, but kept until you decide",
+    heldOmitted > 0 && ` · ${heldOmitted} more follow`,
+  );
+  return section("Held deletions", aside, table(["Object", "Reason", ""], rows));
+}
+
+/**
+ * @param {Target} target
+ * @param {Seen} seen
+ * @param {HeldObject} held
+ */
+function heldActions(target, seen, { object, uid, message }) {
+  const name = objectName(object);
+  const preview = (/** @type {string} */ text, /** @type {object} */ decision) => () => ({
+    body: h(
+      "div.padded",
+      null,
+      h("p", null, h("strong", null, name), ` in the cluster ${object.cluster} ${text}`),
+      h("p.muted", null, message),
+      h("p.muted", null, `UID ${uid}`),
+    ),
+    parameters: { ...target, seen, approve: [], release: [], ...decision },
+  });
+  const common = { operation: "decide-held" };
+  const keep = {
+    ...common,
+    title: "Keep this object?",
+    confirm: "Keep",
+    done: `Released ${name}`,
+    preview: preview("stays, and the Application stops managing it.", { release: [uid] }),
+  };
+  const remove = {
+    ...common,
+    title: "Approve the deletion?",
+    confirm: "Delete",
+    done: `Approved the deletion of ${name}`,
+    destructive: true,
+    preview: preview("is deleted with its data. This cannot be undone.", { approve: [uid] }),
+  };
+  return [
+    actionButton("Keep…", keep, { disabled: !uid }),
+    actionButton("Approve deletion…", remove, { disabled: !uid }),
+  ];
+}
+
+/**
+ * @param {Target} target
+ * @param {ApplicationStatus} status
+ * @param {Workflow} workflow
+ */
+function workflowSection(target, { seen, summary }, workflow) {
+  const resume = actionButton(
+    "Resume…",
+    {
+      title: `Resume ${target.name}?`,
+      operation: "resume",
+      confirm: "Resume",
+      done: `Resumed ${target.name}`,
+      preview: () => ({
+        body: h(
+          "div.padded",
+          null,
+          h("p", null, `The workflow of ${summary.revision} continues with these steps:`),
+          stepList(workflow.steps.filter((step) => !["succeeded", "skipped"].includes(step.phase))),
+        ),
+        parameters: { ...target, seen },
+      }),
+    },
+    { primary: true },
+  );
+  const aside = h(
+    "span.tools",
+    null,
+    h("span.muted", null, workflow.phase, workflow.started && [" · started ", ago(workflow.started)]),
+    workflow.canResume && resume,
+  );
+  return section(
+    "Workflow",
+    aside,
+    h("div.padded", null, stepList(workflow.steps), workflow.message && h("p.muted", null, workflow.message)),
+  );
+}
+
+/**
+ * @param {Step[]} steps
+ * @returns {Child}
+ */
+function stepList(steps) {
+  return h(
+    "ol.steps",
+    null,
+    steps.map((step) => {
+      const tone = STEP_TONES[step.phase] ?? "idle";
+      return h(
+        "li",
+        { key: step.name },
+        h(
+          "div.node",
+          { class: tone },
+          symbol(tone, step.phase),
+          h(
+            "div",
+            null,
+            h("span.name", null, step.name),
+            " ",
+            h("span.muted", null, step.type),
+            step.message && h("p.reason", { title: step.message }, step.message),
+            step.subSteps.length > 0 && stepList(step.subSteps),
+          ),
+        ),
+      );
+    }),
+  );
+}
+
+/** @param {ApplicationStatus} status */
+function driftSection({ drift, corrections }) {
+  const shown = (/** @type {unknown} */ value) => h("code", null, value === null ? "absent" : JSON.stringify(value));
+  const current = drift.map(({ object, field, desired, live, manager, time }) =>
+    h(
+      "tr",
+      null,
+      h(
+        "td.main",
+        null,
+        objectLink(object),
+        h("div", null, field ? [h("code", null, field), " is ", shown(live), ", not ", shown(desired)] : "deleted"),
+      ),
+      h("td", null, manager),
+      h("td.short", null, badge("warn", "Drifted"), h("div.muted", null, ago(time))),
+    ),
+  );
+  const corrected = corrections.map(({ object, fields, managers, time, count }) =>
+    h(
+      "tr",
+      null,
+      h(
+        "td.main",
+        null,
+        objectLink(object),
+        h("div", null, fields.length ? h("code", null, fields.join(", ")) : "deleted"),
+      ),
+      h("td", null, managers.join(", ")),
+      h(
+        "td.short",
+        null,
+        badge("good", "Corrected"),
+        h("div.muted", null, count > 1 && `${counted(count, "time")}, `, ago(time)),
+      ),
+    ),
+  );
+  const rows = [...current, ...corrected];
+  return section(
+    "Drift",
+    null,
+    rows.length
+      ? table(["Change", "Field manager", "State"], rows)
+      : h("p.padded.muted", null, "No drift was seen in the objects that you can read."),
+  );
+}

@@ -1,0 +1,109 @@
+//! Follows the result of a read: repeats it when an object that it mentions changes, and periodically.
+
+use super::{Output, RETRY};
+use crate::cluster::Cluster;
+use crate::read::Read;
+use client::{Client, WatchParams};
+use inspect::internal::ObjectKey;
+use object::{Value, map};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The most objects to watch for one result. The periodic read covers the others, and those in member clusters.
+const MAX_WATCHES: usize = 48;
+/// The least time between two reads, during which changes are batched.
+const PAUSE: Duration = Duration::from_millis(80);
+/// The delay before a watch that failed is opened again. The caller may simply lack the permission.
+const REWATCH: Duration = Duration::from_secs(5);
+
+pub(super) async fn follow(cluster: &Cluster, read: &Read, output: &Output) {
+    let mut watches = Watches::default();
+    let mut sent = None;
+    loop {
+        let start = Instant::now();
+        let result = read.execute(cluster).await;
+        let mut keys = BTreeSet::new();
+        if let Ok(value) = &result {
+            collect_keys(value, &mut keys);
+        }
+        watches.set(&cluster.client, read.subject().into_iter().chain(keys).take(MAX_WATCHES).collect());
+        let period = if result.is_ok() { period(read) } else { RETRY };
+        if sent.as_ref() != Some(&result) {
+            match &result {
+                Ok(value) => output.send(map! { "value" => value.clone() }).await,
+                Err(error) => output.error(error).await,
+            }
+            sent = Some(result);
+        }
+        // A costly read takes at most half of the time.
+        sleep(PAUSE.max(start.elapsed())).await;
+        let _ = timeout(period, watches.changed.notified()).await;
+    }
+}
+
+/// Returns how often a read is repeated without a cause. Only an Application's status involves member clusters.
+fn period(read: &Read) -> Duration {
+    Duration::from_secs(if matches!(read, Read::Application(_)) { 2 } else { 15 })
+}
+
+/// Collects the objects of the control plane that a result mentions.
+fn collect_keys(value: &Value, keys: &mut BTreeSet<ObjectKey>) {
+    for item in value.as_array().unwrap_or_default() {
+        collect_keys(item, keys);
+    }
+    for (field, child) in value.as_object().into_iter().flat_map(|fields| fields.iter()) {
+        if !matches!(field, "key" | "object") {
+            collect_keys(child, keys);
+        } else if matches!(child.str_at(&["cluster"]), None | Some("local")) {
+            keys.extend(Some(ObjectKey::from_value(child)).filter(|key| !key.name.is_empty()));
+        }
+    }
+}
+
+#[derive(Default)]
+struct Watches {
+    /// Each set has one task, which ends when the set is dropped.
+    running: BTreeMap<ObjectKey, JoinSet<()>>,
+    changed: Arc<Notify>,
+}
+
+impl Watches {
+    fn set(&mut self, client: &Client, keys: BTreeSet<ObjectKey>) {
+        self.running.retain(|key, _| keys.contains(key));
+        for key in keys {
+            self.running.entry(key).or_insert_with_key(|key| {
+                let (client, key, changed) = (client.clone(), key.clone(), self.changed.clone());
+                let mut task = JoinSet::new();
+                task.spawn(async move {
+                    loop {
+                        let failed = watch(&client, &key, &changed).await.is_err();
+                        sleep(if failed { REWATCH } else { RETRY }).await;
+                    }
+                });
+                task
+            });
+        }
+    }
+}
+
+/// Notifies of each change of an object. A watch starts with the current state, so no change since the read is missed.
+async fn watch(client: &Client, key: &ObjectKey, changed: &Notify) -> client::Result<()> {
+    let Some(resource) = client.resource_of(&key.api_version, &key.kind).await? else {
+        return Err(client::Error::Content(format!("the kind {} is not served", key.kind)));
+    };
+    let field_selector = format!("metadata.name={}", key.name);
+    let params = WatchParams { field_selector, metadata_only: true, ..WatchParams::default() };
+    let mut watch = client.api(&resource).watch(&key.namespace, &params).await?;
+    loop {
+        let event = watch.next().await;
+        // The end of a watch can mean that the cluster is gone, which the next read reports.
+        changed.notify_one();
+        if event.transpose()?.is_none() {
+            return Ok(());
+        }
+    }
+}
