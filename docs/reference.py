@@ -45,6 +45,18 @@ ELSEWHERE = [
     ("capsule_claim_condition", "gauge", "`condition`, `name`, `target_namespace`", "Conditions of ResourcePoolClaims."),
     ("capsule_claim_pool", "gauge", "`name`, `pool`, `target_namespace`", "Maps each claim to its pool."),
     ("capsule_claim_resource", "gauge", "`name`, `resource`, `target_namespace`", "Amounts that each claim requests."),
+    ("capsule_custom_quota_condition", "gauge", "`condition`, `custom_quota`, `target_namespace`", "Conditions of CustomQuotas."),
+    ("capsule_custom_quota_resource_limit", "gauge", "`custom_quota`, `target_namespace`", "Limit of a CustomQuota."),
+    ("capsule_custom_quota_resource_usage", "gauge", "`custom_quota`, `target_namespace`", "Usage of a CustomQuota."),
+    ("capsule_custom_quota_resource_usage_percentage", "gauge", "`custom_quota`, `target_namespace`", "Usage in percent of a CustomQuota."),
+    ("capsule_custom_quota_resource_available", "gauge", "`custom_quota`, `target_namespace`", "Remaining amount of a CustomQuota."),
+    ("capsule_custom_quota_resource_item_usage", "gauge", "`custom_quota`, `group`, `kind`, `name`, `target_namespace`", "Amount of each claim, with `emitMetricPerClaimUsage`."),
+    ("capsule_global_custom_quota_condition", "gauge", "`condition`, `custom_quota`", "Conditions of GlobalCustomQuotas."),
+    ("capsule_global_custom_quota_resource_limit", "gauge", "`custom_quota`", "Limit of a GlobalCustomQuota."),
+    ("capsule_global_custom_quota_resource_usage", "gauge", "`custom_quota`", "Usage of a GlobalCustomQuota."),
+    ("capsule_global_custom_quota_resource_usage_percentage", "gauge", "`custom_quota`", "Usage in percent of a GlobalCustomQuota."),
+    ("capsule_global_custom_quota_resource_available", "gauge", "`custom_quota`", "Remaining amount of a GlobalCustomQuota."),
+    ("capsule_global_custom_quota_resource_item_usage", "gauge", "`custom_quota`, `group`, `kind`, `name`, `target_namespace`", "Amount of each claim, with `emitMetricPerClaimUsage`."),
     ("stanchion_flag_enabled", "gauge", "`name`", "0 for each kube-apiserver flag that is set but has no effect."),
 ]
 
