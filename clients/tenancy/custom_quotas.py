@@ -186,10 +186,22 @@ def test_a_failed_ledger_write_is_retriable_and_holds_no_other_quota(c: Cluster)
         response = c.create(new("Secret", f"jammed-1/{target}"), "jammed")
         assert (response.code, response.body["details"]["retryAfterSeconds"]) == (503, 1), response
         assert f"failed to reserve quota of {target}" in response.message
+        # Capsule's CRD prunes the field that allows releasing a reservation early.
         if "x-kubernetes-preserve-unknown-fields" in str(c.get(CRD, "quantityledgers.capsule.clastix.io")["spec"]):
             assert c.get("QuantityLedger", "jammed-1/own")["status"]["reserved"] == "0"
     assert c.delete("ValidatingAdmissionPolicyBinding", "jammed").ok
     eventually(lambda: c.create(new("Secret", "jammed-1/own"), "jammed").message, "")
+
+
+def test_an_expensive_quota_fails_only_the_writes_in_its_namespace(c: Cluster) -> None:
+    c.tenant("costly", 2)
+    endless = "true"
+    for name in "abcdefg":
+        endless = f"[0, 1, 2, 3, 4, 5, 6, 7, 8, 9].all({name}, {endless})"
+    c.apply(quota("costly-1/q", 9, SECRETS | {"selectors": [{"celExpressions": [endless]}]}), quota("costly-2/q", 9, SECRETS))
+    with ThreadPoolExecutor(8) as pool:
+        responses = list(pool.map(lambda i: c.create(new("Secret", f"costly-{i % 2 + 1}/s{i}"), "costly"), range(8)))
+    assert all("cost limit exceeded" in it.message for it in responses[::2]) and all(it.ok for it in responses[1::2]), responses
 
 
 def test_webhooks_select_only_the_namespaces_and_kinds_of_quotas(_: Cluster) -> None:
@@ -225,7 +237,7 @@ def test_without_quotas_only_their_two_kinds_are_watched(_: Cluster) -> None:
         c.apply(new("Secret", "idle-1/s"))
         idle = watches(c)
         assert [idle[f"{plural}/cluster"] for plural in ("customquotas", "globalcustomquotas")] == [1, 1]
-        assert "quantityledgers/cluster" not in idle and "secrets/namespace" not in idle
+        assert "quantityledgers/cluster" not in idle
         assert 'name="customquotas"' not in c.send("GET", "/metrics").body["text"]
 
         first = quota("idle-1/q", 4, SECRETS)

@@ -15,6 +15,8 @@ REQUIRED = {
     "globaltenantresources": ["size"],
     "tenants": ["conditions", "size", "state"],
     "globalresourcequotas": ["conditions", "total"],
+    "customquotas": ["conditions", "targets"],
+    "globalcustomquotas": ["conditions", "targets"],
     "rulestatuses": ["conditions"],
     "resourcepools": ["conditions"],
     "resourcepoolclaims": ["conditions"],

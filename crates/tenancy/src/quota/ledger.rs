@@ -117,9 +117,13 @@ pub fn has_reservations(ledger: &Value) -> bool {
     !ledger.sub("status").sub("resourceQuota").list("reservations").is_empty()
 }
 
-/// Each ledger has a lock of its own, so that a tenant cannot choose a name that delays another quota.
+/// The CustomQuotas of a namespace share its lock, so that they use at most one thread and one request at a time. Every other
+/// ledger has a lock of its own.
 async fn lock(shared: &Shared, budget: &Budget<'_>) -> OwnedMutexGuard<()> {
-    shared.ledger_locks.lock(&key(shared, budget)).await
+    match budget.owner.namespace() {
+        "" => shared.ledger_locks.lock(&key(shared, budget)).await,
+        namespace => shared.ledger_locks.lock(namespace).await,
+    }
 }
 
 fn key(shared: &Shared, budget: &Budget<'_>) -> String {

@@ -58,6 +58,7 @@ pub(crate) struct Shared {
     pub promoted_accounts: Arc<Cache>,
     pub classes: Classes,
     pub rules: RuleCache,
+    /// By `NAMESPACE/NAME` of a ledger, or by the namespace of a CustomQuota.
     pub ledger_locks: Locks,
     /// The QuantityLedgers as this process last wrote them, by namespace and name.
     pub written_ledgers: Mutex<HashMap<String, Value>>,

@@ -6,7 +6,7 @@ use super::super::rejection::Rejection;
 use super::{Charge, claim};
 use crate::api::custom_quota::Kind;
 use crate::index::is_terminating;
-use crate::quota::custom::{AMOUNT, amounts, at_least_zero, covers, mentions};
+use crate::quota::custom::{AMOUNT, amounts, at_least_zero, covers, in_turn, mentions};
 use crate::quota::usage::{Amounts, get, quantity};
 use crate::quota::{Budget, ledger};
 use crate::shared::Shared;
@@ -106,14 +106,12 @@ pub(super) async fn charges<'a>(
             _ => (request.old, object),
         };
         let evaluate = |object| spec.evaluate(request.group, request.kind, object);
-        let (before, after) = (old.map(evaluate).unwrap_or_default(), evaluate(new));
+        let (before, after) = in_turn(shared, quota, || (old.map(evaluate).unwrap_or_default(), evaluate(new))).await;
         if let (Some(problem), None) = (after.problem, before.problem) {
             return Err(format!("failed to calculate the usage of {}: {problem}", describe(quota)).into());
         }
         let claim = claim(request, new, &amounts(before.amount), amounts(after.amount));
         charges.extend(claim.map(|claim| (Budget::custom(quota, compiled.clone()), claim)));
-        // The work is bounded for each quota, and must not delay other requests.
-        tokio::task::yield_now().await;
     }
     Ok(charges)
 }

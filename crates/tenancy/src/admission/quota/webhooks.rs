@@ -11,17 +11,19 @@ use crate::quota::custom::covers;
 use crate::quota::ledger;
 use crate::shared::Shared;
 use crate::shared::custom_quotas::Registration;
-use client::{Change, Resource};
+use client::{Change, Error, Resource};
 use kinds::read::Read;
 use object::{Value, json, map};
 use runtime::status::is_deleted;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
 /// How long the write of a quota waits for its webhook.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
+/// An aggregated API that hangs must not hold up the other webhooks.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time that API servers get to observe a changed webhook configuration.
 const PROPAGATION: Duration = Duration::from_millis(100);
 
@@ -81,6 +83,7 @@ impl QuotaWebhooks {
         let cached = quotas.caches().into_iter().flat_map(|cache| cache.list()).map(|quota| (quota, true));
         let all: Vec<_> =
             expected.chain(cached).filter(|(it, _)| !is_deleted(it) && needs_webhook(&shared, it)).collect();
+        let mut resolved = HashSet::new();
         for (quota, is_cached) in all {
             let kinds = |spec: &Spec| spec.kinds().into_iter().cloned().collect::<Vec<_>>();
             let kinds = match is_cached {
@@ -88,8 +91,11 @@ impl QuotaWebhooks {
                 false => Spec::read(&quota).map(|spec| kinds(&spec)),
             };
             for kind in kinds.unwrap_or_default() {
-                if let Some(resource) = self.resolve(kind).await {
-                    scopes.insert(&shared, &quota, resource);
+                if resolved.insert(kind.clone()) {
+                    self.resolve(&kind).await;
+                }
+                if let Some(resource) = self.resources.get(&kind) {
+                    scopes.insert(&shared, &quota, resource.clone());
                 }
             }
         }
@@ -103,13 +109,13 @@ impl QuotaWebhooks {
         }
     }
 
-    async fn resolve(&mut self, kind: Kind) -> Option<Resource> {
-        match kind.resolve(&self.shared.client).await {
+    async fn resolve(&mut self, kind: &Kind) {
+        let found = tokio::time::timeout(DISCOVERY_TIMEOUT, kind.resolve(&self.shared.client)).await;
+        match found.unwrap_or_else(|elapsed| Err(Error::Transport(elapsed.to_string()))) {
             Ok(Some(resource)) if resource.namespaced => drop(self.resources.insert(kind.clone(), resource)),
-            Ok(_) => drop(self.resources.remove(&kind)),
+            Ok(_) => drop(self.resources.remove(kind)),
             Err(error) => tracing::warn!(%error, "failed to discover {kind} for the webhooks of custom quotas"),
         }
-        self.resources.get(&kind).cloned()
     }
 }
 

@@ -3,12 +3,12 @@
 use super::super::Context;
 use super::super::confinement::is_allowed;
 use crate::api::custom_quota::Spec;
+use crate::quota::custom::in_turn;
 use crate::quota::usage::quantity;
 use crate::shared::Shared;
 use kinds::read::Read;
 use object::{Value, map};
 use runtime::admission::Request;
-use runtime::runner::compute;
 
 /// The most CustomQuotas in one namespace. Each write there is evaluated for all of them.
 const MAX_PER_NAMESPACE: usize = 64;
@@ -20,7 +20,7 @@ pub(super) async fn review(
     quota: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), String> {
-    let spec = compute(|| Spec::read(quota))?;
+    let spec = in_turn(shared, quota, || Spec::read(quota)).await?;
     let (quotas, namespace) = (&shared.custom_quotas, request.namespace);
     match request.old {
         Some(old) => check_change(old, quota, &spec)?,

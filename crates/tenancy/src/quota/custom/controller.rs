@@ -21,7 +21,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 /// The delay that combines a burst of changes into one measurement.
-const DEBOUNCE: Duration = Duration::from_millis(100);
+const DEBOUNCE: Duration = Duration::from_millis(50);
 /// How soon a quota is reconciled again while one of its kinds is not served or cannot be watched.
 const RECHECK: Duration = Duration::from_secs(10);
 

@@ -6,12 +6,14 @@ pub mod metrics;
 use super::usage::{Amounts, Usage};
 use super::{Budget, Source};
 use crate::api::custom_quota::Spec;
+use crate::shared::Shared;
 use crate::shared::custom_quotas::Compiled;
 use crate::shared::watches::{Detail, View};
 use client::{Client, Error, Resource};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::{Value, map};
+use runtime::runner::compute;
 use std::sync::Arc;
 
 /// The name of a custom quota's amount in its ledger.
@@ -28,6 +30,16 @@ impl<'a> Budget<'a> {
         let hard = amounts(Some(compiled.spec.limit));
         Budget { source: Source::Custom(compiled), owner: quota, quota: Value::Null, hard }
     }
+}
+
+/// Parses or evaluates a quota for a request. The requests of a namespace take turns, so that expensive expressions delay
+/// no other namespace.
+pub async fn in_turn<T>(shared: &Shared, quota: &Value, work: impl FnOnce() -> T) -> T {
+    let _guard = match quota.namespace() {
+        "" => None,
+        namespace => Some(shared.ledger_locks.lock(namespace).await),
+    };
+    compute(work)
 }
 
 /// Returns whether a quota of either kind applies in a namespace.
