@@ -220,9 +220,8 @@ impl Replications {
         let store = Store::new(record, inventory, self.limits, &tenants);
         let retry = match self.apply(&job, &executor, &store, tenants).await {
             Ok(retry) => retry,
-            Err(Stop::Failed(message)) => record.status(self.failure(object, &message)).await.map(|()| None)?,
-            Err(Stop::Interrupted(message, delay)) => {
-                record.status(self.failure(object, &message)).await.map(|()| Some(delay))?
+            Err(Stop::Failed { message, retry }) => {
+                record.status(self.failure(object, &message)).await.map(|()| retry)?
             }
             Err(Stop::Superseded) => Some(Duration::from_secs(1)),
             Err(Stop::Error(error)) => return Err(error),

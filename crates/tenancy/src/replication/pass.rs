@@ -25,10 +25,11 @@ const MOST_DEFERRED_BYTES: usize = 64 << 20;
 
 /// The reason why a pass ended early. The inventory is stored and correct, except after an error.
 pub enum Stop {
-    /// The replication cannot be rendered.
-    Failed(String),
-    /// A source could not be read, which is worth repeating after this delay.
-    Interrupted(String, Duration),
+    /// The replication cannot be rendered. If a source could not be read, the pass is repeated after `retry`.
+    Failed {
+        message: String,
+        retry: Option<Duration>,
+    },
     /// The replication was edited or deleted meanwhile.
     Superseded,
     Error(Error),
@@ -42,7 +43,7 @@ impl From<Error> for Stop {
 
 impl From<String> for Stop {
     fn from(message: String) -> Self {
-        Stop::Failed(message)
+        Stop::Failed { message, retry: None }
     }
 }
 
@@ -178,11 +179,11 @@ impl<'a> Pass<'a> {
         Ok(batch)
     }
 
-    /// Distinguishes a failure that a transient error may have caused.
+    /// Schedules a retry for a failure that a transient error may have caused.
     pub fn classify(&self, stop: Stop) -> Stop {
-        match (stop, self.collector.retry_after()) {
-            (Stop::Failed(message), Some(delay)) => Stop::Interrupted(message, delay),
-            (stop, _) => stop,
+        match stop {
+            Stop::Failed { message, retry: None } => Stop::Failed { message, retry: self.collector.retry_after() },
+            other => other,
         }
     }
 
