@@ -1,6 +1,11 @@
 //! `stanchion permit` against a server with the manager: a permit from the request to its end, by people who may and may not.
 
+mod operations;
+mod requests;
+
+use crate::cli::Cli;
 use compat::server::Server;
+use object::Value;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -55,6 +60,16 @@ impl Fixture {
         let ran = self.run(&words, "");
         assert!(!ran.is_ok, "{words:?}: {}", ran.out);
         ran.err
+    }
+
+    /// Runs `stanchion permit` until it prints a text.
+    fn until(&self, words: &str, text: &str) -> String {
+        Cli::new(&self.server.kubeconfig).until(&format!("permit {words}"), text)
+    }
+
+    /// Runs `stanchion permit` with JSON output.
+    fn json(&self, words: &str) -> Value {
+        object::json::parse(self.permit(&format!("{words} -o json")).as_bytes()).unwrap()
     }
 
     /// Applies objects, as soon as the server serves their kinds.
@@ -199,6 +214,11 @@ fn what_is_wrong_is_said_in_words_that_help() {
     let f = Fixture::new(&["--manager"]);
     f.apply(TEMPLATE);
     f.apply(TYPED);
+    f.apply(
+        "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: taken},
+          spec: {template: {kind: ResourcePermitTemplate, name: access}}}",
+    );
+    f.until("list taken -o yaml", "reason: TemplateRenderingFailed");
     for (words, why) in [
         ("request nothing", "template \"nothing\" not found in namespace \"default\" or at the cluster scope"),
         ("request x/access", "x is not a template kind: use rpt/access or grpt/access"),
@@ -206,11 +226,12 @@ fn what_is_wrong_is_said_in_words_that_help() {
         ("request rpt/access --duration 2h -p name=x", "duration: must be at most 1h0m0s"),
         ("request access --wait", "failed to prepare the permit: parameter \"name\" is missing: "),
         ("request access", "set it in the request: -p name=VALUE"),
-        (
-            "request access --name lacks",
-            "resourcepermit/lacks: failed to prepare the permit: parameter \"name\" is missing: ",
-        ),
-        ("request access --name lacks -p name=x", "resourcepermits.capsule.clastix.io \"lacks\" already exists"),
+        ("request access --name taken -p name=x", "resourcepermits.capsule.clastix.io \"taken\" already exists"),
+        ("request acess", "at the cluster scope; did you mean \"access\"?"),
+        ("review takne", "\"takne\" not found; did you mean \"taken\"?"),
+        ("approve takne --digest 1", "\"takne\" not found; did you mean \"taken\"?"),
+        ("get takne", "\"takne\" not found; did you mean \"taken\"?"),
+        ("request access -p name=x --duration 1d", "duration: must be at most 1h0m0s"),
         ("request access --name A_B -p name=x", "metadata.name: Invalid value: \"A_B\""),
         ("request typed --name x", "params.count: Required value"),
         ("request typed -p count=many", "params.count: must be of type integer"),
@@ -225,11 +246,11 @@ fn what_is_wrong_is_said_in_words_that_help() {
             "list a b",
             "resourcepermits.capsule.clastix.io \"a\" not found\nresourcepermits.capsule.clastix.io \"b\" not found",
         ),
-        ("get lacks -A", "cannot be retrieved by name across all namespaces"),
+        ("get taken -A", "cannot be retrieved by name across all namespaces"),
         ("approve pod/x", "pod/x: pod is not a permit kind: use x"),
         ("approve", "required arguments were not provided"),
         ("approve nobody", "resourcepermits.capsule.clastix.io \"nobody\" not found"),
-        ("approve lacks", "invalid transition from Created to Approved"),
+        ("approve taken", "invalid transition from Created to Approved"),
         ("list --watches", "unexpected argument '--watches'"),
         ("review nobody", "resourcepermits.capsule.clastix.io \"nobody\" not found"),
         ("list --phase nope", "unknown phase \"nope\"; supported values: Created, Requested"),
@@ -239,16 +260,13 @@ fn what_is_wrong_is_said_in_words_that_help() {
         let said = f.refused(words);
         assert!(said.contains(why), "{words}: {said}");
     }
-    let reason = f.permit("list lacks -o yaml");
-    assert!(reason.contains("reason: TemplateRenderingFailed") && !reason.contains("kind: List"), "{reason}");
+    assert_eq!(f.permit("list -o name"), "resourcepermit.capsule.clastix.io/taken\n");
+    assert!(!f.permit("list taken -o yaml").contains("kind: List"));
     let asked = f.run(&["permit", "request", "access", "--params", "-", "-o", "json"], "{name: z}");
     assert!(asked.is_ok && asked.out.contains(r#""params":{"name":"z"}"#), "{} {}", asked.out, asked.err);
     let name = f.permit("list -o name").lines().next().unwrap().rsplit('/').next().unwrap().to_owned();
     assert!(name.starts_with("access-"));
-    let begin = Instant::now();
-    while !f.permit("list").contains("Requested") {
-        assert!(begin.elapsed() < Duration::from_secs(20));
-    }
+    f.until("list", "Requested");
     // A name is understood as it is printed.
     let waiting = f.permit("list --phase Requested -o name");
     let name = waiting.trim().rsplit('/').next().unwrap();
@@ -258,7 +276,9 @@ fn what_is_wrong_is_said_in_words_that_help() {
     assert!(json.starts_with('{') && json.contains("\"kind\":\"ResourcePermit\"") && !json.contains("managedFields"));
 
     let plain = Fixture::new(&[]);
-    for words in ["list", "list -A -o json", "request access -p a=b", "request rpt/access", "review x", "approve x"] {
+    for words in
+        ["templates", "list", "list -A -o json", "request access -p a=b", "request rpt/access", "review x", "approve x"]
+    {
         let said = plain.refused(words);
         assert!(said.contains("the cluster does not serve permits: run `stanchion manager`"), "{words}: {said}");
     }

@@ -38,6 +38,20 @@ impl Cli {
         assert!(!is_ok && said.contains(why), "stanchion {words}: {said}");
     }
 
+    /// Applies objects, as soon as the server accepts them. `flags` can select a namespace and a user.
+    pub fn apply(&self, manifests: &str, flags: &str) {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, manifests).unwrap();
+        let words = format!("app up -f {} {flags}", file.path().display());
+        for _ in 0..600 {
+            if self.run(&words).0 {
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        self.ok(&words);
+    }
+
     /// Runs a command until it says something.
     pub fn until(&self, words: &str, what: &str) -> String {
         for _ in 0..600 {
