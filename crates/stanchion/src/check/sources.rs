@@ -15,6 +15,10 @@ pub struct SourceArgs {
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
 
+    /// File or directory to check, as for kubectl; can be repeated
+    #[arg(short, long, value_name = "FILE")]
+    filename: Vec<PathBuf>,
+
     /// Configuration file [default: .stanchion-check.yaml in the working directory, or in the only directory to check]
     #[arg(long = "config", value_name = "FILE")]
     configuration: Option<PathBuf>,
@@ -59,10 +63,17 @@ fn existing_file(text: &str) -> std::io::Result<PathBuf> {
 }
 
 impl SourceArgs {
+    /// Returns the paths on the command line.
+    fn paths(&self) -> Vec<PathBuf> {
+        [&self.filename[..], &self.files].concat()
+    }
+
     /// Reads the configuration file, if there is one.
     pub fn configuration(&self) -> Result<Configuration, ConfigurationError> {
-        let in_directory =
-            || self.files.first().filter(|_| self.files.len() == 1).and_then(|only| Configuration::find(only));
+        let in_directory = || match &self.paths()[..] {
+            [only] => Configuration::find(only),
+            _ => None,
+        };
         let file = self.configuration.clone().or_else(|| Configuration::find(Path::new(""))).or_else(in_directory);
         file.map_or_else(|| Ok(Configuration::default()), |file| Configuration::read(&file))
     }
@@ -70,8 +81,9 @@ impl SourceArgs {
     /// Combines the flags with the file. A flag replaces a single value, and extends a list.
     pub fn merge(self, file: Configuration, settings: &internal::Settings) -> Sources {
         let seconds = self.build_timeout.or(file.build_timeout).map_or(DEFAULT_BUILD_TIMEOUT, NonZeroU32::get);
+        let paths = self.paths();
         Sources {
-            paths: if self.files.is_empty() { file.paths } else { self.files },
+            paths: if paths.is_empty() { file.paths } else { paths },
             exclude: [file.exclude, self.exclude].concat(),
             reserved: settings.schemas.clone(),
             skip_kinds: [file.skip_kinds, self.skip_kinds].concat(),

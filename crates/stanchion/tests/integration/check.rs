@@ -65,3 +65,18 @@ async fn verdicts_equal_those_of_a_dry_run() {
     assert!(differences.is_empty(), "{differences:#?}");
     assert!(kinds.len() >= 50 && rejected >= 100, "{} kinds, {rejected} rejected", kinds.len());
 }
+
+#[test]
+fn files_can_be_named_as_for_kubectl() {
+    let directory = tempfile::tempdir().unwrap();
+    for (file, name) in [("a.yaml", "a"), ("b.yaml", "B"), ("c.yaml", "C")] {
+        let text = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}}}");
+        std::fs::write(directory.path().join(file), text).unwrap();
+    }
+    let check =
+        |words: &[&str]| Command::new(PROGRAM).current_dir(&directory).arg("check").args(words).output().unwrap();
+    assert!(check(&["-f", "a.yaml"]).status.success());
+    let output = check(&["-f", "a.yaml", "--filename", "b.yaml", "c.yaml"]);
+    let report = String::from_utf8(output.stdout).unwrap();
+    assert!(output.status.code() == Some(1) && report.contains("b.yaml") && report.contains("c.yaml"), "{report}");
+}
