@@ -1,0 +1,125 @@
+"""The life of a release: installation, upgrades, healing, hooks, adoption and deletion."""
+
+import json
+import pathlib
+
+from cluster import Json, eventually, new
+from fixture import Environment, Release, annotated, helm, hook
+
+CLAIM = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+POD = {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": [{"name": "web", "image": "images.example/web:1"}]}}
+WEB = new("Deployment", "web", spec={"selector": {"matchLabels": {"app": "web"}}, "template": POD})
+
+
+def test_a_release_is_installed_upgraded_and_uninstalled(e: Environment) -> None:
+    release = Release(e.cluster, "life", e.allowed.publish("life", "1.0.0", new("ConfigMap", "old")))
+    e.cluster.apply(new("ConfigMap", "life/values", data={"values.yaml": "color: green"}))
+    release.deploy(valuesFrom=[{"kind": "ConfigMap", "name": "values"}])
+    assert release.settings() == {"chart": "life", "version": "1.0.0", "color": "green"}
+    assert release.get("ConfigMap", "old")["metadata"]["labels"]["app.oam.dev/name"] == "app"
+    release.deploy(chart=e.allowed.publish("life", "1.1.0"), values={"color": "red"})
+    assert release.settings() == {"chart": "life", "version": "1.1.0", "color": "red"}
+    eventually(lambda: release.get("ConfigMap", "old"), {})
+    assert [(it["chart"], it["status"]) for it in release.helm("history")] == [("life-1.0.0", "superseded"), ("life-1.1.0", "deployed")]
+    release.delete()
+    assert release.names() == {"values"}
+
+
+def test_healing_retains_random_values(e: Environment) -> None:
+    release = Release(e.cluster, "heal", e.allowed.publish("heal", "1.0.0"))
+    release.deploy()
+    password = release.password()
+    del e.allowed.files["/heal-1.0.0.tgz"]
+    assert e.cluster.delete("Secret", "heal/password").ok
+    assert e.cluster.patch("ConfigMap", "heal/settings", {"data": {"color": "black"}}).ok
+    eventually(lambda: (release.password(), release.settings()["color"]), (password, "white"))
+    assert release.history() == ["deployed"]
+
+
+def test_a_new_version_of_the_application_alone_does_not_upgrade(e: Environment) -> None:
+    release = Release(e.cluster, "same", e.allowed.publish("same", "1.0.0"))
+    release.deploy()
+    password = release.password()
+    release.spec["policies"] = [{"name": "here", "type": "topology", "properties": {"clusters": ["local"]}}]
+    release.deploy()
+    assert (release.password(), release.history()) == (password, ["deployed"])
+
+
+def test_hooks_run_in_the_namespace_of_the_release(e: Environment) -> None:
+    events = ["pre-install", "post-install", "pre-upgrade", "post-upgrade", "pre-delete", "post-delete"]
+    release = Release(e.cluster, "hooks", e.allowed.publish("hooks", "1.0.0", *map(hook, [*events, "test"])))
+    release.deploy()
+    assert release.names() & {*events, "test"} == set(events[:2])
+    release.deploy(values={"color": "red"})
+    assert release.names() & {*events, "test"} == set(events[:4])
+    release.delete()
+    assert release.names() == set(events)
+
+
+def test_the_resource_policy_keep_survives_an_upgrade_and_deletion(e: Environment) -> None:
+    first, second = (annotated(name, {"helm.sh/resource-policy": "keep"}) for name in ("first", "second"))
+    release = Release(e.cluster, "keep", e.allowed.publish("keep", "1.0.0"))
+    release.deploy(values={"objects": [first, second, new("ConfigMap", "third")]})
+    release.deploy(values={"objects": [second]})
+    eventually(lambda: release.get("ConfigMap", "third"), {})
+    release.delete()
+    assert release.names() == {"first", "second"}
+
+
+def test_the_guard_holds_a_claim_that_a_chart_drops(e: Environment) -> None:
+    release = Release(e.cluster, "claim", e.allowed.publish("claim", "1.0.0", CLAIM))
+    release.deploy()
+    uid = release.get("PersistentVolumeClaim", "data")["metadata"]["uid"]
+    release.deploy(chart=e.allowed.publish("claim", "2.0.0"))
+    assert release.settings()["version"] == "2.0.0"
+    eventually(lambda: any(it["type"] == "DeletionHeld" and uid in it["message"] for it in release.application()["status"]["conditions"]))
+    assert is_intact(release.get("PersistentVolumeClaim", "data"))
+    assert e.cluster.patch("Application", release.key, {"metadata": {"annotations": {"prune.stanchion.dev/approve": uid}}}).ok
+    eventually(lambda: is_intact(release.get("PersistentVolumeClaim", "data")), False)
+
+
+def is_intact(obj: Json) -> bool:
+    return bool(obj) and "deletionTimestamp" not in obj["metadata"]
+
+
+def test_another_chart_with_the_same_version_is_deployed(e: Environment) -> None:
+    release = Release(e.cluster, "swap", e.allowed.publish("left", "1.0.0"))
+    release.deploy()
+    release.deploy(chart=e.allowed.publish("right", "1.0.0"))
+    assert (release.settings()["chart"], release.history()) == ("right", ["superseded", "deployed"])
+
+
+def test_a_failed_upgrade_loses_nothing(e: Environment) -> None:
+    release = Release(e.cluster, "fail", e.allowed.publish("fail", "1.0.0"))
+    release.deploy(values={"objects": [new("ConfigMap", "old")]})
+    release.deploy("Invalid value", values={"objects": [new("ConfigMap", "bad", data={"a b": ""})]})
+    assert release.get("ConfigMap", "old")
+    release.deploy(values={"color": "red"})
+    eventually(lambda: release.get("ConfigMap", "old"), {})
+    assert (release.settings()["color"], release.history()[-1]) == ("red", "deployed")
+
+
+def test_a_release_from_helm_is_adopted(e: Environment) -> None:
+    release = Release(e.cluster, "plain", e.allowed.publish("plain", "1.0.0", WEB))
+    helm(e.cluster, "install", "shop", f"{e.allowed.url}/plain-1.0.0.tgz", "--namespace=plain")
+    adopt(release)
+
+
+def test_a_release_from_kubevela_is_adopted(e: Environment) -> None:
+    """kubevela.json has the objects that vela-core created for this chart and this Application."""
+    release = Release(e.cluster, "vela", e.allowed.publish("vela", "1.0.0", WEB))
+    for obj in json.loads(pathlib.Path(__file__).with_name("kubevela.json").read_text()):
+        assert e.cluster.create(obj).ok
+    password = release.password()
+    adopt(release)
+    assert release.password() == password
+
+
+def adopt(release: Release) -> None:
+    """Checks that the Application takes over an installed release without replacing Pods, and then manages it."""
+    before = release.get("Deployment", "web")
+    release.deploy()
+    after = release.get("Deployment", "web")
+    assert (after["metadata"]["uid"], after["spec"]) == (before["metadata"]["uid"], before["spec"])
+    assert release.cluster.delete("ConfigMap", f"{release.namespace}/settings").ok
+    eventually(lambda: release.settings()["color"], "white")
