@@ -105,10 +105,16 @@ spec:
             sleep: {seconds: 5}
         resources: {{ toJson .Values.resources }}
         securityContext: {{ toJson .Values.securityContext }}
-      {{- if .Values.webhookService.clientCA }}
         volumeMounts:
+        - {name: tmp, mountPath: /tmp}
+        {{- if .Values.webhookService.clientCA }}
         - {name: client-ca, mountPath: /etc/stanchion/client-ca, readOnly: true}
+        {{- end }}
       volumes:
+      # Helm's working directories hold credentials and values, so they stay off the node's disk.
+      - name: tmp
+        emptyDir: {medium: Memory, sizeLimit: 256Mi}
+      {{- if .Values.webhookService.clientCA }}
       - name: client-ca
         configMap:
           name: {{ include "stanchion.name" . }}
