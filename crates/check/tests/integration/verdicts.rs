@@ -188,6 +188,28 @@ fn applications_are_rendered_and_templates_are_compiled() {
 }
 
 #[test]
+fn pools_and_claims_are_validated_as_in_admission() {
+    let object = |kind: &str, spec: &str| {
+        check(&[&format!("apiVersion: capsule.clastix.io/v1beta2\nkind: {kind}\nmetadata: {{name: a}}\nspec: {spec}")])
+    };
+    expect(object("ResourcePool", "{quota: {hard: {pods: 1}}}"), &[]);
+    expect(object("ResourcePool", "{quota: {hard: {cpus: 1}}}"), &["spec.quota.hard[cpus]"]);
+    expect(object("ResourcePoolClaim", "{claim: {pods: 1}}"), &[]);
+    expect(object("ResourcePoolClaim", "{claim: {pods: -1}}"), &["must not be negative"]);
+}
+
+#[test]
+fn the_expressions_of_custom_quotas_are_compiled() {
+    for kind in ["CustomQuota", "GlobalCustomQuota"] {
+        let head = format!("apiVersion: capsule.clastix.io/v1beta2\nkind: {kind}\nmetadata: {{name: a}}");
+        let quota = |amount: &str| check(&[&format!("{head}\nspec: {{limit: 1, sources: [{{kind: Pod, {amount}}}]}}")]);
+        expect(quota("path: .spec.priority"), &[]);
+        expect(quota("path: spec.priority"), &["must start with a dot"]);
+        expect(quota("cel: object.spec.priority"), &["must evaluate to kubernetes.Quantity"]);
+    }
+}
+
+#[test]
 fn an_empty_select_policy_is_rejected_instead_of_defaulted() {
     let head = "apiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {name: a}";
     let spec = "maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: a}, behavior: {scaleUp: {selectPolicy: ''}}";

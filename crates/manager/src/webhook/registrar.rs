@@ -330,3 +330,29 @@ fn guards_namespaces(configuration: &Value) -> bool {
     let webhooks = configuration.get("webhooks").and_then(Value::as_array).unwrap_or_default();
     webhooks.iter().filter_map(|webhook| webhook.str_at(&["name"])).any(|name| name.starts_with("namespaces."))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_quota_webhooks_of_another_replica_are_left_in_place() {
+        let configuration = |quotas: &[Value]| {
+            let endpoint = Endpoint::Url("https://here".to_owned());
+            let [_, (_, mut validating)] = configurations(&endpoint, "", "me", &Admission::default(), quotas);
+            validating.set_at(&["metadata", "annotations", VARIANT], "same".into());
+            validating
+        };
+        let (wanted, peer) = (configuration(&[]), configuration(&[map! { "name" => "custom-quotas-0" }.into()]));
+        let mut narrowed = wanted.clone();
+        narrowed.set_at(&["webhooks"], Value::Array(Vec::new()));
+        let mut state = State { variant: "same".to_owned(), registered_quotas: Some(Vec::new()), ..State::default() };
+        for (live, waits) in [(Some(&peer), true), (Some(&wanted), false), (Some(&narrowed), false), (None, false)] {
+            assert_eq!(state.wait_for_peer(live, &wanted).is_some(), waits);
+        }
+        state.peer_differs_since = Instant::now().checked_sub(2 * PEER_GRACE);
+        assert_eq!(state.wait_for_peer(Some(&peer), &wanted), None);
+        state.quotas.push(Value::Null);
+        assert_eq!(state.wait_for_peer(Some(&peer), &wanted), None);
+    }
+}

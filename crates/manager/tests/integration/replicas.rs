@@ -131,6 +131,27 @@ async fn a_quota_holds_across_replicas() {
 }
 
 #[tokio::test]
+async fn custom_quotas_hold_across_replicas() {
+    let (admin, _leader) = start().await;
+    for (kind, metadata, limit) in
+        [("CustomQuota", "{name: q, namespace: a0}", 10), ("GlobalCustomQuota", "{name: q}", 30)]
+    {
+        let spec = format!("{{limit: {limit}, sources: [{{kind: Secret, op: count}}]}}");
+        let quota =
+            format!("{{apiVersion: capsule.clastix.io/v1beta2, kind: {kind}, metadata: {metadata}, spec: {spec}}}");
+        let namespace = create(&admin, quota).await.unwrap().namespace().to_owned();
+        let resource = admin.resource_of("capsule.clastix.io/v1beta2", kind).await.unwrap().unwrap();
+        until(async || manager::status::is_ready(&admin.api(&resource).get(&namespace, "q").await.unwrap())).await;
+    }
+    let secret =
+        |i: usize| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: s{i}, namespace: a{}}}}}", i / 2 % 2);
+    let created: Vec<Value> =
+        join_all((0..200).map(|i| create(&admin, secret(i)))).await.into_iter().flatten().collect();
+    assert_eq!(created.len(), 30);
+    assert!(created.iter().filter(|secret| secret.namespace() == "a0").count() <= 10);
+}
+
+#[tokio::test]
 async fn a_replica_with_a_stale_cache_finds_a_hostname_whose_reservation_was_dropped() {
     let (admin, _leader) = start().await;
     let ingress = |name: String, host: usize| {
