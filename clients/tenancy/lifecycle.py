@@ -218,3 +218,13 @@ def test_objects_follow_their_namespace_to_another_tenant(c: Cluster) -> None:
     assert c.patch("Namespace", "giver-1", {"metadata": {"labels": {TENANT: "taker"}}}).ok
     eventually(lambda: set(c.get("ConfigMap", "giver-1/note")["metadata"]["labels"].values()), {"taker"})
     eventually(lambda: "giver" in c.get("Event", "giver-1/note")["metadata"].get("labels", {}).values(), False)
+
+
+def test_a_pod_without_limits_gains_only_the_requests_of_its_rules(_: Cluster) -> None:
+    resources = {"requests": {"cpu": {"policy": "Default", "value": "100m"}}, "limits": {"memory": {"policy": "MatchRequest"}}}
+    with Cluster() as c:
+        c.start_server("--manager", "--feature-gates=PodLevelResources=true")
+        c.tenant("level", rules=[{"enforce": {"action": "deny", "workloads": {"resources": resources}}}])
+        created = c.create(pod("level-1/p", {"resources": {"limits": {"memory": "1Gi"}}}), "level")
+        assert created.ok, created
+        assert created.body["spec"]["resources"] == {"requests": {"cpu": "100m"}}

@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, user
+from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
 
 POOL, CLAIM = "ResourcePool", "ResourcePoolClaim"
 
@@ -50,8 +50,8 @@ def test_parallel_claims_do_not_overdraw_a_pool(c: Cluster) -> None:
     assert "cannot be reduced to 8 while 9 is claimed" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": 8}}}}).message
     assert "immutable" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": None, "pods": 1}, "scopes": ["BestEffort"]}, "defaults": None}}).message
     if "manager" not in c.processes:
-        for sample in ('capsule_pool_usage_percentage{pool="rush",resource="secrets"} 90', 'capsule_pool_exhaustion{pool="rush",resource="secrets"} 27'):
-            eventually(lambda sample=sample: sample in c.send("GET", "/metrics").body["text"])  # type: ignore[misc]
+        samples = {'capsule_pool_usage_percentage{pool="rush",resource="secrets"} 90', 'capsule_pool_exhaustion{pool="rush",resource="secrets"} 27'}
+        eventually(lambda: samples <= set(c.send("GET", "/metrics").body["text"].splitlines()))
 
 
 def test_a_claim_in_use_is_guarded_until_its_namespace_terminates(c: Cluster) -> None:
@@ -105,6 +105,14 @@ def test_an_owner_cannot_bypass_a_pool(c: Cluster) -> None:
     assert "controller managed" in c.delete("ResourceQuota", quota, "sly").message
     assert c.patch("ResourceQuota", quota, {"spec": {"hard": {"secrets": "9"}}}).ok
     eventually(lambda: c.get("ResourceQuota", quota)["spec"]["hard"], {"secrets": "0"})
+
+
+def test_a_replication_claims_for_every_namespace(c: Cluster) -> None:
+    pooled(c, "even", 4)
+    c.reconcile(replication("even", "even", {"rawItems": [claim("base", 2)]}))
+    eventually(lambda: limits(c, "even"), [2, 2])
+    assert c.delete("GlobalTenantResource", "even").ok
+    eventually(lambda: limits(c, "even"), [0, 0])
 
 
 def test_a_pool_without_defaults_is_reported(c: Cluster) -> None:

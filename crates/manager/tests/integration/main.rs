@@ -11,6 +11,7 @@ mod inventory_model;
 mod namespaces;
 mod permit_model;
 mod permits;
+mod pools;
 mod replicas;
 mod replications;
 mod tables;

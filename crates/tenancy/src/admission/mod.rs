@@ -91,7 +91,7 @@ impl Admission {
         if confinement::concerns(request) {
             changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
         }
-        if pools::concerns(shared, request) {
+        if pools::concerns(request) {
             changed |= Box::pin(pools::mutate(shared, request, object)).await?;
         }
         Ok(changed)
@@ -136,7 +136,7 @@ impl Admission {
         if is(request, &rules::collisions::INGRESSES) && !context.dry_run {
             Box::pin(rules::collisions::release(shared, request, object)).await;
         }
-        if pools::concerns(shared, request) {
+        if pools::concerns(request) {
             Box::pin(pools::validate(shared, request, object, context)).await?;
         }
         if let Some(object) = object {

@@ -16,11 +16,10 @@ use runtime::admission::Request;
 use runtime::status::is_deleted;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns whether a user writes a pool or a claim.
-pub(super) fn concerns(shared: &Shared, request: &Request<'_>) -> bool {
+/// Returns whether a request writes a pool or a claim. The manager is not exempt, because replications can contain claims.
+pub(super) fn concerns(request: &Request<'_>) -> bool {
     (is(request, &POOLS) || is(request, &POOL_CLAIMS))
         && request.subresource.is_empty()
-        && !shared.is_controller(request.user)
         && !is_part_of_the_cluster(request.user)
 }
 

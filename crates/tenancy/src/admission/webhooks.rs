@@ -31,7 +31,7 @@ pub fn mutating(user: &str) -> Vec<Value> {
     let hooks = [
         Hook::new("defaults", GROUP, &["tenantresources", "globaltenantresources", "tenants"], WRITES).unless_cluster(),
         Hook::new("permits", GROUP, &["resourcepermits", "resourcepermits/status"], WRITES).with(not_the_manager(user)),
-        Hook::new("pools", GROUP, &["resourcepools", "resourcepoolclaims"], WRITES).for_users(user),
+        Hook::new("pools", GROUP, &["resourcepools", "resourcepoolclaims"], WRITES).unless_cluster(),
         namespaces("namespaces").for_tenant_users_or(&in_a_tenant()),
         tenant_objects("metadata", &["*"], user),
         namespaces("other-namespaces").when("outside-tenants", outside_tenants()).fail_open(),
@@ -70,7 +70,7 @@ pub fn validating(user: &str) -> Vec<Value> {
     let hooks = [
         Hook::new("kinds", GROUP, &kinds, WRITES).unless_cluster(),
         Hook::new("permits", GROUP, &["resourcepermits"], ALL).for_users(user),
-        Hook::new("pool-claims", GROUP, &["resourcepoolclaims"], ALL).for_users(user),
+        Hook::new("pool-claims", GROUP, &["resourcepoolclaims"], ALL).unless_cluster(),
         Hook::new("statuses", GROUP, &statuses.each_ref().map(String::as_str), &["UPDATE"])
             .for_users(user)
             .when("not-a-superuser", format!("!({SUPERUSER})")),

@@ -22,6 +22,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const BY_POOL: &str = "pool";
+const BY_NAME: &str = "name";
 const WORKERS: usize = 4;
 /// When to check again on a ResourceQuota that is being lowered. The watch misses one that has lost its labels.
 const RECHECK: Duration = Duration::from_secs(10);
@@ -42,11 +43,12 @@ pub async fn run(shared: Arc<Shared>) {
     }
     let [pools, claims] = [&POOLS, &POOL_CLAIMS].map(|it| Cache::open(shared.client.api(it), Selection::default()));
     claims.index(BY_POOL, |claim| vec![pool_of(claim).to_owned()]);
-    pools.synced().await;
-    claims.synced().await;
     metrics::register(&shared.metrics, &pools, &claims);
     let controller = Arc::new(Pools { shared, queue: Queue::default(), pools, claims, quotas: OnceLock::new() });
+    // While the pools are not listed yet, it costs nothing that subscribing reports every namespace.
     controller.subscribe();
+    controller.pools.synced().await;
+    controller.claims.synced().await;
     let mut tasks = JoinSet::new();
     runner::run(&mut tasks, controller.clone(), &controller.queue, WORKERS, &controller.shared.metrics);
     while tasks.join_next().await.is_some() {}
@@ -186,9 +188,10 @@ impl Pools {
     async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
         let namespaces = self.shared.tenancy.every_namespace();
         let namespaces = namespaces.iter().filter(|namespace| pool.selectors.select(namespace));
-        let (cache, quota_name) = (&self.quotas().cache, quota_name(name));
+        let cache = &self.quotas().cache;
+        cache.index(BY_NAME, |quota| vec![quota.name().to_owned()]);
         cache.synced().await;
-        let quotas = cache.list().into_iter().filter(|quota| quota.name() == quota_name);
+        let quotas = cache.indexed(BY_NAME, &quota_name(name)).into_iter();
         Snapshot {
             namespaces: namespaces.map(|namespace| namespace.name().to_owned()).collect(),
             claims: self.claims.indexed(BY_POOL, name),
