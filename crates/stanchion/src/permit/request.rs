@@ -34,18 +34,19 @@ pub async fn run(
     wait: Wait,
 ) -> Result<(), Failure> {
     let params = input::params(input::read(request.params_file.as_deref())?, &request.params)?;
-    let template = resolve(session, template).await?;
-    let permit = manifest(&template, name, &params, request);
-    let api = session.client.api(&PERMITS);
-    if let Some(object) = &template.object {
-        warn_of_typos(&params, &TemplateSummary::of(object));
-        let dry_run = WriteParams { dry_run: true, ..WriteParams::default() };
-        let admitted = when_started(async || api.create_with(&session.namespace, &permit, &dry_run).await).await;
-        if let Some(problem) = ops::check_parameters(object, &admitted.map_err(explain)?) {
-            return Err(format!("failed to prepare the permit: {problem}{}", remedy(&problem, &params)).into());
+    let mut candidates = resolve(session, template).await?.into_iter().peekable();
+    let created = loop {
+        let template = candidates.next().ok_or("no template to request")?;
+        let permit = manifest(&template, name.as_deref(), &params, &request);
+        if let Some(object) = &template.object {
+            check(session, object, &permit, &params).await?;
         }
-    }
-    let created = when_started(async || api.create(&session.namespace, &permit).await).await.map_err(explain)?;
+        let absent = format!("{} {:?} not found", template.resource.kind, template.name);
+        match when_started(async || session.client.api(&PERMITS).create(&session.namespace, &permit).await).await {
+            Err(error) if candidates.peek().is_some() && error.to_string().ends_with(&absent) => {}
+            created => break created.map_err(explain)?,
+        }
+    };
     let outcome = match wait.wait {
         true => session.until(created.name(), Goal::Reviewable, wait).await,
         false => prepared(session, created.name()).await,
@@ -63,11 +64,23 @@ pub async fn run(
     }
 }
 
-fn manifest(template: &Template, name: Option<String>, params: &Map, request: RequestArgs) -> Value {
+/// Checks the parameters of a permit against its template, without creating the permit.
+async fn check(session: &Session, template: &Value, permit: &Value, params: &Map) -> Result<(), Failure> {
+    warn_of_typos(params, &TemplateSummary::of(template));
+    let (api, dry_run) = (session.client.api(&PERMITS), WriteParams { dry_run: true, ..WriteParams::default() });
+    let admitted = when_started(async || api.create_with(&session.namespace, permit, &dry_run).await).await;
+    match ops::check_parameters(template, &admitted.map_err(explain)?) {
+        Some(problem) => Err(format!("failed to prepare the permit: {problem}{}", remedy(&problem, params)).into()),
+        None => Ok(()),
+    }
+}
+
+fn manifest(template: &Template, name: Option<&str>, params: &Map, request: &RequestArgs) -> Value {
     let reference = map! { "kind" => &*template.resource.kind, "name" => template.name.as_str() };
     let mut spec = map! {
         "template" => reference, "params" => Some(params.clone()).filter(|params| !params.is_empty()),
-        "reason" => request.reason, "duration" => request.duration, "startTime" => request.start_time,
+        "reason" => request.reason.clone(), "duration" => request.duration.clone(),
+        "startTime" => request.start_time.clone(),
     };
     spec.retain(|_, value| !value.is_null());
     let metadata = match name {
@@ -78,22 +91,23 @@ fn manifest(template: &Template, name: Option<String>, params: &Map, request: Re
         .into()
 }
 
-/// Finds the template for `NAME` or `KIND/NAME`. One in the namespace takes precedence over a global one.
-async fn resolve(session: &Session, text: &str) -> Result<Template, Failure> {
+/// Returns the templates that `NAME` or `KIND/NAME` can mean, in the order in which to try them. One in the namespace takes
+/// precedence over a global one. There are two only if the requester can read neither kind.
+async fn resolve(session: &Session, text: &str) -> Result<Vec<Template>, Failure> {
     let (resources, name) = kinds_of(text)?;
-    let mut unreadable = None;
+    let mut unreadable = Vec::new();
     for resource in resources {
         let template = |object| Template { resource: resource.clone(), name: name.to_owned(), object };
         match session.client.api(&resource).get(&session.namespace, name).await {
-            Ok(object) => return Ok(template(Some(object))),
+            Ok(object) => return Ok(vec![template(Some(object))]),
             Err(error) if error.is_not_found() && !error.is_unserved() => {}
             // A requester needs no permission to read the template.
-            Err(error) if error.is_forbidden() => _ = unreadable.get_or_insert(template(None)),
+            Err(error) if error.is_forbidden() => unreadable.push(template(None)),
             Err(error) => return Err(explain(error)),
         }
     }
-    if let Some(template) = unreadable {
-        return Ok(template);
+    if !unreadable.is_empty() {
+        return Ok(unreadable);
     }
     let available = ops::templates(&session.client, &session.namespace).await.ok();
     let suggestion = suggestion(name, available.iter().flat_map(|all| all.visible()).map(|it| it.key.name.as_str()));

@@ -76,6 +76,19 @@ fn a_request_without_a_parameter_can_be_corrected() {
 }
 
 #[test]
+fn a_requester_needs_no_permission_to_read_templates() {
+    let f = Fixture::new(&["--manager"]);
+    f.apply(TEMPLATE);
+    f.apply(GLOBAL);
+    grant(&f, "bob", &[("resourcepermits", "create")]);
+    for (name, kind) in [("access", "ResourcePermitTemplate"), ("debug", "GlobalResourcePermitTemplate")] {
+        let permit = f.json(&format!("request {name} -p name=x -p tag=1 --as bob"));
+        assert_eq!(permit.sub("spec").sub("template").text("kind"), kind);
+    }
+    assert!(f.refused("request nothing --as bob").contains("\"nothing\" not found"));
+}
+
+#[test]
 fn parameters_and_durations_arrive_as_they_were_written() {
     let f = Fixture::new(&["--manager"]);
     f.apply(GLOBAL);
