@@ -17,8 +17,8 @@ use crate::version::preview::AnyCluster;
 /// The name of the cluster that has the Application.
 pub(super) const LOCAL: &str = "local";
 
-/// The time after which a read fails, so that an unreachable cluster does not hold up a result.
-const READ_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time after which a read fails. It exceeds the timeout of a member cluster, after which further reads fail at once.
+const READ_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The clusters that an operation reads.
 #[derive(Clone, Copy)]

@@ -17,6 +17,8 @@ pub(super) const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applie
 const DATA_FIELDS: [&str; 3] = ["data", "config", "dockerRegistry"];
 /// The steps whose properties describe a Secret.
 const SECRET_STEPS: [&str; 2] = ["export2secret", "create-config"];
+/// The endings of the names of properties that are always masked. A Helm chart, for example, is not rendered in advance.
+const CREDENTIALS: [&str; 4] = ["password", "token", "apikey", "privatekey"];
 /// The properties that stay visible although a Secret repeats them.
 const IDENTIFIERS: [&str; 5] = ["apiVersion", "kind", "name", "namespace", "type"];
 /// The length from which a partial match is no coincidence.
@@ -44,8 +46,9 @@ enum Position {
 impl Position {
     fn of_field(self, parent: &Map, key: &str) -> Position {
         let kind = parent.get("type").and_then(Value::as_str).unwrap_or_default();
+        let lowercase = key.to_ascii_lowercase();
         match key {
-            _ if self == Position::Data || key == "password" => Position::Data,
+            _ if self == Position::Data || CREDENTIALS.iter().any(|end| lowercase.ends_with(end)) => Position::Data,
             _ if self == Position::SecretStep && DATA_FIELDS.contains(&key) => Position::Data,
             "properties" if SECRET_STEPS.contains(&bare(kind)) => Position::SecretStep,
             "properties" => Position::Property,
@@ -94,7 +97,7 @@ impl SecretValues {
                     self.mask(item, namesake.or(others.get(index)), position, side);
                 }
             }
-            Value::Null => {}
+            Value::Null | Value::Bool(_) => {}
             scalar => {
                 let is_masked = match position {
                     Position::Structure | Position::Identifier => false,
@@ -150,6 +153,7 @@ mod tests {
             ("{type: export2secret, properties: {data: {k: %}}}", true),
             ("{type: create-config, properties: {config: {k: %}}}", true),
             ("{properties: {email: {password: {value: %}}}}", true),
+            ("{properties: {values: {auth: {rootPassword: %}}}}", true),
             ("{annotations: {kubectl.kubernetes.io/last-applied-configuration: %}}", true),
             ("{properties: {objects: [{kind: ConfigMap, data: {k: %}}]}}", false),
             ("{type: export2config, properties: {data: {k: %}}}", false),

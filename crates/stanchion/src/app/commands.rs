@@ -13,6 +13,7 @@ use application::tracker::Trackers;
 use client::{Client, ListParams, Patch, PatchParams};
 use object::Value;
 
+use super::validation::Doubts;
 use super::{files, view};
 use crate::cluster::{Connections, Failure};
 use crate::terminal::{Document, Output, Wait, note, print, say};
@@ -74,7 +75,8 @@ impl Session {
         wait: Wait,
     ) -> Result<(), Failure> {
         let mut objects = files::read(file, publish_version)?;
-        let unchecked = if skip_check { Vec::new() } else { self.validate(&objects).await? };
+        let Doubts { unchecked, suspects } =
+            if skip_check { Doubts::default() } else { self.validate(&objects).await? };
         objects.sort_by_key(ops::is_application);
         let mut applications = Vec::new();
         for object in objects {
@@ -90,7 +92,7 @@ impl Session {
         }
         unchecked.iter().for_each(|warning| note!("warning: {warning}"));
         for application in applications.iter().filter(|_| wait.wait) {
-            self.until_running(application, wait).await?;
+            self.follow(application, wait, suspects.contains(&client::cache::key(application))).await?;
         }
         Ok(())
     }

@@ -135,6 +135,7 @@ fn full(status: &Value) -> String {
                 let note = if object.get("outdated") == Some(&Value::Bool(true)) { " (outdated)" } else { "" };
                 add(2, &(resource(object) + note), object);
                 list(object, &["pods"]).iter().for_each(|pod| add(3, &resource(pod), pod));
+                more(object, "podsOmitted").iter().for_each(|line| add(3, line, &Value::Null));
             }
         }
     }
@@ -142,18 +143,19 @@ fn full(status: &Value) -> String {
     list(status, &["workflow", "steps"]).iter().for_each(|step| view::steps(step, 0, &mut steps));
     let held =
         |it: &Value| format!("{} (UID {}): {}", object_name(it, "object"), text(it, &["uid"]), text(it, &["message"]));
-    let omitted = status.get("heldOmitted").and_then(Value::as_int).filter(|count| *count > 0);
     [
         table(&["NAME", "HEALTH", "DETAIL"], &rows),
         section("Workflow", steps.lines().map(str::to_owned)),
         section("Drift", list(status, &["drift"]).iter().map(drift)),
         section("Corrected drift", list(status, &["corrections"]).iter().map(correction)),
-        section(
-            "Held objects",
-            list(status, &["held"]).iter().map(held).chain(omitted.map(|count| format!("and {count} more"))),
-        ),
+        section("Held objects", list(status, &["held"]).iter().map(held).chain(more(status, "heldOmitted"))),
     ]
     .concat()
+}
+
+/// Returns the line for the items that a field counts as omitted.
+fn more(part: &Value, field: &str) -> Option<String> {
+    part.get(field)?.as_int().filter(|count| *count > 0).map(|count| format!("and {count} more"))
 }
 
 fn drift(item: &Value) -> String {

@@ -19,6 +19,15 @@ pub fn offline(reviewed: &[(&Value, Review)], files: &[Value], namespace: &str) 
     conclude(reviewed, validate(reviewed, files, &options)?)
 }
 
+/// What remains open after the validation in a cluster.
+#[derive(Default)]
+pub struct Doubts {
+    /// A warning for each Application that cannot be rendered. Admission normally rejects it with the same reason.
+    pub unchecked: Vec<String>,
+    /// The keys of the Applications that are invalid, unless a definition that the user cannot read renders them.
+    pub suspects: Vec<String>,
+}
+
 /// Prints the unknown properties of an Application that cannot be rendered. They are often the cause.
 pub fn warn_of_unknown(application: &Value, unknown: &[UnknownProperty]) {
     unknown.iter().for_each(|property| note!("warning: Application {}: {property}", application.name()));
@@ -26,8 +35,7 @@ pub fn warn_of_unknown(application: &Value, unknown: &[UnknownProperty]) {
 
 impl Session {
     /// Validates the Applications among `objects` with the definitions of the cluster, before anything is applied.
-    /// Returns a warning for each one that cannot be rendered; admission normally rejects it with the same reason.
-    pub async fn validate(&self, objects: &[Value]) -> Result<Vec<String>, Failure> {
+    pub async fn validate(&self, objects: &[Value]) -> Result<Doubts, Failure> {
         let mut files = objects.to_vec();
         for object in files.iter_mut().filter(|object| object.namespace().is_empty()) {
             object.set_at(&["metadata", "namespace"], self.namespace.as_str().into());
@@ -55,7 +63,9 @@ impl Session {
             }
             findings = validate(&reviewed, &files, &options)?;
         }
-        conclude(&reviewed, findings).map(|()| unchecked)
+        let invalid = reviewed.iter().zip(&findings).filter(|(_, own)| own.iter().any(is_error));
+        let suspects = invalid.map(|((application, _), _)| client::cache::key(application)).collect();
+        conclude(&reviewed, findings).map(|()| Doubts { unchecked, suspects })
     }
 
     /// Removes the objects that the cluster accepts in a dry run. It can be of another Kubernetes version, or have an

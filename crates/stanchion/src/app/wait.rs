@@ -22,6 +22,11 @@ fn number(object: &Value, path: &[&str]) -> i64 {
 impl Session {
     /// Waits until the version that was `applied` is running, is suspended or has failed.
     pub async fn until_running(&self, applied: &Value, wait: Wait) -> Result<(), Failure> {
+        self.follow(applied, wait, false).await
+    }
+
+    /// Like [`Session::until_running`]. If validation has made the version suspect, the retries of a step are not awaited.
+    pub async fn follow(&self, applied: &Value, wait: Wait, is_suspect: bool) -> Result<(), Failure> {
         let (name, begin) = (applied.name(), Instant::now());
         // Pinning a version does not change the generation.
         let pin = [names::PUBLISH_VERSION, names::ROLLBACK_TO]
@@ -38,7 +43,8 @@ impl Session {
             if is_current {
                 progress.say(&view::progress(&application));
             }
-            let failure = status::failure(&application).filter(|_| is_observed);
+            let failure = status::failure(&application).or_else(|| failed_attempt(&application).filter(|_| is_suspect));
+            let failure = failure.filter(|_| is_observed);
             match (application.str_at(&["status", "status"]), failure) {
                 (Some("running"), _) if is_current => {
                     if let Some(message) = prune::message(&printable(&application)) {
@@ -91,6 +97,14 @@ impl Session {
         }
         Ok(())
     }
+}
+
+/// Returns the error of a step whose last attempt has failed.
+fn failed_attempt(application: &Value) -> Option<String> {
+    let steps = view::list(application, &["status", "workflow", "steps"]).iter();
+    let mut steps = steps.flat_map(|step| view::list(step, &["subSteps"]).iter().chain([step]));
+    let step = steps.find(|step| view::text(step, &["phase"]) == "failed")?;
+    Some(format!("step {}: {}", view::text(step, &["name"]), view::text(step, &["message"])))
 }
 
 /// Returns whether the suspended step has a `duration`.

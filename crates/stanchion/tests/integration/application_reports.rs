@@ -287,6 +287,15 @@ fn a_cluster_that_cannot_be_read_is_not_empty() {
 }
 
 #[test]
+fn an_invalid_object_ends_the_wait_of_a_user_who_cannot_read_all_definitions() {
+    let f = Fixture::new();
+    let up = f.up("", &format!("components: [{}]", web("ports: [{port: 80800}]")));
+    f.cli.fails(&up, "an Application is invalid");
+    f.cli.fails(&format!("{up} --wait --timeout 60 --as dev"), "application \"app\" failed: step web: ");
+    f.expect("app status app --full", "workflow.finished", "false");
+}
+
+#[test]
 fn the_nearest_name_is_suggested() {
     let f = Fixture::new();
     f.deploy("", &[&config("facts", "a")]);

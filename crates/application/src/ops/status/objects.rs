@@ -49,7 +49,8 @@ pub(super) async fn inspect<'a>(
     }
     let mut all = side_by_side(reads).await;
     all.retain(|object| !object.is_outdated || object.diagnosis.state != State::Missing || !object.drift.is_empty());
-    all.sort_by_key(|object| object.entry.key());
+    // The workload of a component has no trait, so it comes first.
+    all.sort_by_key(|object| (object.entry.from_trait.clone(), object.entry.key()));
     all
 }
 
