@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
 
+mod application_reports;
 mod applications;
 mod attacks;
 mod audit;
