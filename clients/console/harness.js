@@ -14,7 +14,7 @@ import { chromium } from "playwright-core";
 
 const STANCHION = process.env.STANCHION ?? "stanchion";
 /** Generous, because the machine may be busy. In milliseconds. */
-const PATIENCE = 90_000;
+const PATIENCE = Number(process.env.STANCHION_PATIENCE ?? 90) * 1000;
 const BROWSER_FLAGS = [
   "--disable-gpu",
   "--disable-quic",
@@ -167,7 +167,7 @@ export class Fixture {
     });
     const context = await (await this.#browser).newContext({ viewport: { width: 1280, height: 800 }, ...options });
     context.setDefaultTimeout(PATIENCE);
-    context.on("weberror", (error) => this.problems.push(String(error.error().stack)));
+    context.on("weberror", (error) => this.problems.push(error.error().stack || String(error.error())));
     context.on(
       "console",
       (message) => /Content Security Policy|Trusted/.test(message.text()) && this.problems.push(message.text()),

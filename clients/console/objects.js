@@ -147,7 +147,7 @@ export async function requestPermit(
   cluster,
   { name, ticket, reason = "testing", template = "incident", namespace = "default" },
 ) {
-  const words = `permit request ${template} --name ${name} -p ticket=${ticket} -n ${namespace} --as bob --wait --reason`;
+  const words = `permit request grpt/${template} --name ${name} -p ticket=${ticket} -n ${namespace} --as bob --wait --reason`;
   // The manager may not have seen a new template yet.
   await eventually(() => cluster.stanchion([...words.split(" "), reason]));
 }

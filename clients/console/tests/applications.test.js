@@ -110,16 +110,15 @@ test("a held deletion is approved or released", async () => {
   assert.equal((await hub.get("pvc users-data")).metadata.deletionTimestamp, undefined);
 });
 
-test("a user with one namespace starts there, and sees why others are closed", async () => {
+test("a user who can only list one namespace starts there, and sees why others are closed", async () => {
   await deploy(hub, application("mine", [settings("mine", {})]));
   await hub.apply(
-    ...role(
-      "apps",
-      ["carol"],
-      [{ apiGroups: ["core.oam.dev", ""], resources: ["*"], verbs: ["get", "list", "watch"] }],
-    ),
+    ...role("apps", ["carol"], [{ apiGroups: ["core.oam.dev", ""], resources: ["*"], verbs: ["get", "list"] }]),
   );
   const carol = await fixture.signedIn(hub, "--as", "carol");
+  await carol.page.getByRole("link", { name: "mine" }).waitFor();
+  await hub.apply(application("unwatched", [settings("unwatched", {})]));
+  await carol.page.getByRole("link", { name: "unwatched" }).waitFor();
   await carol.page.getByRole("link", { name: "mine" }).click();
   await carol.page.getByRole("region", { name: "Resources" }).getByText("ConfigMap").waitFor();
   await carol.show("applications?namespace=kube-system");
@@ -137,7 +136,7 @@ test("the page keeps its data while the cluster is down, and recovers", async ()
   hub = await fixture.server("hub", "--manager", "--listen", address);
   await hub.apply(application("later", [settings("later", {})]));
   await other.page.getByRole("link", { name: "later" }).waitFor();
-  await other.page.getByText("Live", { exact: true }).waitFor();
+  await other.page.locator(".badge", { hasText: "Live" }).waitFor();
   await other.stop();
   await other.page.getByText("The console's process does not respond").waitFor();
 });

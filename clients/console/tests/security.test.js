@@ -67,7 +67,7 @@ test("1. the console listens only on loopback, and the API server serves no page
     [`0100007F${suffix}`],
   );
   assert.notEqual((await fixture.console(hub)).origin, admin.origin);
-  assert.ok(JSON.parse(await hub.kubectl("get --raw /")).paths);
+  assert.ok(JSON.parse(await hub.kubectl("get --raw /version")).gitVersion);
   for (const path of ["/index.html", "/main.js", "/console"])
     await assert.rejects(hub.kubectl(`get --raw ${path}`), /NotFound/);
 });
@@ -88,7 +88,7 @@ test("2. a link works once, and the token is neither a cookie nor in the URL", a
     }
   }
   await stranger.goto(await eventually(() => lines.join("\n").match(/again, open (\S+)/)[1]));
-  await stranger.getByText("Live", { exact: true }).waitFor();
+  await stranger.locator(".badge", { hasText: "Live" }).waitFor();
   const tab = await page.context().newPage();
   await tab.goto(`${origin}/#/permits`);
   await tab.getByRole("heading", { name: "Permits" }).waitFor();

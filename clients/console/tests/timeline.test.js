@@ -96,6 +96,11 @@ test("a large trace needs no cluster, and every write can be reached", async () 
   }
 });
 
+test("a cluster without the manager says so", async () => {
+  const { page } = await fixture.signedIn(hub);
+  await page.getByText("the cluster has no applications").waitFor();
+});
+
 test("a directory without a trace is an error", async () => {
   for (const command of [
     ["trace", "html"],

@@ -37,7 +37,7 @@ export function applicationsScreen(cluster) {
           null,
           counted(all.length, "Application"),
           source.partial && " so far",
-          attention > 0 && `, ${attention.toLocaleString("en")} to look at`,
+          attention > 0 && `, ${attention.toLocaleString("en")} needing attention`,
         ),
       h(
         "div.tools",

@@ -78,8 +78,8 @@ function page(session) {
           notice(
             "bad",
             h("strong", null, "Disconnected. "),
-            "This page may be out of date, and keeps trying to reconnect. ",
-            failure.message,
+            "This page may be out of date, and keeps trying to reconnect.",
+            h("div.muted", null, failure.message),
           ),
         ),
       content,

@@ -4,7 +4,7 @@ import { objectName } from "./diff.js";
 import { h } from "./dom.js";
 import { follow, loaded } from "./live.js";
 import { currentRoute, hrefWith, setQuery } from "./route.js";
-import { ago } from "./widgets.js";
+import { ago, readable } from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
 
@@ -64,7 +64,15 @@ function ownership({ managers, lines }) {
     h(
       "ul.managers",
       null,
-      managers.map(({ id, time }) => h("li", null, chip(id), h("span", null, id), h("span.muted", null, ago(time)))),
+      managers.map(({ id, name, operation, subresource, time }) =>
+        h(
+          "li",
+          null,
+          chip(id),
+          h("strong", null, name),
+          h("span.muted", null, [operation, subresource].filter(Boolean).join(" of "), time && [", ", ago(time)]),
+        ),
+      ),
     ),
     h(
       "table.diff",
@@ -78,7 +86,7 @@ function ownership({ managers, lines }) {
             "tr",
             { class: line.managers.length > 0 && `owned manager-${numberOf(line.managers[0]) % COLOURS}` },
             h("td.owners", null, line.managers.map(chip)),
-            h("td.code", null, line.text),
+            h("td.code", null, readable(line.text)),
           ),
         ),
       ),

@@ -104,7 +104,12 @@ const revisionBadges = ({ succeeded, workflow, current }) =>
   h(
     "span.badges",
     null,
-    succeeded ? badge("good", "Succeeded") : badge("idle", workflow || "Not finished"),
+    succeeded
+      ? badge("good", "Succeeded")
+      : badge(
+          workflow === "failed" ? "bad" : "idle",
+          workflow ? workflow[0].toUpperCase() + workflow.slice(1) : "Not finished",
+        ),
     current && h("span.badge.busy", null, "Current"),
   );
 

@@ -4,7 +4,7 @@
 /**
  * @typedef {object} Selection
  * @property {number[]} writes The writes that match the filter, in the order of the trace.
- * @property {{index: number, count: number}[]} lanes Their clients, with those of the server last.
+ * @property {{index: number, count: number}[]} lanes Their clients, with those of the server last, busiest first.
  * @property {number} start The start of the shown period, in microseconds.
  * @property {number} end
  * @property {boolean} isOneObject
@@ -89,7 +89,11 @@ const selectOnce = memoized(
       last = Math.max(last, time);
     });
     const used = counts.map((count, index) => ({ index, count })).filter(({ count }) => count > 0);
-    used.sort((a, b) => Number(lanes[a.index].builtin) - Number(lanes[b.index].builtin));
+    used.sort(
+      (a, b) =>
+        Number(lanes[a.index].builtin) - Number(lanes[b.index].builtin) ||
+        (lanes[a.index].builtin ? b.count - a.count : 0),
+    );
     const isOneObject = writes.every((write) => marks[write][2] === marks[writes[0]][2]);
     return { writes, lanes: used, start: first, end: Math.max(last, first + 1), isOneObject };
   },

@@ -12,7 +12,18 @@ import {
   timeOfDay,
   traceObjectName,
 } from "./timeline-model.js";
-import { badge, choiceField, counted, facts, notice, placeholder, searchField, section, table } from "./widgets.js";
+import {
+  badge,
+  choiceField,
+  counted,
+  facts,
+  notice,
+  placeholder,
+  readable,
+  searchField,
+  section,
+  table,
+} from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
 /**
@@ -82,7 +93,11 @@ export function timelineScreen(data, detailsOf) {
           placeholder(data.marks.length ? "No write matches the filter" : "The trace has no writes yet"),
         )
       : [
-          section("Clients", legend, lanesView(data, selection, selected)),
+          section(
+            "Clients",
+            h("span.tools", null, h("span.muted", null, counted(selection.lanes.length, "client")), legend),
+            lanesView(data, selection, selected),
+          ),
           h(
             "div.split.writes",
             { key: "writes" },
@@ -105,7 +120,7 @@ function timelineFilters({ marks, objects, lanes }) {
     values.map((value) => /** @type {[string, string]} */ ([value, value]));
   const { path, query } = currentRoute();
   return h(
-    "div.tools",
+    "div.tools.wide",
     null,
     query.from && h("a", { key: "zoom", href: hrefWith({ from: undefined, to: undefined }) }, "Zoom out"),
     Object.keys(query).some((name) => name !== "write") &&
@@ -229,7 +244,7 @@ function writesSection({ marks, objects, lanes }, writes, position, detailsOf) {
       ),
       h("td.short", null, badge(...OUTCOMES[outcome])),
       h("td.main", null, h("div.clip", null, objectNames(objects)[object], " ", h("span.muted", null, summary))),
-      h("td.short.muted", null, h("div.clip.narrow", null, lanes[lane].agent)),
+      h("td.short.muted", null, h("div.clip.narrow", null, clientName(lanes[lane]))),
     );
   });
   const turn = (/** @type {string} */ label, /** @type {number} */ to) =>
@@ -308,7 +323,7 @@ function writeSection({ marks, objects, lanes }, write, detailsOf) {
 /** @param {TraceWrite} write */
 function fieldChanges({ changes, omitted }) {
   const line = (/** @type {string} */ op, /** @type {string} */ sign, /** @type {string | undefined} */ text) =>
-    text !== undefined && h("tr", null, h("td.sign", { class: op }, sign), h("td.code", { class: op }, text));
+    text !== undefined && h("tr", null, h("td.sign", { class: op }, sign), h("td.code", { class: op }, readable(text)));
   const fields = changes.map((change) =>
     h(
       "tbody",

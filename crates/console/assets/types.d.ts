@@ -204,7 +204,7 @@ interface Usage {
   customQuotas: Part<Quota>;
 }
 interface Ownership {
-  managers: { id: string; time: string | null }[];
+  managers: { id: string; name: string; operation: string; subresource: string; time: string | null }[];
   lines: { text: string; managers: string[] }[];
 }
 

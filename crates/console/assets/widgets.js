@@ -43,6 +43,13 @@ export const healthOf = (health) => HEALTH[health] ?? HEALTH.unknown;
 export const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 
 /**
+ * Restores the characters that the server's JSON escapes for HTML.
+ * @param {string} json
+ */
+export const readable = (json) =>
+  json.replace(/\\\\|\\u00(3c|3e|26)/g, (escape, code) => (code ? String.fromCharCode(parseInt(code, 16)) : escape));
+
+/**
  * Formats a duration with its two largest units.
  * @param {number} milliseconds
  */

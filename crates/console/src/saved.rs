@@ -39,10 +39,15 @@ pub fn saved_timeline(directory: &Path) -> Result<String, Error> {
     Ok(page)
 }
 
-/// Joins the modules into one. Their imports are single lines, and their top-level names are distinct.
+/// Joins the modules into one, so their top-level names must be distinct.
 fn script() -> String {
     let sources = TIMELINE_MODULES.iter().map(|(_, source)| *source).chain([include_str!("../assets/saved.js")]);
-    sources.flat_map(str::lines).filter(|line| !line.starts_with("import ")).collect::<Vec<_>>().join("\n")
+    sources.map(after_imports).collect()
+}
+
+fn after_imports(source: &str) -> &str {
+    let last_import = source.rsplit_once("\nimport ").and_then(|(_, rest)| rest.split_once(';'));
+    last_import.map_or(source, |(_, rest)| rest)
 }
 
 /// Returns an element with JSON, in which no string can end the element or start a comment.

@@ -1,6 +1,7 @@
 //! Follows a list of Applications or permits, as summary rows.
 
 use super::{Output, RETRY};
+use crate::error::Error;
 use client::{Api, Client, ListParams, Resource, WatchEvent, WatchParams};
 use object::{Value, map};
 use std::convert::Infallible;
@@ -10,6 +11,8 @@ use std::time::Duration;
 const PAGE: u32 = 500;
 /// The least time between two watches, in case a proxy ends each at once.
 const REWATCH: Duration = Duration::from_millis(100);
+/// How often the list is read for a user who can list but not watch.
+const RELIST: Duration = Duration::from_secs(5);
 
 /// The objects of a resource in one namespace, or in all if that is empty.
 pub(crate) struct List {
@@ -36,7 +39,10 @@ impl List {
         let api = client.api(&self.resource);
         loop {
             let Err(error) = self.list_and_watch(&api, output).await;
-            if !error.is_expired() {
+            if error.is_unserved() {
+                let message = format!("the cluster has no {}; install the manager first", self.resource.plural);
+                output.error(&Error::new(404, message)).await;
+            } else if !error.is_expired() {
                 output.error(&error.into()).await;
             }
             tokio::time::sleep(RETRY).await;
@@ -47,7 +53,14 @@ impl List {
         let resource_version = self.list(api, output).await?;
         let mut params = WatchParams { resource_version, bookmarks: true, ..WatchParams::default() };
         loop {
-            let mut watch = api.watch(&self.namespace, &params).await?;
+            let mut watch = match api.watch(&self.namespace, &params).await {
+                Err(error) if error.is_forbidden() => {
+                    tokio::time::sleep(RELIST).await;
+                    params.resource_version = self.list(api, output).await?;
+                    continue;
+                }
+                watch => watch?,
+            };
             while let Some(event) = watch.next().await {
                 params.resource_version = self.send_event(event?, output).await;
             }

@@ -2,6 +2,7 @@
 
 use super::{Output, RETRY};
 use crate::cluster::Cluster;
+use crate::error::Error;
 use crate::read::Read;
 use client::{Client, WatchParams};
 use inspect::internal::ObjectKey;
@@ -17,21 +18,30 @@ use tokio::time::{Instant, sleep, timeout};
 const MAX_WATCHES: usize = 48;
 /// The least time between two reads, during which changes are batched.
 const PAUSE: Duration = Duration::from_millis(80);
+/// The delay of a second read after a change. It finds the Events and revisions that follow the change.
+const FOLLOW_UP: Duration = Duration::from_millis(250);
+/// The time after which a cluster counts as unreachable.
+const DEADLINE: Duration = Duration::from_secs(30);
 /// The delay before a watch that failed is opened again. The caller may simply lack the permission.
 const REWATCH: Duration = Duration::from_secs(5);
 
 pub(super) async fn follow(cluster: &Cluster, read: &Read, output: &Output) {
     let mut watches = Watches::default();
-    let mut sent = None;
+    let (mut sent, mut was_changed) = (None, false);
     loop {
         let start = Instant::now();
-        let result = read.execute(cluster).await;
+        let result = timeout(DEADLINE, read.execute(cluster)).await;
+        let result = result.unwrap_or_else(|_| Err(Error::new(504, "the cluster does not respond")));
         let mut keys = BTreeSet::new();
         if let Ok(value) = &result {
             collect_keys(value, &mut keys);
         }
         watches.set(&cluster.client, read.subject().into_iter().chain(keys).take(MAX_WATCHES).collect());
-        let period = if result.is_ok() { period(read) } else { RETRY };
+        let period = match result {
+            Err(_) => RETRY,
+            Ok(_) if was_changed => FOLLOW_UP,
+            Ok(_) => period(read),
+        };
         if sent.as_ref() != Some(&result) {
             match &result {
                 Ok(value) => output.send(map! { "value" => value.clone() }).await,
@@ -41,7 +51,7 @@ pub(super) async fn follow(cluster: &Cluster, read: &Read, output: &Output) {
         }
         // A costly read takes at most half of the time.
         sleep(PAUSE.max(start.elapsed())).await;
-        let _ = timeout(period, watches.changed.notified()).await;
+        was_changed = timeout(period, watches.changed.notified()).await.is_ok();
     }
 }
 
