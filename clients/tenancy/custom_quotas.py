@@ -153,7 +153,7 @@ def test_the_status_lists_a_bounded_number_of_claims(c: Cluster) -> None:
 def test_an_author_must_be_able_to_list_the_sources(c: Cluster) -> None:
     c.tenant("nosy")
     rules = [
-        {"apiGroups": ["capsule.clastix.io"], "resources": ["customquotas", "customquotas/status"], "verbs": ["*"]},
+        {"apiGroups": ["capsule.clastix.io"], "resources": ["customquotas", "customquotas/status", "quantityledgers"], "verbs": ["*"]},
         {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]},
     ]
     c.apply(new("ClusterRole", "nosy", rules=rules), binding("nosy-1/nosy", "nosy", user("intern")))
@@ -164,6 +164,8 @@ def test_an_author_must_be_able_to_list_the_sources(c: Cluster) -> None:
     assert "cannot list Vault" in c.create(quota("nosy-1/later", 1, pin | {"apiVersion": "example.org/v1", "kind": "Vault"}), "intern").message
     forged = c.send("PATCH", path(new("CustomQuota", "nosy-1/q")) + "/status", {"status": {"usage": {"used": "7"}}}, "intern", MERGE)
     assert "only the controller" in forged.message
+    eventually(lambda: c.condition("CustomQuota", "nosy-1/q"), "reconciled")
+    assert "controller or administrators" in c.delete("QuantityLedger", "nosy-1/q", "intern").message
     assert "is not namespaced" in c.create(quota("nosy-1/nodes", 1, {"kind": "Node", "op": "count"})).message
     assert "spec.sources[0].path" in c.create(quota("nosy-1/typo", 1, {"kind": "Pod", "path": "spec"})).message
 
@@ -223,6 +225,25 @@ def test_webhooks_select_only_the_namespaces_and_kinds_of_quotas(_: Cluster) -> 
         eventually(lambda: used(c, "everywhere"), "1")
         assert c.delete("CustomQuota", "outside-1/q").ok and c.delete("GlobalCustomQuota", "everywhere").ok
         eventually(lambda: quota_webhooks(c), [])
+
+        c.stop("manager")
+        c.start_manager("--webhook-explicit-rules")
+        eventually(lambda: [hook["namespaceSelector"]["matchExpressions"][0]["values"] for hook in quota_webhooks(c)], [["inside-1"]])
+
+
+def test_a_stored_quota_that_is_invalid_is_reported_and_can_be_corrected(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start("embedded").stop("server")
+        c.start_server()
+        team(c, "old")
+        c.apply(quota("old-1/q", 1, {"kind": "Secret", "path": "data"}))
+        assert c.send("PATCH", path(new("CustomQuota", "old-1/q")) + "/status", {"status": {"usage": {"used": "1"}}}, media=MERGE).ok
+        c.stop("server")
+        c.start("embedded")
+        eventually(lambda: c.condition("CustomQuota", "old-1/q").startswith("the quota is not enforced: spec.sources[0].path"))
+        assert c.create(new("Secret", "old-1/s")).ok
+        c.reconcile(quota("old-1/q", 1, SECRETS))
+        assert used(c, "old-1/q") == "1"
 
 
 def watches(c: Cluster) -> dict[str, int]:

@@ -135,6 +135,8 @@ impl Controller {
         let compiled = match shared.custom_quotas.parse(quota) {
             Ok(compiled) => compiled,
             Err(problem) => {
+                // Recorded usage would keep the sources from being corrected.
+                report.status.retain(|field, _| !matches!(field, "usage" | "claims"));
                 report.problems.push(format!("the quota is not enforced: {problem}"));
                 return Ok(());
             }
