@@ -2,8 +2,11 @@
 
 use crate::permit::Phase;
 use crate::permit::record::phase;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use client::{Client, Error, Patch, PatchParams};
 use keeper::Naming;
+use kinds::read::Read;
 use object::{Value, json};
 
 /// Metadata that the server sets.
@@ -56,11 +59,7 @@ pub async fn preview(client: &Client, permit: &Value, block: &Value, target: &Va
     let params = PatchParams { dry_run: true, ..PatchParams::default() };
     let (applied, rejection) = match api.patch(namespace, target.name(), &apply, &params).await {
         Ok(applied) => (applied, None),
-        Err(error) => {
-            let mut estimate = live.clone();
-            overlay(&mut estimate, target);
-            (estimate, Some(error).filter(|error| !error.is_forbidden()))
-        }
+        Err(error) => (estimate(&live, target), Some(error).filter(|error| !error.is_forbidden())),
     };
     let must_not_exist = block.str_at(&["policy", "creation"]) != Some("Merge") && phase(permit) != Phase::Active;
     Ok(Preview::Update { live, applied, rejection, must_not_exist })
@@ -72,6 +71,20 @@ pub fn request_digest(permit: &Value) -> String {
     let parts = [&["metadata", "uid"][..], &["spec"], &["status", "request"]];
     let reviewed: Vec<Value> = parts.iter().map(|path| permit.at(path).cloned().unwrap_or_default()).collect();
     crate::quota::digest(&json::to_string(&reviewed.into()), 12)
+}
+
+/// Returns the likely result of applying a target, for a reviewer who cannot dry-run it.
+fn estimate(live: &Value, target: &Value) -> Value {
+    let mut applied = live.clone();
+    overlay(&mut applied, target);
+    if (applied.text("apiVersion"), applied.text("kind")) == ("v1", "Secret")
+        && let Some(Value::Object(plain)) = applied.remove_at(&["stringData"])
+    {
+        for (key, text) in plain.iter() {
+            applied.set_at(&["data", key], STANDARD.encode(text.as_str().unwrap_or_default()).into());
+        }
+    }
+    applied
 }
 
 /// Merges `from` into `onto`, replacing lists.
@@ -127,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_told_apart_but_not_shown() {
+    fn masked_secrets_still_differ() {
         let (a, b) =
             (read("{kind: Secret, data: {x: YQ==, y: Yg==}}"), read("{kind: Secret, data: {x: YQ==, y: Yw==}}"));
         let (old, new) = (shown(&a, Some(&b), false), shown(&b, Some(&a), false));
@@ -138,7 +151,14 @@ mod tests {
     }
 
     #[test]
-    fn what_a_target_says_is_put_over_what_is_there() {
+    fn an_estimate_stores_string_data_as_the_server_would() {
+        let live = read("{apiVersion: v1, kind: Secret, data: {a: YQ==}}");
+        assert_eq!(estimate(&live, &read("{stringData: {a: a}}")), live);
+        assert_eq!(estimate(&live, &read("{stringData: {a: b}}")).sub("data"), &read("{a: Yg==}"));
+    }
+
+    #[test]
+    fn an_overlay_merges_maps_and_replaces_lists() {
         let mut live = read("{a: {b: 1, c: 2}, d: [1]}");
         overlay(&mut live, &read("{a: {b: 3}, d: [2], e: 4}"));
         assert_eq!(live, read("{a: {b: 3, c: 2}, d: [2], e: 4}"));
