@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::error::{Error, described};
 use super::{drift, run_once};
 use crate::api::{digest, names};
+use crate::merge::placeholders;
 use crate::merge::three_way::{self, Access, Change};
 use crate::multicluster::actor::Actor;
 use crate::multicluster::{Fleet, Site};
@@ -257,6 +258,7 @@ impl Writer<'_> {
                     let kept = super::autoscaling::keep_replicas(self.fleet, entry, live.as_ref(), &mut wanted).await;
                     kept.map_err(|error| Error::request(id, error))?;
                 }
+                placeholders::fill(&mut wanted, live.as_ref());
                 let mut declared = Cow::Borrowed(desired);
                 if let Some(sharers) = sharers {
                     for object in [&mut wanted, &mut declared] {

@@ -6,7 +6,8 @@ use std::io::Read;
 use flate2::read::MultiGzDecoder;
 use object::{Value, json};
 
-use super::sha256;
+use super::download::host;
+use super::{is_parsable, sha256};
 use crate::api::spec::text;
 
 /// The largest size of a chart and its subcharts after decompression, in bytes.
@@ -45,12 +46,14 @@ impl Chart {
         let size = unpacked.map_err(|error| error.to_string())?;
         *budget = budget.checked_sub(size).filter(|_| depth <= MAX_DEPTH).ok_or("it is too large")?;
         for (name, content) in files(&tar).ok_or("it is damaged, or uses unsupported features of tar")? {
+            let content = content.strip_prefix("\u{feff}".as_bytes()).unwrap_or(content);
             let path = name.split_once('/').map_or("", |(_, path)| path);
             if name.contains("values.schema.json") {
-                self.has_external_schema |= json::parse(content).map_or(!content.is_empty(), |it| is_external(&it));
-            } else if path.contains("charts") && content.starts_with(&[0x1f, 0x8b]) && name.contains(".tgz") {
+                let schema = is_parsable(content).then(|| json::parse(content).ok()).flatten();
+                self.has_external_schema |= schema.map_or(!content.is_empty(), |schema| is_external(&schema));
+            } else if name.contains("charts") && content.starts_with(&[0x1f, 0x8b]) && name.contains(".tgz") {
                 self.inspect(content, depth + 1, budget)?;
-            } else if depth == 0 && path == "Chart.yaml" {
+            } else if depth == 0 && path == "Chart.yaml" && is_parsable(content) {
                 let metadata = object::yaml::parse(content)?;
                 (self.name, self.version) = (text(&metadata, "name"), text(&metadata, "version"));
             } else if depth == 0 && path.starts_with("templates/") {
@@ -81,7 +84,8 @@ fn files(mut tar: &[u8]) -> Option<Vec<(String, &[u8])>> {
                 None
             }
             b'0' | 0 if !header[..100].split(|byte| *byte == 0).next()?.ends_with(b"/") || size == 0 => {
-                let prefix = if &header[257..263] == b"ustar\0" { string(&header[345..500]) } else { String::new() };
+                let prefix =
+                    if header[257..].starts_with(b"ustar") { string(&header[345..500]) } else { String::new() };
                 let own = format!("{prefix}/{}", string(&header[..100])).trim_start_matches('/').to_owned();
                 files.push((long_name.take().unwrap_or(own), content));
                 None
@@ -124,10 +128,19 @@ fn is_external(schema: &Value) -> bool {
         Value::Object(fields) => fields.iter().any(|(key, value)| match (key, value.as_str()) {
             ("$ref" | "$dynamicRef" | "$recursiveRef", Some(target)) => !target.starts_with('#'),
             ("$schema", Some(dialect)) => !is_built_in(dialect),
+            ("$id" | "id", Some(base)) => base.contains(':') && !is_proxied(base),
             _ => is_external(value),
         }),
         _ => false,
     }
+}
+
+/// Returns whether Helm would request a URL from its proxy, which rejects it. Go connects to loopback addresses directly.
+fn is_proxied(url: &str) -> bool {
+    let name = host(url).split(':').next().unwrap_or_default();
+    (url.starts_with("http://") || url.starts_with("https://"))
+        && name.contains('.')
+        && name.ends_with(char::is_alphabetic)
 }
 
 fn is_built_in(dialect: &str) -> bool {
@@ -176,6 +189,8 @@ mod tests {
             (r#"{"$ref": "file:///schema.json"}"#, true),
             (r#"{"$schema": "https://example.com/dialect"}"#, true),
             ("{} trailing", true),
+            (r#"{"$id": "https://example.com/values"}"#, false),
+            (r#"{"$id": "http://127.0.0.1:8080/values#a"}"#, true),
         ] {
             let subchart = pack(&[("b/values.schema.json", b'0', schema.as_bytes())]);
             let chart = Chart::read(pack(&[METADATA, ("a/charts/b.tgz", b'0', &subchart)])).unwrap();

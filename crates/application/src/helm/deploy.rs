@@ -106,6 +106,9 @@ impl Operation<'_, '_, '_> {
             let outcome = self.run(action, &chart, &values).await;
             // Helm leaves its revision pending if it is killed.
             let recovered = self.recover().await;
+            if outcome.is_err() && recovered.as_ref().is_ok_and(|now| now.is_rolled_back_since(&history)) {
+                self.inventory.resume_healing(&history).await?;
+            }
             history = outcome.and(recovered)?;
         }
         let latest = history.latest.clone().filter(|latest| latest.status() == "deployed");

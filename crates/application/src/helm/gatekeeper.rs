@@ -13,8 +13,9 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 
 use super::error::{Error, Result};
-use super::inventory::{Inventory, Role, bears_data};
+use super::inventory::{Inventory, Role, bears_data, is_run};
 use super::record::Record;
+use super::rollback::{Name, Rollback, name_of};
 use super::sha256;
 use super::tracked::Target;
 use crate::api::spec::text;
@@ -30,7 +31,8 @@ pub(super) struct Gatekeeper<'a, 'b, 'c> {
     /// operation has created, for `atomic` and `cleanupOnFail`.
     deletable: Mutex<HashSet<ResourceKey>>,
     /// The kinds and names of the hooks of the new revision.
-    hooks: Mutex<HashSet<(String, String)>>,
+    hooks: Mutex<HashSet<Name>>,
+    rollback: Mutex<Rollback>,
 }
 
 /// A create, update or patch.
@@ -45,7 +47,7 @@ struct Write {
 
 impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
-        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks: Mutex::default() }
+        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks: Mutex::default(), rollback: Mutex::default() }
     }
 
     pub fn target(&self) -> &Target {
@@ -54,7 +56,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
 
     pub async fn handle(&self, request: Request<Bytes>) -> Response {
         let outcome = match request.method().clone() {
-            Method::GET => self.send(request).await,
+            Method::GET => self.read(request).await,
             Method::POST | Method::PUT | Method::PATCH => self.write(&request).await,
             Method::DELETE => self.delete(request).await,
             method => Err(format!("method {method} is not allowed").into()),
@@ -65,16 +67,26 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         })
     }
 
+    async fn read(&self, request: Request<Bytes>) -> Result<Response> {
+        let path = request.uri().path();
+        let may_be_hidden = self.rollback.lock().hides_name(path.rsplit('/').next().unwrap_or_default());
+        if may_be_hidden && self.find(path).await?.is_some_and(|live| self.rollback.lock().hides(&live)) {
+            return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
+        }
+        self.send(request).await
+    }
+
     async fn write(&self, request: &Request<Bytes>) -> Result<Response> {
         let mut write = Write::parse(request)?;
-        if write.method == Method::POST {
-            self.prepare_create(&mut write).await?;
-        } else if let Some(live) = self.find(&write.path).await? {
+        let live = if write.method == Method::POST { None } else { self.find(&write.path).await? };
+        if let Some(live) = live {
             self.inventory.check_access(&live)?;
             // A JSON patch is a list.
             if write.body.as_object().is_some() {
                 self.inventory.mark(&mut write.body);
             }
+        } else if write.convert_to_create() {
+            self.prepare_create(&mut write).await?;
         }
         // The dry run proves that the Application may write the object, which a tracker entry has to imply.
         let trial = self.send(write.request(true)?).await?;
@@ -105,8 +117,10 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         }
         if let Some(record) = (role == Role::Record).then(|| Record::read(object.clone())).flatten() {
             self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
+            self.rollback.lock().note_revision(&record.objects()?);
         }
-        if !matches!(role, Role::Record | Role::Hook) {
+        let is_restored = role == Role::Member && self.rollback.lock().reveal(object);
+        if !matches!(role, Role::Record | Role::Hook) && !is_restored {
             return Ok(());
         }
         let path = format!("{}/{}", write.path, object.name());
@@ -115,7 +129,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             return Ok(());
         };
         // Unless its policy says so, Helm does not replace a hook. After an interruption, every retry would fail.
-        if role == Role::Hook && !matches!(live.str_at(&["kind"]), Some("Job" | "Pod")) {
+        if is_restored || role == Role::Hook && !is_run(&live) {
             (write.method, write.path) = (Method::PATCH, path);
             write.content_type = HeaderValue::from_static("application/merge-patch+json");
         } else if role == Role::Hook || Record::read(live.clone()).is_none() {
@@ -129,7 +143,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object was not found"));
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
-        let becomes_hook = self.hooks.lock().contains(&(text(&live, "kind"), live.name().to_owned()));
+        let becomes_hook = self.hooks.lock().contains(&name_of(&live));
         let is_deletable = self.deletable.lock().contains(&key);
         if is_deletable || matches!(role, Role::Record | Role::Hook) || becomes_hook && !bears_data(&live) {
             self.inventory.check_access(&live)?;
@@ -176,6 +190,23 @@ impl Write {
         Ok(Write { method: request.method().clone(), path, query, content_type, body })
     }
 
+    /// Returns whether the write creates an absent object, and makes it a POST with the namespace in its body if so.
+    fn convert_to_create(&mut self) -> bool {
+        // Helm 4 always uses server-side apply for the hooks of an uninstallation.
+        if self.content_type.as_bytes().starts_with(b"application/apply-patch") {
+            self.path.truncate(self.path.rfind('/').unwrap_or_default());
+            (self.method, self.content_type) = (Method::POST, JSON);
+            self.query = self.query.split('&').filter(|it| !it.starts_with("force=")).collect::<Vec<_>>().join("&");
+        }
+        if self.method != Method::POST {
+            return false;
+        }
+        if let [.., "namespaces", namespace, _] = self.path.split('/').collect::<Vec<_>>()[..] {
+            self.body.set_at(&["metadata", "namespace"], namespace.into());
+        }
+        true
+    }
+
     fn request(&self, is_dry_run: bool) -> Result<Request<Bytes>> {
         let query = [self.query.as_str(), if is_dry_run { "dryRun=All" } else { "" }].join("&");
         let request = Request::builder()
@@ -214,4 +245,32 @@ fn respond(code: StatusCode, body: &Value) -> Response {
     *response.status_mut() = code;
     response.headers_mut().insert(CONTENT_TYPE, JSON);
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_create_is_a_post_with_its_namespace() {
+        for (method, target, content_type, expected) in [
+            ("POST", "/api/v1/namespaces/team/secrets", "json", Some(("/api/v1/namespaces/team/secrets", "team"))),
+            ("POST", "/api/v1/namespaces", "json", Some(("/api/v1/namespaces", ""))),
+            (
+                "PATCH",
+                "/api/v1/namespaces/team/pods/a?force=false",
+                "apply-patch+yaml",
+                Some(("/api/v1/namespaces/team/pods", "team")),
+            ),
+            ("PATCH", "/api/v1/namespaces/team/pods/a", "merge-patch+json", None),
+        ] {
+            let request = Request::builder()
+                .method(method)
+                .uri(target)
+                .header(CONTENT_TYPE, format!("application/{content_type}"));
+            let mut write = Write::parse(&request.body(Bytes::from_static(b"{}")).unwrap()).unwrap();
+            let is_create = write.convert_to_create() && write.method == Method::POST && write.query.is_empty();
+            assert_eq!(is_create.then(|| (write.path.as_str(), write.body.namespace())), expected, "{target}");
+        }
+    }
 }

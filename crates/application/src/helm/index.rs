@@ -3,10 +3,8 @@
 use object::{Value, map};
 use template::{Data, Functions, Settings, Template};
 
+use super::is_parsable;
 use crate::api::spec::{list, text};
-
-/// The largest text that is parsed, in bytes. Parsing takes many times as much memory.
-const MAX_PARSED: usize = 16 << 20;
 
 /// A version in an index.
 #[derive(Debug, PartialEq)]
@@ -20,7 +18,7 @@ pub(super) struct Listed {
 /// Returns the entry of an index for a version or a range of versions.
 pub(super) fn find(index: &[u8], chart: &str, wanted: &str) -> Result<Listed, String> {
     let index = String::from_utf8_lossy(index);
-    let parse = |text: &str| match text.len() > MAX_PARSED {
+    let parse = |text: &str| match !is_parsable(text.as_bytes()) {
         true => Err(format!("chart {chart} not found in the repository's index, or its part is too large")),
         false => {
             object::yaml::parse(text.as_bytes()).map_err(|_| "the repository's index is not valid YAML".to_owned())

@@ -20,7 +20,7 @@ use crate::api::names;
 use crate::dispatch::record::Slot;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, described};
-use crate::merge::normalize::is_core;
+
 use crate::merge::three_way::{self, Access, Rights, owner_of};
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker, Trackers};
 
@@ -50,6 +50,16 @@ pub(super) enum Role {
 /// Returns whether deleting an object may destroy data.
 pub(super) fn bears_data(object: &Value) -> bool {
     Identity::of(object).is_some_and(|id| Rules::default().bears_data(&id.object()))
+}
+
+/// Returns whether a hook is a run or is meant to be deleted after one. As in Helm, other hooks outlive their release.
+fn is_transient(hook: &Value) -> bool {
+    is_run(hook) || hook.annotation("helm.sh/hook-delete-policy").is_some_and(|it| it.contains("hook-succeeded"))
+}
+
+/// Returns whether Helm waits for a hook to complete.
+pub(super) fn is_run(hook: &Value) -> bool {
+    matches!(hook.str_at(&["kind"]), Some("Job" | "Pod"))
 }
 
 impl Inventory<'_, '_, '_> {
@@ -95,28 +105,31 @@ impl Inventory<'_, '_, '_> {
     /// Returns the entry of an object as the cluster has returned it.
     pub fn entry(&self, object: &Value) -> Result<Entry> {
         let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;
-        // Secrets of hooks hold generated passwords, which retained volumes may depend on.
         let skip_gc = match self.role(object) {
             Role::Prerequisite => true,
-            Role::Hook => bears_data(object) || is_core(object, "Secret"),
+            Role::Hook => bears_data(object) || !is_transient(object),
             Role::Member | Role::Record => false,
         };
         let (cluster, from_trait) = (self.target.cluster.clone(), self.target.marker().into());
         Ok(Entry { identity, cluster, from_trait, skip_gc, ..Entry::default() })
     }
 
-    /// Records the objects that no tracker has yet. Hooks and prerequisites outlive a version, and go to the root tracker.
+    /// Records objects that are about to be written. Hooks and prerequisites outlive a version, and go to the root tracker.
+    ///
+    /// An earlier manifest of such an object is no longer healed. That would undo a failed upgrade, which only `atomic` may.
     pub async fn record(&self, objects: &[Value]) -> Result<()> {
         let mut dispatcher = self.dispatcher.lock().await;
         let (mut current, mut root) = (Vec::new(), Vec::new());
         for object in objects {
             let (entry, trackers) = (self.entry(object)?, &dispatcher.trackers);
-            match self.role(object) {
-                Role::Hook | Role::Prerequisite if !lists(&trackers.root, &entry) => root.push(entry),
-                Role::Member | Role::Record if self.component.is_some() && !is_tracked(trackers, &entry) => {
-                    current.push(entry);
-                }
-                _ => {}
+            let is_versioned = matches!(self.role(object), Role::Member | Role::Record);
+            let (known, added) = match find(&trackers.root, &entry) {
+                _ if is_versioned && self.component.is_none() => continue,
+                None if is_versioned => (find(&trackers.current, &entry), &mut current),
+                known => (known, &mut root),
+            };
+            if known.is_none_or(|known| is_versioned && known.raw.is_some()) {
+                added.push(Entry { skip_gc: entry.skip_gc || known.is_some_and(|known| known.skip_gc), ..entry });
             }
         }
         if !root.is_empty() {
@@ -127,6 +140,22 @@ impl Inventory<'_, '_, '_> {
             dispatcher.update(Slot::Current, |tracker| tracker.record(current)).await?;
         }
         Ok(())
+    }
+
+    /// Lets the previous version heal its objects again, if Helm has rolled back to the revision that it dispatched.
+    pub async fn resume_healing(&self, before: &History) -> Result<()> {
+        let Some(restored) = before.secrets.iter().rfind(|it| it.label("status") == Some("deployed")) else {
+            return Ok(());
+        };
+        let restored = self.entry(restored)?;
+        let mut dispatcher = self.dispatcher.lock().await;
+        let previous = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !it.is_deleting());
+        let previous = previous.filter(|it| find([*it], &restored).is_some_and(|entry| entry.raw.is_some()));
+        let is_member = |entry: &&Entry| {
+            entry.cluster == self.target.cluster && entry.raw.as_ref().is_some_and(|raw| self.target.is_member(raw))
+        };
+        let keys = previous.flat_map(|tracker| &tracker.entries).filter(is_member).map(Entry::key).collect();
+        Ok(dispatcher.forget(Slot::Current, &keys).await?)
     }
 
     pub async fn forget_hook(&self, key: ResourceKey) -> Result<()> {
@@ -188,7 +217,8 @@ impl Inventory<'_, '_, '_> {
         let mut latest = None;
         for secret in secrets.iter().rev() {
             if latest.is_none() {
-                latest = api.find(namespace, secret.name()).await?.and_then(Record::read);
+                let found = api.find(namespace, secret.name()).await?;
+                latest = runtime::runner::compute(|| found.and_then(Record::read));
             }
         }
         Ok(History { secrets, latest })
@@ -212,7 +242,8 @@ impl Inventory<'_, '_, '_> {
 
         let mut dispatcher = self.dispatcher.lock().await;
         let Trackers { current, root, .. } = &dispatcher.trackers;
-        let missing: Vec<Entry> = entries.into_iter().filter(|it| !lists(current, it) && !lists(root, it)).collect();
+        let missing: Vec<Entry> =
+            entries.into_iter().filter(|it| find(current.iter().chain(root), it).is_none()).collect();
         let update = |tracker: &mut Tracker| {
             tracker.record(missing)
                 | self.target.retire_members(tracker, &wanted)
@@ -226,14 +257,14 @@ impl Inventory<'_, '_, '_> {
     }
 }
 
-fn lists<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> bool {
+fn find<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> Option<&'a Entry> {
     let mut entries = trackers.into_iter().flat_map(|tracker| &tracker.entries);
-    entries.any(|it| !it.deleted && it.identity.name == entry.identity.name && it.key() == entry.key())
+    entries.find(|it| !it.deleted && it.identity.name == entry.identity.name && it.key() == entry.key())
 }
 
 /// Returns whether a tracker that is in effect lists an object.
 pub(super) fn is_tracked(trackers: &Trackers, entry: &Entry) -> bool {
-    lists(trackers.iter().filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()), entry)
+    find(trackers.iter().filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()), entry).is_some()
 }
 
 /// Prepares a root tracker for an Application that is being deleted and has none.

@@ -21,6 +21,7 @@ mod plan;
 mod process;
 mod record;
 mod request;
+mod rollback;
 mod settings;
 mod tracked;
 mod uninstall;
@@ -31,13 +32,19 @@ mod workspace;
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::is_busy;
 pub use settings::{Settings, configure};
-pub(crate) use tracked::has_releases;
+pub(crate) use tracked::{has_releases, is_of_release};
 pub(crate) use uninstall::run_delete_hooks;
 pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.
 fn sha256(bytes: &[u8]) -> String {
     ring::digest::digest(&ring::digest::SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Returns whether a JSON or YAML text from a chart or a repository has few enough values to be parsed in the manager.
+fn is_parsable(text: &[u8]) -> bool {
+    const MAX_VALUES: usize = 1_000_000;
+    text.iter().filter(|byte| matches!(byte, b',' | b'\n' | b'[' | b'{')).count() <= MAX_VALUES
 }
 
 #[cfg(test)]

@@ -26,6 +26,14 @@ pub(super) enum Action {
 }
 
 impl History {
+    /// Returns whether a failed operation has ended with a rollback, given the history before it.
+    pub fn is_rolled_back_since(&self, before: &History) -> bool {
+        let is_new = |latest: &Record| before.secrets.iter().all(|secret| secret.name() != latest.secret.name());
+        self.latest.as_ref().is_some_and(|latest| {
+            is_new(latest) && latest.status() == "deployed" && !latest.description().starts_with(DESCRIPTION)
+        })
+    }
+
     /// Returns whether an installation has ever completed.
     pub fn was_deployed(&self) -> bool {
         self.secrets.iter().any(|it| matches!(it.label("status"), Some("deployed" | "superseded" | "uninstalling")))

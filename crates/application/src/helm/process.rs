@@ -16,7 +16,8 @@ use super::gateway::{Address, Gateway};
 use super::settings::Settings;
 use super::workspace::Workspace;
 
-const POLL: Duration = Duration::from_millis(20);
+const POLL: Duration = Duration::from_millis(10);
+const OUT_OF_MEMORY: &str = "it ran out of memory (--helm-memory-limit)";
 /// The part of Helm's output that is read, in bytes.
 const MAX_OUTPUT: u64 = 256 << 10;
 /// The longest error message, in characters.
@@ -89,6 +90,9 @@ impl Helm<'_> {
                     let limit = object::duration::to_text(self.settings.timeout);
                     return Ok(Err(format!("it did not finish within {limit} (--helm-timeout)")));
                 }
+                None if resident_memory(&running.0).is_some_and(|used| used > self.settings.memory) => {
+                    return Ok(Err(OUT_OF_MEMORY.to_owned()));
+                }
                 None => tokio::time::sleep(POLL).await,
             }
         };
@@ -128,9 +132,18 @@ impl Helm<'_> {
 fn limit(child: &Child, settings: &Settings) -> io::Result<()> {
     use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
+    /// The address space that Go reserves without using it. The kernel cannot limit what Go really uses.
+    const RESERVED: u64 = 3 << 30;
+
+    // If the machine runs out of memory, the kernel kills Helm rather than the manager.
+    _ = fs::write(format!("/proc/{}/oom_score_adj", child.id()), "1000");
     let seconds = settings.timeout.as_secs().max(1);
-    let limits =
-        [(Resource::Data, settings.memory), (Resource::Fsize, 64 << 20), (Resource::Cpu, seconds), (Resource::Core, 0)];
+    let limits = [
+        (Resource::As, settings.memory.saturating_add(RESERVED)),
+        (Resource::Fsize, 64 << 20),
+        (Resource::Cpu, seconds),
+        (Resource::Core, 0),
+    ];
     for (resource, most) in limits {
         let most = Some(getrlimit(resource).maximum.map_or(most, |own| own.min(most)));
         prlimit(Some(Pid::from_child(child)), resource, Rlimit { current: most, maximum: most })?;
@@ -141,6 +154,14 @@ fn limit(child: &Child, settings: &Settings) -> io::Result<()> {
 #[cfg(not(target_os = "linux"))]
 fn limit(_: &Child, _: &Settings) -> io::Result<()> {
     Ok(())
+}
+
+/// Returns the memory that a process has allocated, in bytes. Only Linux reports it.
+fn resident_memory(child: &Child) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{}/status", child.id())).ok()?;
+    let field = |name| status.lines().find_map(|line| line.strip_prefix(name));
+    let kibibytes: u64 = field("RssAnon:").or(field("VmRSS:"))?.trim_end_matches("kB").trim().parse().ok()?;
+    Some(kibibytes << 10)
 }
 
 fn kubeconfig(server: &str) -> String {
@@ -160,7 +181,7 @@ fn failure(output: &str) -> Option<String> {
     let message = match start {
         Some((at, label)) => &output[at + label.len()..],
         None if ["out of memory", "cannot allocate memory", "pthread_create"].iter().any(|it| output.contains(it)) => {
-            "it ran out of memory (--helm-memory-limit)"
+            OUT_OF_MEMORY
         }
         None => output.lines().next()?,
     };

@@ -7,14 +7,14 @@ use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json, map};
 
 use super::archive::Chart;
-use super::sha256;
 use super::values::secret_data;
+use super::{is_parsable, sha256};
 use crate::api::names;
 use crate::api::spec::{list, text};
 
 const PREFIX: &str = "sh.helm.release.v1.";
 /// The largest revision after decompression, in bytes.
-const MAX_UNPACKED: u64 = 64 << 20;
+const MAX_UNPACKED: u64 = 32 << 20;
 
 /// Annotation with which Helm marks the objects of a release.
 pub(super) const RELEASE_NAME: &str = "meta.helm.sh/release-name";
@@ -41,8 +41,8 @@ impl Record {
             let packed = std::mem::take(&mut bytes);
             flate2::read::GzDecoder::new(packed.as_slice()).take(MAX_UNPACKED).read_to_end(&mut bytes).ok()?;
         }
-        let content = json::parse(&bytes).ok().filter(|content| content.str_at(&["info", "status"]).is_some())?;
-        Some(Record { secret, content })
+        let content = is_parsable(&bytes).then(|| json::parse(&bytes).ok())??;
+        content.str_at(&["info", "status"]).is_some().then_some(Record { secret, content })
     }
 
     pub fn status(&self) -> &str {
@@ -91,7 +91,10 @@ impl Record {
     /// Returns the objects of the release, with the metadata that Helm adds when it applies them.
     pub fn objects(&self) -> Result<Vec<Value>, String> {
         let manifest = self.content.str_at(&["manifest"]).unwrap_or_default();
-        let documents = object::yaml::parse_all(manifest.as_bytes());
+        if !is_parsable(manifest.as_bytes()) {
+            return Err("the manifest of the release is too large".to_owned());
+        }
+        let documents = runtime::runner::compute(|| object::yaml::parse_all(manifest.as_bytes()));
         let documents = documents.map_err(|error| format!("the manifest of the release is invalid: {error}"))?;
         let mut objects = Vec::new();
         for (document, _) in documents {
@@ -102,6 +105,10 @@ impl Record {
         let (release, namespace) = (text(&self.content, "name"), self.secret.namespace());
         for object in &mut objects {
             remove_nulls(object);
+            // Generated CRDs often have an empty status, which would differ from the live one forever.
+            if text(object, "kind") == "CustomResourceDefinition" {
+                object.remove_at(&["status"]);
+            }
             if object.namespace().is_empty() {
                 object.set_at(&["metadata", "namespace"], namespace.into());
             }

@@ -8,11 +8,14 @@ use object::{Value, map};
 
 use super::record::{RELEASE_NAME, RELEASE_NAMESPACE, parse_name};
 use super::values::Source;
+use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::tracker::{Entry, ResourceKey, Tracker};
 
 /// Annotation of a tracker: the releases of its version, as a JSON list.
 const RELEASES: &str = "tracker.stanchion.dev/helm-releases";
+
+const MARKER: &str = "helm/";
 
 /// The identity of a release.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +41,15 @@ pub(super) struct Release {
 /// Returns whether a tracker has a release, including one that KubeVela deployed.
 pub(crate) fn has_releases(tracker: &Tracker) -> bool {
     tracker.entries.iter().any(|entry| Target::of_record(entry).is_some() && is_of_helmchart(entry))
+}
+
+/// Returns whether an entry was recorded for a release, is in its manifest, or is the ConfigMap that describes it.
+pub(crate) fn is_of_release(entry: &Entry) -> bool {
+    entry.from_trait.starts_with(MARKER)
+        || entry.raw.as_ref().is_some_and(|raw| {
+            raw.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
+                || raw.annotation("helm.oam.dev/chart").is_some()
+        })
 }
 
 /// A `k8s-objects` component may contain a copy of a release Secret.
@@ -68,7 +80,7 @@ impl Target {
 
     /// Returns the `trait` of the entries that were recorded for the release and not dispatched.
     pub fn marker(&self) -> String {
-        format!("helm/{}/{}", self.namespace, self.name)
+        format!("{MARKER}{}/{}", self.namespace, self.name)
     }
 
     /// Marks the objects that have left the release as deleted, which hands them to garbage collection. Returns whether

@@ -4,4 +4,5 @@ pub(crate) mod foreign;
 mod last_applied;
 mod list_order;
 pub(crate) mod normalize;
+pub(crate) mod placeholders;
 pub mod three_way;

@@ -1,5 +1,8 @@
 //! Rendering a whole version without running its workflow.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+
 use object::Value;
 
 use super::Version;
@@ -137,12 +140,19 @@ impl Version {
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
+        let has_chart = AtomicBool::new(false);
         let check = |call: &Call| match call.function {
-            Function::Io(Io::Helm) => helm::check(&call.arguments, name, &context),
+            Function::Io(Io::Helm) => {
+                has_chart.store(true, Relaxed);
+                helm::check(&call.arguments, name, &context)
+            }
             _ => Ok(()),
         };
         let environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
         match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
+            Err(message) if is_deferred(&message) && has_chart.load(Relaxed) => {
+                preview.omit(Some(name), format!("component {name} is a Helm chart, which only the workflow renders"));
+            }
             Err(message) if is_deferred(&message) => preview.omit(Some(name), message),
             rendered => preview.objects.extend(rendered?),
         }

@@ -5,7 +5,7 @@ use clap::Args as ClapArgs;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Helm does not start with less.
+/// Helm needs this much for a small chart.
 const MIN_MEMORY: u64 = 128 << 20;
 
 /// The flags about Helm.
@@ -20,7 +20,7 @@ pub struct Args {
     #[arg(long, value_name = "TIME", default_value = "15m", value_parser = object::duration::positive, env = "STANCHION_HELM_TIMEOUT")]
     helm_timeout: Duration,
 
-    /// Memory that one Helm process may allocate
+    /// Memory above which a Helm process is killed
     #[arg(long, value_name = "QUANTITY", default_value = "512Mi", value_parser = memory, env = "STANCHION_HELM_MEMORY_LIMIT")]
     helm_memory_limit: u64,
 

@@ -1,0 +1,62 @@
+//! Lets the rollback of `atomic` restore the objects that the failed revision had dropped. Performs no I/O.
+//!
+//! Helm expects those to be gone, and fails if it finds one. They still exist, because only garbage collection deletes
+//! them. So they are hidden until Helm creates them, which becomes a patch.
+
+use std::collections::HashSet;
+
+use object::Value;
+
+use crate::api::spec::text;
+
+/// The kind and the name of an object.
+pub(super) type Name = (String, String);
+
+pub(super) fn name_of(object: &Value) -> Name {
+    (text(object, "kind"), object.name().to_owned())
+}
+
+#[derive(Default)]
+pub(super) struct Rollback {
+    /// The objects of the first revision that the operation has created.
+    attempted: Option<HashSet<Name>>,
+    hidden: HashSet<Name>,
+}
+
+impl Rollback {
+    /// Notes the objects of a new revision. An operation creates a second one only to roll back.
+    pub fn note_revision(&mut self, objects: &[Value]) {
+        let names: HashSet<Name> = objects.iter().map(name_of).collect();
+        self.hidden = &names - self.attempted.get_or_insert_with(|| names.clone());
+    }
+
+    pub fn hides_name(&self, name: &str) -> bool {
+        self.hidden.iter().any(|(_, hidden)| hidden == name)
+    }
+
+    pub fn hides(&self, object: &Value) -> bool {
+        self.hidden.contains(&name_of(object))
+    }
+
+    /// Stops hiding an object. Returns whether it was hidden.
+    pub fn reveal(&mut self, object: &Value) -> bool {
+        self.hidden.remove(&name_of(object))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::helm::yaml;
+
+    #[test]
+    fn a_dropped_object_is_hidden_until_it_is_restored() {
+        let [kept, dropped] = ["kept", "dropped"].map(|name| yaml(&format!("{{kind: A, metadata: {{name: {name}}}}}")));
+        let mut rollback = Rollback::default();
+        rollback.note_revision(std::slice::from_ref(&kept));
+        assert!(!rollback.hides(&kept) && !rollback.hides(&dropped));
+        rollback.note_revision(&[kept.clone(), dropped.clone()]);
+        assert!(!rollback.hides(&kept) && rollback.hides(&dropped) && rollback.hides_name("dropped"));
+        assert!(rollback.reveal(&dropped) && !rollback.hides(&dropped));
+    }
+}
