@@ -79,12 +79,12 @@ def test_a_quota_holds_from_the_start_and_so_does_its_successor(c: Cluster) -> N
 
 
 def test_a_ledger_that_capsule_left_is_replaced(c: Cluster) -> None:
-    team(c, "heir")
-    c.apply(new("QuantityLedger", "heir-1/q", spec={"targetRef": {"kind": "CustomQuota", "name": "q"}}))
-    assert c.send("PATCH", path(new("QuantityLedger", "heir-1/q")) + "/status", {"status": {"reserved": "9"}}, media=MERGE).ok
-    c.reconcile(quota("heir-1/q", 1, SECRETS))
-    assert c.get("QuantityLedger", "heir-1/q")["status"]["reserved"] == "0"
-    assert [c.create(new("Secret", f"heir-1/s{i}")).code for i in range(2)] == [201, 403]
+    team(c, "scion")
+    c.apply(new("QuantityLedger", "scion-1/q", spec={"targetRef": {"kind": "CustomQuota", "name": "q"}}))
+    assert c.send("PATCH", path(new("QuantityLedger", "scion-1/q")) + "/status", {"status": {"reserved": "9"}}, media=MERGE).ok
+    c.reconcile(quota("scion-1/q", 1, SECRETS))
+    assert c.get("QuantityLedger", "scion-1/q")["status"]["reserved"] == "0"
+    assert [c.create(new("Secret", f"scion-1/s{i}")).code for i in range(2)] == [201, 403]
 
 
 def test_updates_are_charged_for_their_increase(c: Cluster) -> None:
