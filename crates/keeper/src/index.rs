@@ -2,6 +2,8 @@
 //! to be repaired. Memory grows with the inventories, not with the cluster.
 
 mod claims;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -57,6 +59,8 @@ struct Entry {
     gone_during_write: Option<Option<Box<Seen>>>,
     /// Writes under way.
     writing: u32,
+    /// Whether the object has drifted since the earliest of the latest overlapping writes began.
+    has_drifted: bool,
     fight: Option<Box<Fight>>,
     /// Who created the object and left it to the others.
     handed_over: bool,
@@ -337,6 +341,7 @@ impl Index {
     /// A write begins; events until its end may be its own.
     pub fn write_begins(&mut self, key: &ObjectKey) {
         if let Some(entry) = self.objects.get_mut(key) {
+            entry.has_drifted &= entry.writing > 0;
             entry.writing += 1;
         }
     }
@@ -367,13 +372,17 @@ impl Index {
         changed
     }
 
-    /// The content of `manager`'s claim is now `content`.
+    /// Records the content that `manager` applied.
+    ///
+    /// A shared object that drifted during the write must be checked again: another parent may repair it first, which
+    /// makes it clean but restores only that parent's fields.
     pub fn applied(&mut self, key: &ObjectKey, manager: &str, content: u64, created: bool) {
         let Some(entry) = self.objects.get_mut(key) else { return };
+        let needs_check = entry.has_drifted && entry.claims.len() > 1;
         if let Some(claim) = entry.claims.iter_mut().find(|claim| *claim.manager == *manager) {
             claim.content = content;
             claim.created = created;
-            claim.disturbed = false;
+            claim.disturbed &= needs_check;
         }
         if created {
             entry.handed_over = false;
@@ -524,8 +533,8 @@ impl Index {
     /// An object is not as it should be: those who claim it are told, at once or, in a fight, when it is time.
     fn drift(&mut self, key: &ObjectKey, now: Timestamp) {
         let Some(entry) = self.objects.get_mut(key) else { return };
-        entry.clean = None;
-        // Whoever puts it right first puts right what is theirs alone.
+        (entry.clean, entry.has_drifted) = (None, true);
+        // The first parent to repair the object restores only its own fields.
         entry.claims.iter_mut().for_each(|claim| claim.disturbed = true);
         if let Some(until) = entry.fight.as_ref().and_then(|fight| fight.until(now)) {
             self.delayed.entry(until).or_default().push(key.clone());

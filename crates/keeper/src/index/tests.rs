@@ -1,0 +1,42 @@
+use super::*;
+
+fn claim(parent: &str) -> Claim {
+    let (parent, manager) = (parent.into(), parent.into());
+    Claim {
+        parent,
+        manager,
+        created: false,
+        is_recorded: false,
+        protects: None,
+        leaving: None,
+        content: 1,
+        disturbed: false,
+    }
+}
+
+#[test]
+fn a_shared_object_that_is_deleted_during_a_write_is_not_settled_by_another_parent() {
+    let key =
+        ObjectKey { group: "".into(), kind: "ConfigMap".into(), namespace: "default".into(), name: "shared".into() };
+    let (mut index, now) = (Index::default(), Timestamp::UNIX_EPOCH);
+    for parent in ["first", "second"] {
+        index.add_claim(key.clone(), "v1".into(), claim(parent));
+    }
+    index.kinds.values_mut().for_each(|watched| watched.is_live = true);
+    let finish = |index: &mut Index, parent, version| {
+        index.write_ends(&key, Some(Seen::missing(version)), now);
+        index.applied(&key, parent, 1, false);
+    };
+
+    index.write_begins(&key);
+    index.lost(&key, Some(Seen::missing("11")), now);
+    finish(&mut index, "first", "10");
+    index.write_begins(&key);
+    finish(&mut index, "second", "12");
+    assert!(index.is_settled(&key, "second", 1));
+    assert!(!index.is_settled(&key, "first", 1));
+
+    index.write_begins(&key);
+    finish(&mut index, "first", "13");
+    assert!(index.is_settled(&key, "first", 1));
+}
