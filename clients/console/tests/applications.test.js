@@ -90,6 +90,21 @@ test("a workflow is resumed by keyboard alone", async () => {
   await eventually(() => exists("configmap two"));
 });
 
+test("a row keeps the focus when it moves, and navigation cancels a dialog", async () => {
+  await deploy(hub, application("zebra", [settings("head", {})]));
+  await show("applications?namespace=default");
+  const link = page.getByRole("link", { name: "zebra" });
+  await link.focus();
+  await hub.apply(application("zebra", [settings("head", {}), settings("tail", {})], gatedWorkflow(["head", "tail"])));
+  await page.getByRole("row", { name: /^zebra .*Suspended/ }).waitFor();
+  await page.keyboard.press("Enter");
+  await button("Resume…").click();
+  await page.getByRole("dialog").waitFor();
+  assert.equal(await page.locator("header nav a").first().getAttribute("href"), "#/applications?namespace=default");
+  await page.goBack();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+});
+
 test("a held deletion is approved or released", async () => {
   const components = ["orders", "users"].map((name) => ({ name, type: "database" }));
   for (const suffix of ["data", "disk"]) {

@@ -10,7 +10,7 @@ import { quotaPanel } from "./quota.js";
 import { revisionsTab } from "./revisions.js";
 import { hrefOf } from "./route.js";
 import { resourceTree } from "./tree.js";
-import { ago, badge, counted, notice, placeholder, section, symbol, table } from "./widgets.js";
+import { ago, badge, counted, healthOf, notice, placeholder, section, symbol, table } from "./widgets.js";
 
 /** @import {Child} from "./dom.js" */
 
@@ -60,7 +60,10 @@ export function applicationScreen(target, tab) {
 function overview(target, status) {
   const { summary, workflow, clusters, warnings } = status;
   return [
-    summary.health === "unhealthy" && summary.message && notice("bad", summary.message),
+    summary.health !== "healthy" &&
+      !summary.suspended &&
+      summary.message &&
+      notice(healthOf(summary.health)[0], summary.message),
     warnings.map((warning) => notice("warn", warning)),
     status.held.length > 0 && heldSection(target, status),
     workflow && workflowSection(target, status, workflow),

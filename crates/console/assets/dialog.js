@@ -74,6 +74,8 @@ async function open(action) {
 /** @param {Confirmation} confirmation */
 async function send(confirmation) {
   const { action, preview, message } = confirmation;
+  // The button that has the focus is about to be disabled.
+  /** @type {HTMLElement | null} */ (document.querySelector("dialog .body"))?.focus();
   Object.assign(confirmation, { isSending: true, failure: undefined });
   redraw();
   try {
@@ -98,6 +100,8 @@ function showToast(text) {
 }
 
 const close = () => document.querySelector("dialog")?.close();
+
+addEventListener("hashchange", close);
 
 /** @returns {Child} */
 export const overlays = () => [current && dialog(current), h("div.toast", { key: "toast", role: "status" }, toast)];

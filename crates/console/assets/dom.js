@@ -48,7 +48,11 @@ export function mount(root, page) {
   drawPage = () => {
     /** @type {(() => void)[]} */
     const refs = [];
+    const focused = document.activeElement;
     patchChildren(root, flatten([page()]), refs);
+    // Moving a row removes its focus.
+    if (focused instanceof HTMLElement && document.activeElement === document.body)
+      focused.focus({ preventScroll: true });
     for (const ref of refs) ref();
   };
   drawPage();

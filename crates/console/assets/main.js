@@ -21,6 +21,11 @@ const brand = h("span.brand", null, "Stanchion");
 /** @type {string | undefined} */
 let user;
 /**
+ * The namespace that was last chosen for a list.
+ * @type {string | undefined}
+ */
+let listNamespace;
+/**
  * The details of writes, by their mark. A pending request is `undefined`.
  * @type {WeakMap<Mark, TraceWrite | undefined>}
  */
@@ -39,7 +44,8 @@ function page(session) {
   const [content, panel] = [screen(session, name, path.slice(1)), ownershipPanel()];
   updateStream();
   const failure = disconnection();
-  const namespace = name === "timeline" ? undefined : query.namespace;
+  const isList = name === "permits" || (name === "applications" && path.length < 3);
+  if (isList) listNamespace = query.namespace;
   return [
     h(
       "header.bar",
@@ -52,7 +58,7 @@ function page(session) {
           h(
             "a",
             {
-              href: hrefOf([known], known === "timeline" ? {} : { namespace }),
+              href: hrefOf([known], known === "timeline" ? {} : { namespace: listNamespace }),
               "aria-current": known === name && "page",
             },
             label,
