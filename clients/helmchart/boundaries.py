@@ -1,4 +1,4 @@
-"""Where a release may go and where its chart may come from: clusters, tenants, egress rules and credentials."""
+"""Where a release may go and where its chart may come from: clusters, tenants, egress rules, credentials and limits."""
 
 import base64
 import json
@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 from applications import tenant, topology
-from cluster import Cluster, binding, eventually, new, stanchion, user
+from cluster import Cluster, binding, eventually, new, path, stanchion, user
 from fixture import Environment, Release, helm, hook
 from repository import archive
 
@@ -42,10 +42,10 @@ def test_a_chart_has_only_the_permissions_of_its_tenant(e: Environment) -> None:
     outside = hook("pre-upgrade")
     outside["metadata"]["namespace"] = "default"
     grant = binding("solar-admin", "cluster-admin", user("solar"))
-    lookup = new("ConfigMap", "copy", data={"key": "{{ (lookup `v1` `Secret` `default` `private`).data.key }}"})
-    for i, (obj, key) in enumerate([(new("ConfigMap", "default/solar"), "default/solar"), (outside, "default/pre-upgrade"), (grant, "solar-admin"), (lookup, "solar-1/copy")]):
+    lookup = new("ConfigMap", "solar-1/copy", data={"key": "{{ (lookup `v1` `Secret` `default` `private`).data.key }}"})
+    for i, obj in enumerate([new("ConfigMap", "default/solar"), outside, grant, lookup]):
         release.deploy("system:stanchion:tenant:solar", chart=e.allowed.publish("solar", f"2.0.{i}", obj))
-        assert not c.get(obj["kind"], key), obj
+        assert c.send("GET", path(obj)).code == 404, obj
     release.deploy("system:stanchion:tenant:solar", chart=e.allowed.publish("solar", "3.0.0"), release={"namespace": "default"})
     assert not c.get("ConfigMap", "default/settings")
     release.delete()
@@ -86,9 +86,8 @@ def test_a_source_is_never_a_file_of_the_manager(e: Environment) -> None:
     file.write_bytes(archive("local", "1.0.0"))
     for i, source in enumerate([str(file), f"file://{file}"]):
         release = Release(e.cluster, f"file-{i}", {"source": source})
-        if e.cluster.create(release.manifest()).ok:
-            release.wait("repoURL")
-        assert release.names() == set()
+        response = e.cluster.create(release.manifest())
+        assert not response.ok and "chart.repoURL is required" in response.message, response
 
 
 def test_a_registry_needs_the_right_password(e: Environment) -> None:
@@ -118,9 +117,16 @@ def start_registry(c: Cluster, address: str) -> None:
     eventually(lambda: socket.create_connection(("127.0.0.1", int(address.partition(":")[2]))).close(), None)
 
 
+def test_a_chart_cannot_exceed_the_memory_limit(e: Environment) -> None:
+    greedy = new("ConfigMap", "greedy", data={"size": "{{ repeat 900000000 `x` | len }}"})
+    release = Release(e.cluster, "memory", e.allowed.publish("memory", "1.0.0", greedy))
+    release.deploy("--helm-memory-limit")
+    release.delete()
+
+
 def test_the_component_is_rejected_without_helm(e: Environment) -> None:
     with Cluster() as c:
         c.spawn("server", "env", f"PATH={os.devnull}", stanchion(), "server", f"--listen=127.0.0.1:{c.port}", "--data-dir=data", "--token-auth-file=tokens", "--manager")
         eventually(lambda: c.send("GET", "/readyz").ok and bool(c.get("Application")))
         response = c.create(Release(c, "none", e.allowed.publish("none", "1.0.0")).manifest())
-        assert not response.ok and "helm" in response.message.replace("helmchart", ""), response
+        assert not response.ok and "--helm-binary" in response.message, response

@@ -1,11 +1,10 @@
 """Kills the manager at a seeded choice of the writes of an installation and of an upgrade.
 
 A webhook counts the writes, and sends SIGKILL while the chosen one is in admission. STANCHION_SEED varies the choice, and
-HELMCHART_KILLS sets the number of kills for each operation.
+HELMCHART_KILLS sets the number of chosen writes for each operation; a large number covers them all.
 """
 
 import base64
-import contextlib
 import http.server
 import json
 import os
@@ -14,12 +13,23 @@ import signal
 import ssl
 import subprocess
 import threading
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster import Cluster, Json, eventually, new, stanchion
 from fixture import Environment, Release, hook
 
-RECORD = "shop-helm-release"
+WORKLOAD = "shop-helm-release"
+
+
+class Kill(NamedTuple):
+    # The number of the write, from 1.
+    write: int
+    # Whether that write is rejected instead of stored.
+    is_lost: bool
+    # Helm dies with a container, but can outlive a process.
+    includes_helm: bool
+    # What the user does before the manager is back: wait, edit or delete.
+    meanwhile: str
 
 
 class Trigger(http.server.ThreadingHTTPServer):
@@ -30,8 +40,7 @@ class Trigger(http.server.ThreadingHTTPServer):
         self.cluster, self.flags = cluster, flags
         self.lock, self.fired = threading.Lock(), threading.Event()
         self.writes: list[str] = []
-        self.fatal_write = 0
-        self.is_lost = self.kills_helm = False
+        self.kill: Kill | None = None
         self.register()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -58,26 +67,24 @@ class Trigger(http.server.ThreadingHTTPServer):
         """Starts a manager in a process group of its own."""
         self.cluster.spawn("manager", "setsid", stanchion(), "manager", "--leader-elect=false", "--manager-controllers=applications", *self.flags)
 
-    def arm(self, fatal_write: int = 0, is_lost: bool = False, kills_helm: bool = False) -> None:
-        """Counts from zero. A lost write is rejected. Helm dies with a container, but can outlive a process."""
+    def arm(self, kill: Kill | None) -> list[str]:
+        """Starts a new count, and returns the writes of the previous one."""
         with self.lock:
-            self.writes, self.fatal_write, self.is_lost, self.kills_helm = [], fatal_write, is_lost, kills_helm
+            writes, self.writes, self.kill = self.writes, [], kill
             self.fired.clear()
+            return writes
 
     def admit(self, request: Json) -> bool:
         with self.lock:
             self.writes.append(f"{request['operation']} {request['resource']['resource']}/{request.get('name')}")
-            if len(self.writes) != self.fatal_write:
+            if not self.kill or len(self.writes) != self.kill.write:
                 return True
-            self.kill()
-            return not self.is_lost
-
-    def kill(self) -> None:
-        if self.kills_helm:
-            with contextlib.suppress(ProcessLookupError):
+            if self.kill.includes_helm:
                 os.killpg(self.cluster.processes["manager"].pid, signal.SIGKILL)
-        self.cluster.stop("manager")
-        self.fired.set()
+            self.cluster.stop("manager")
+            self.fired.set()
+            print(f"# killed at {self.writes[-1]}: {self.kill}", flush=True)
+            return not self.kill.is_lost
 
     def handle_error(self, *_: Any) -> None:
         """Ignores the reviews of requests whose client was killed."""
@@ -110,7 +117,7 @@ def values(color: str) -> Json:
 def check(release: Release, color: str) -> None:
     """Waits until exactly one color is deployed, and checks that Helm agrees and that the objects are healed."""
     release.wait()
-    eventually(lambda: {name for name in release.names() if not name.startswith("sh.helm.")}, {RECORD, "settings", "password", color})
+    eventually(lambda: {name for name in release.names() if not name.startswith("sh.helm.")}, {WORKLOAD, "settings", "password", color})
     history = release.history()
     assert history[-1] == "deployed" and set(history[:-1]) <= {"superseded", "failed"}, history
     status = release.helm("status")
@@ -120,48 +127,51 @@ def check(release: Release, color: str) -> None:
     eventually(lambda: bool(release.get("ConfigMap", color)))
 
 
-def attempt(trigger: Trigger, release: Release, is_upgrade: bool, fatal_write: int, choices: random.Random) -> int:
-    """Deploys with a kill at a write, or with none if that is 0. Returns the number of writes until the release was ready."""
-    trigger.arm()
+def attempt(trigger: Trigger, release: Release, is_upgrade: bool, kill: Kill | None) -> list[str]:
+    """Deploys and deletes a release. Returns the writes up to the kill, or until the release was ready."""
     if is_upgrade:
         release.deploy(values=values("red"))
-        check(release, "red")
-    trigger.arm(fatal_write, choices.random() < 0.5, choices.random() < 0.5)
+    trigger.arm(kill)
     release.write(values=values("green"))
     eventually(lambda: trigger.fired.is_set() or release.outcome() == "succeeded")
-    writes = trigger.writes[: fatal_write or None]
-    meanwhile = choices.choice(["wait", "edit", "delete"]) if trigger.fired.is_set() else "wait"
-    is_killed = trigger.fired.is_set()
-    print(f"# {release.namespace}: killed={is_killed} at {writes[-1]}, lost={trigger.is_lost}, helm too={trigger.kills_helm}, then {meanwhile}", flush=True)
-    trigger.arm()
+    writes = trigger.arm(None)
+    meanwhile = kill.meanwhile if kill else "wait"
     if meanwhile == "edit":
         release.write(values=values("blue"))
     elif meanwhile == "delete":
         assert release.cluster.delete("Application", release.key).ok
-    if trigger.cluster.processes.get("manager") is None:
+    if "manager" not in trigger.cluster.processes:
         trigger.start_manager()
     if meanwhile != "delete":
         check(release, "blue" if meanwhile == "edit" else "green")
         release.delete()
     eventually(release.application, {})
     assert release.names() == set(), release.names()
-    return len(writes)
+    return writes
+
+
+def choose(writes: list[str], choices: random.Random) -> list[Kill]:
+    """Returns seeded kills. The first one always leaves a pending revision without any of its objects."""
+    revision = next(i for i, write in enumerate(writes, 1) if write.startswith("CREATE secrets/sh.helm."))
+    count = min(int(os.environ.get("HELMCHART_KILLS", "3")), len(writes))
+    others = [
+        Kill(write, choices.random() < 0.5, choices.random() < 0.5, choices.choice(["wait", "edit", "delete"]))
+        for write in sorted(choices.sample(range(1, len(writes) + 1), count))
+    ]
+    return [Kill(revision, False, False, "delete"), *others]
 
 
 def test_a_killed_manager_leaves_no_stuck_release_and_no_untracked_object(e: Environment) -> None:
     choices = random.Random(38 + int(os.environ.get("STANCHION_SEED", "0")))
-    kills = int(os.environ.get("HELMCHART_KILLS", "3"))
-    hooks = [hook(event, "hook-succeeded") for event in ("pre-install", "post-upgrade")]
-    chart = e.allowed.publish("crash", "1.0.0", *hooks)
+    chart = e.allowed.publish("crash", "1.0.0", *(hook(event, "hook-succeeded") for event in ("pre-install", "post-upgrade")))
     with Cluster() as cluster, Trigger(cluster.start_server(), e.flags()) as trigger:
         trigger.start_manager()
         eventually(lambda: bool(cluster.get("Application")))
-        for name, is_upgrade in [("install", False), ("upgrade", True)]:
-            try:
-                total = attempt(trigger, Release(cluster, name, chart), is_upgrade, 0, choices)
-                assert total > 5, trigger.writes
-                for write in sorted(choices.sample(range(1, total + 1), min(kills, total))):
-                    attempt(trigger, Release(cluster, f"{name}-{write}", chart), is_upgrade, write, choices)
-            except AssertionError:
-                print((cluster.directory / "manager.log").read_text()[-4000:])
-                raise
+        try:
+            for name, is_upgrade in [("install", False), ("upgrade", True)]:
+                writes = attempt(trigger, Release(cluster, name, chart), is_upgrade, None)
+                for i, kill in enumerate(choose(writes, choices)):
+                    attempt(trigger, Release(cluster, f"{name}-{i}", chart), is_upgrade, kill)
+        except AssertionError:
+            print((cluster.directory / "manager.log").read_text()[-4000:])
+            raise

@@ -54,6 +54,8 @@ def test_hooks_run_in_the_namespace_of_the_release(e: Environment) -> None:
     assert release.names() & {*events, "test"} == set(events[:4])
     release.delete()
     assert release.names() == set(events)
+    # The manager has marked each one, however Helm created it.
+    assert all(release.get("ConfigMap", event)["metadata"]["annotations"]["app.oam.dev/owner"] == "helm-provider" for event in events)
 
 
 def test_the_resource_policy_keep_survives_an_upgrade_and_deletion(e: Environment) -> None:
@@ -97,6 +99,15 @@ def test_a_failed_upgrade_loses_nothing(e: Environment) -> None:
     release.deploy(values={"color": "red"})
     eventually(lambda: release.get("ConfigMap", "old"), {})
     assert (release.settings()["color"], release.history()[-1]) == ("red", "deployed")
+
+
+def test_an_atomic_upgrade_that_fails_is_undone(e: Environment) -> None:
+    release = Release(e.cluster, "atomic", e.allowed.publish("atomic", "1.0.0"))
+    release.deploy(values={"objects": [new("ConfigMap", "old")]}, options={"atomic": True})
+    release.deploy("has been rolled back", values={"color": "red", "objects": [new("ConfigMap", "bad", data={"a b": ""})]})
+    eventually(lambda: (release.settings()["color"], "old" in release.names()), ("white", True))
+    release.delete()
+    assert release.names() == set()
 
 
 def test_a_release_from_helm_is_adopted(e: Environment) -> None:
