@@ -42,8 +42,11 @@ def create_in_parallel(c: Cluster, objects: list[Json], actor: str = "") -> int:
     """Returns how many creates succeed. Like a client, retries those that the server could not process."""
 
     def create(obj: Json) -> Response:
-        responses = (c.create(obj, actor) for _ in range(10))
-        return next(response for response in responses if response.code < 429)
+        response = c.create(obj, actor)
+        for _ in range(30):
+            if response.code >= 429:
+                response = c.create(obj, actor)
+        return response
 
     with ThreadPoolExecutor(len(objects)) as pool:
         responses = list(pool.map(create, objects))

@@ -108,7 +108,7 @@ impl Controllers {
             classes: Default::default(),
             rules: Default::default(),
             ledger_locks: Default::default(),
-            written_ledgers: Default::default(),
+            known_ledgers: Default::default(),
             usage_watches: Default::default(),
             resource_quotas: Default::default(),
             hostname_locks: Default::default(),

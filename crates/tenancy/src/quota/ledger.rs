@@ -20,14 +20,14 @@ use kinds::read::Read;
 use object::{Value, map};
 use runtime::status::{generation, rfc3339};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::OwnedMutexGuard;
 
 /// The lifetime of a reservation whose object never appears. API servers abandon a write after 34 seconds.
 pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
 /// How often a reservation is attempted while other replicas write theirs.
 pub const ATTEMPTS: usize = 20;
-/// How many written ledgers a process remembers.
+/// How many ledgers a process remembers.
 const REMEMBERED: usize = 1024;
 /// Marks a reservation that is for nothing but the create of the object with its UID. Capsule's CRD prunes it.
 const IS_CREATE: &str = "isCreate";
@@ -56,15 +56,23 @@ pub enum Reservation {
 
 /// Checks that a write fits the budget and, unless `dry_run` is set, reserves its share.
 pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, Error> {
+    let arrival = Instant::now();
     let _guard = lock(shared, budget).await;
-    // The conditional write verifies a remembered ledger, which saves reading it.
-    let written = shared.written_ledgers.lock().get(&key(shared, budget)).filter(|_| !dry_run).cloned();
+    // A remembered ledger saves a read if it is newer than this request, or if the conditional write is going to verify it.
+    let (time, known) = shared.known_ledgers.lock().get(&key(shared, budget)).cloned().unzip();
+    let is_fresh = time.is_some_and(|time| time > arrival);
     let admits = |ledger: &Ledger| ledger.is_current && fits(budget, &ledger.allocated_before(claim), &claim.delta);
-    let mut remembered = Some(Ledger::new(shared, budget, written)).filter(admits);
+    let mut remembered = Some(Ledger::new(shared, budget, known)).filter(|it| is_fresh || !dry_run && admits(it));
     for _ in 0..ATTEMPTS {
         let mut ledger = match remembered.take() {
             Some(ledger) => ledger,
-            None => Ledger::read(shared, budget).await?,
+            None => {
+                let (time, ledger) = (Instant::now(), Ledger::read(shared, budget).await?);
+                if let Some(stored) = &ledger.stored {
+                    remember(shared, budget, time, stored.clone());
+                }
+                ledger
+            }
         };
         let current = match admits(&ledger) {
             true => ledger.allocated_before(claim),
@@ -124,6 +132,15 @@ async fn lock(shared: &Shared, budget: &Budget<'_>) -> OwnedMutexGuard<()> {
         "" => shared.ledger_locks.lock(&key(shared, budget)).await,
         namespace => shared.ledger_locks.lock(namespace).await,
     }
+}
+
+/// Remembers the response to a request that was sent at `time`.
+fn remember(shared: &Shared, budget: &Budget<'_>, time: Instant, ledger: Value) {
+    let mut known = shared.known_ledgers.lock();
+    if known.len() >= REMEMBERED {
+        known.clear();
+    }
+    known.insert(key(shared, budget), (time, ledger));
 }
 
 fn key(shared: &Shared, budget: &Budget<'_>) -> String {
@@ -265,15 +282,12 @@ impl Ledger {
                 updated.set_at(&["status", field], get(amounts, custom::AMOUNT).to_string().into());
             }
         }
+        let time = Instant::now();
         let written = match shared.client.api(&LEDGERS).update_status(&updated).await {
             Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
             written => written?,
         };
-        let mut remembered = shared.written_ledgers.lock();
-        if remembered.len() >= REMEMBERED {
-            remembered.clear();
-        }
-        remembered.insert(key(shared, budget), written);
+        remember(shared, budget, time, written);
         Ok(true)
     }
 }

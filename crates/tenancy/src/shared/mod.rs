@@ -29,7 +29,7 @@ use runtime::metrics::Metrics;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use watches::Watches;
 
 /// The index of parents by the users that work for them.
@@ -60,8 +60,8 @@ pub(crate) struct Shared {
     pub rules: RuleCache,
     /// By `NAMESPACE/NAME` of a ledger, or by the namespace of a CustomQuota.
     pub ledger_locks: Locks,
-    /// The QuantityLedgers as this process last wrote them, by namespace and name.
-    pub written_ledgers: Mutex<HashMap<String, Value>>,
+    /// The QuantityLedgers as this process last saw them and when, by namespace and name.
+    pub known_ledgers: Mutex<HashMap<String, (Instant, Value)>>,
     pub usage_watches: Watches,
     /// Opened by the first write that a shared quota covers.
     pub resource_quotas: OnceLock<Arc<Cache>>,
