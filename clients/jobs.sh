@@ -13,11 +13,11 @@ client_jobs() {
     job tenancy/inherited "$client_needs" clients/tenancy/run inherited
     job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
     job console "$client_needs node chromium" clients/console/run
-    job helmchart/embedded-4 "$client_needs docker-registry" clients/install/with helm 4 clients/helmchart/suite.py embedded
-    job helmchart/embedded-3 "$client_needs" clients/install/with helm 3 clients/helmchart/suite.py embedded releases.
-    job helmchart/webhooks "$client_needs $control_plane_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py webhooks \
+    job helm-releases/embedded-4 "$client_needs docker-registry" clients/install/with helm 4 clients/helmchart/suite.py embedded
+    job helm-releases/embedded-3 "$client_needs" clients/install/with helm 3 clients/helmchart/suite.py embedded releases.
+    job helm-releases/webhooks "$client_needs $control_plane_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py webhooks \
         installed healing hooks_run guard permissions
-    job helmchart/crashes "$client_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py crashes
+    job helm-releases/crashes "$client_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py crashes
     job go/client go clients/go/run
     job kube-rs "" clients/kube-rs/run
     for page in README.md docs/*.md; do
