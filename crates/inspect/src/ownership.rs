@@ -1,7 +1,7 @@
 //! The field managers of each line of an object.
 
 use crate::key::ObjectKey;
-use crate::mask::mask;
+use crate::mask::{mask, properties};
 use crate::schema;
 use client::{Client, Error, Result};
 use fields::explain::Owners;
@@ -50,10 +50,11 @@ impl TypedObject {
         TypedObject { schema: schema::offline(&object), object }
     }
 
-    /// Masks the Secrets in the object.
+    /// Masks the Secrets in the object, and the properties from which Secrets may be rendered.
     #[must_use]
     pub fn masked(mut self) -> Self {
         mask(&mut self.object);
+        properties::mask(&mut self.object);
         self
     }
 

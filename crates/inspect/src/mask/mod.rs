@@ -1,6 +1,7 @@
 //! Hides the values of Secrets, wherever an object holds them. Keys stay visible.
 
 mod parameters;
+pub(crate) mod properties;
 
 use kinds::read::Read;
 use object::Value;

@@ -39,7 +39,8 @@ pub(super) fn mask(permit: &mut Value, hidden: &[Value]) {
     }
 }
 
-fn mask_unless(value: &mut Value, is_public: &mut impl FnMut(&str) -> bool) {
+/// Masks the strings and numbers in a value, except for the public ones.
+pub(super) fn mask_unless(value: &mut Value, is_public: &mut impl FnMut(&str) -> bool) {
     match value {
         Value::Null | Value::Bool(_) => {}
         Value::Object(fields) => fields.values_mut().for_each(|member| mask_unless(member, is_public)),
