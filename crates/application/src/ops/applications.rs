@@ -107,11 +107,13 @@ impl Applications {
             let mut preview = diff::forecast(&self.client, connected.clusters(), &next, &[]).await?.to_value();
             let (directory, mut rendered) = (connected.clusters().directory(&application), Vec::new());
             let current = revisions.iter().find(|it| it.name == history::current(&application));
-            for revision in Vec::from_iter(current.into_iter().chain([&target])) {
+            let compared = Vec::from_iter(current.into_iter().chain([&target]));
+            for revision in &compared {
                 rendered.extend(Rendered::of(&self.client, revision, &directory).await.ok());
             }
             let spec = application.get("spec").cloned().unwrap_or_default();
-            preview.set_at(&["spec"], compare::specs(spec, target.spec(), &rendered));
+            let spec = compare::specs(spec, target.spec(), &compared, &rendered).await;
+            preview.set_at(&["spec"], spec);
             preview.set_at(&["seen"], Seen::describe(&application));
             preview.set_at(&["from"], history::current(&application).into());
             preview.set_at(&["to"], target.name.into());

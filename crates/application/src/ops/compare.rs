@@ -12,6 +12,7 @@ use crate::api::revision::Revision;
 use crate::definition::catalog::Catalogue;
 use crate::tracker::{Entry, ResourceKey};
 use crate::version::Version;
+use crate::version::preview::AnyCluster;
 
 /// The objects of a revision that are known without running its workflow.
 #[derive(Default)]
@@ -24,10 +25,7 @@ pub(super) struct Rendered {
 impl Rendered {
     /// Renders a decoded revision with the definitions that it recorded.
     pub async fn of(client: &Client, revision: &Revision, directory: &Placements<'_>) -> Result<Self, String> {
-        let catalogue = Catalogue::offline(&[]);
-        let mut version =
-            Version::resolve(&catalogue, revision.application(), Some(revision)).await.map_err(|it| it.why)?;
-        version.load_definitions(&catalogue, false).await?;
+        let version = version_of(revision).await?;
         let preview = version.preview(&version.context(&revision.name), directory)?;
         let mut entries = BTreeMap::new();
         for object in &preview.objects {
@@ -54,6 +52,7 @@ pub(super) async fn revisions(client: &Client, from: &Revision, to: &Revision, d
         }
     }
     warnings.extend(directory.warning());
+    let spec = specs(from.spec(), to.spec(), &[from, to], &sides).await;
     let (changes, unchanged) = match sides.as_slice() {
         [before, after] => objects(before, after),
         _ => (Vec::new(), 0),
@@ -61,7 +60,7 @@ pub(super) async fn revisions(client: &Client, from: &Revision, to: &Revision, d
     map! {
         "from" => from.name.as_str(),
         "to" => to.name.as_str(),
-        "spec" => specs(from.spec(), to.spec(), &sides),
+        "spec" => spec,
         "objects" => changes.iter().map(Change::to_value).collect::<Vec<_>>(),
         "unchanged" => super::count(unchanged),
         "warnings" => warnings,
@@ -69,11 +68,46 @@ pub(super) async fn revisions(client: &Client, from: &Revision, to: &Revision, d
     .into()
 }
 
-/// Returns the line diff of two specs, in which the values of the `rendered` Secrets are masked.
-pub(super) fn specs(mut before: Value, mut after: Value, rendered: &[Rendered]) -> Value {
+/// Returns the line diff of two specs. Properties are masked if they feed a Secret in one of the `revisions`.
+pub(super) async fn specs(
+    mut before: Value,
+    mut after: Value,
+    revisions: &[&Revision],
+    rendered: &[Rendered],
+) -> Value {
+    let (mut declared, mut resolved) = (Vec::new(), Vec::new());
+    for revision in revisions {
+        let Ok(mut version) = version_of(revision).await else { continue };
+        declared.extend(without_overrides(&mut version, &revision.name));
+        // This spec includes the Policy objects that the revision refers to.
+        resolved.extend(version.application.remove_at(&["spec"]));
+    }
     let manifests = rendered.iter().flat_map(|it| it.entries.values()).filter_map(|entry| entry.raw.as_ref());
-    SecretValues::of(manifests).mask_pair(&mut before, &mut after);
+    let mut secrets = SecretValues::of(manifests.chain(&declared));
+    resolved.iter().chain([&before, &after]).for_each(|spec| secrets.trace(spec));
+    secrets.mask_pair(&mut before, &mut after);
     line_diff(Some(&before), Some(&after))
+}
+
+/// Returns the version of a decoded revision, with the definitions that it recorded.
+async fn version_of(revision: &Revision) -> Result<Version, String> {
+    let catalogue = Catalogue::offline(&[]);
+    let mut version =
+        Version::resolve(&catalogue, revision.application(), Some(revision)).await.map_err(|it| it.why)?;
+    version.load_definitions(&catalogue, false).await?;
+    Ok(version)
+}
+
+/// Renders each component as it is declared, even if no step deploys it. One that needs an override is left out.
+fn without_overrides(version: &mut Version, revision: &str) -> Vec<Value> {
+    let (context, mut objects) = (version.context(revision), Vec::new());
+    for component in &version.components {
+        let alone = map! { "name" => component.name.as_str(), "type" => component.kind.as_str() };
+        let application = map! { "spec" => map! { "components" => vec![alone] } };
+        version.plan = crate::workflow::plan(&application.into(), None).unwrap_or_default();
+        objects.extend(version.preview(&context, &AnyCluster).unwrap_or_default().objects);
+    }
+    objects
 }
 
 /// Returns the objects that differ, and the number of the others.

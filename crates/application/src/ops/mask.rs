@@ -1,13 +1,15 @@
 //! Masking the properties of an Application that end up in a Secret.
 //!
-//! A definition can put any property into a Secret. So a property is also masked if a rendered Secret has its value.
+//! A definition can put any property into a Secret. So a property is also masked if a rendered Secret has its value,
+//! and then wherever else that property is set.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json};
 
+use super::sensitive::Meaning;
 use crate::api::spec::bare;
 
 /// The annotation in which `kubectl apply` stores a manifest.
@@ -17,16 +19,51 @@ pub(super) const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applie
 const DATA_FIELDS: [&str; 3] = ["data", "config", "dockerRegistry"];
 /// The steps whose properties describe a Secret.
 const SECRET_STEPS: [&str; 2] = ["export2secret", "create-config"];
-/// The endings of the names of properties that are always masked. A Helm chart, for example, is not rendered in advance.
-const CREDENTIALS: [&str; 4] = ["password", "token", "apikey", "privatekey"];
 /// The properties that stay visible although a Secret repeats them.
 const IDENTIFIERS: [&str; 5] = ["apiVersion", "kind", "name", "namespace", "type"];
 /// The length from which a partial match is no coincidence.
 const SIGNIFICANT: usize = 4;
 
-/// The values of rendered Secrets, both plain and encoded.
+/// What is known to be in Secrets.
 #[derive(Default)]
-pub(super) struct SecretValues(BTreeSet<String>);
+pub(super) struct SecretValues {
+    /// The values of rendered Secrets, both plain and encoded.
+    values: BTreeSet<String>,
+    /// The properties that have one of the values: the components for each path.
+    sources: BTreeMap<Vec<String>, BTreeSet<String>>,
+}
+
+/// The place of a value in a spec. A component and its overrides have the same paths.
+#[derive(Clone)]
+struct Place {
+    position: Position,
+    /// The name of the component. It is empty outside of components, and in an override that may match any.
+    component: String,
+    /// The fields and the names of list items, from the component or else from the spec.
+    path: Vec<String>,
+}
+
+impl Place {
+    const ROOT: Place = Place { position: Position::Structure, component: String::new(), path: Vec::new() };
+
+    fn of_field(&self, parent: &Map, key: &str) -> Place {
+        let mut place = Place { position: self.position.of_field(parent, key), ..self.clone() };
+        place.path.push(key.to_owned());
+        place
+    }
+
+    fn of_item(&self, item: &Value) -> Place {
+        if item.as_object().is_some() && self.path.last().is_some_and(|field| field == "components") {
+            let literal = name(item).filter(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-'));
+            return Place { position: self.position, component: literal.unwrap_or_default().into(), path: Vec::new() };
+        }
+        let mut place = self.clone();
+        place
+            .path
+            .extend(name(item).or(item.str_at(&["kind"])).or(item.str_at(&["type"]).map(bare)).map(str::to_owned));
+        place
+    }
+}
 
 /// What is known about a position in a spec.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -39,6 +76,10 @@ enum Position {
     Property,
     /// It has the properties of a step that writes a Secret.
     SecretStep,
+    /// It is a property named `secret`, which is either a credential or a description of volumes.
+    Secret,
+    /// Its name, or that of a parent, is the name of a credential. A Helm chart, for example, is not rendered in advance.
+    Credential,
     /// It holds the data of a Secret.
     Data,
 }
@@ -46,10 +87,16 @@ enum Position {
 impl Position {
     fn of_field(self, parent: &Map, key: &str) -> Position {
         let kind = parent.get("type").and_then(Value::as_str).unwrap_or_default();
-        let lowercase = key.to_ascii_lowercase();
+        // An environment variable has its name beside its value.
+        let label = parent.get("name").and_then(Value::as_str).filter(|_| key == "value");
+        let meaning = Meaning::of(label.unwrap_or(key));
         match key {
-            _ if self == Position::Data || CREDENTIALS.iter().any(|end| lowercase.ends_with(end)) => Position::Data,
+            _ if self == Position::Data => Position::Data,
             _ if self == Position::SecretStep && DATA_FIELDS.contains(&key) => Position::Data,
+            _ if self == Position::Credential && meaning != Meaning::Reference => Position::Credential,
+            "value" if self == Position::Secret => Position::Credential,
+            "secret" => Position::Secret,
+            _ if meaning == Meaning::Credential => Position::Credential,
             "properties" if SECRET_STEPS.contains(&bare(kind)) => Position::SecretStep,
             "properties" => Position::Property,
             _ if self == Position::Structure => Position::Structure,
@@ -71,41 +118,66 @@ impl SecretValues {
             }
         }
         values.remove("");
-        SecretValues(values)
+        SecretValues { values, sources: BTreeMap::new() }
+    }
+
+    /// Records which properties of a spec have the value of a Secret.
+    pub fn trace(&mut self, spec: &Value) {
+        self.trace_at(spec, &Place::ROOT);
+    }
+
+    fn trace_at(&mut self, value: &Value, place: &Place) {
+        match value {
+            Value::Object(fields) => {
+                fields.iter().for_each(|(key, it)| self.trace_at(it, &place.of_field(fields, key)))
+            }
+            Value::Array(items) => items.iter().for_each(|item| self.trace_at(item, &place.of_item(item))),
+            scalar if self.has(scalar) => {
+                self.sources.entry(place.path.clone()).or_default().insert(place.component.clone());
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether a property feeds a Secret. The name in an override matches every name that contains it.
+    fn is_source(&self, Place { component, path, .. }: &Place) -> bool {
+        let mut components = self.sources.get(path).into_iter().flatten();
+        components.any(|other| other.contains(component.as_str()) || component.contains(other.as_str()))
     }
 
     /// Masks two versions of a spec. A masked value that differs between them is marked with its side.
     pub fn mask_pair(&self, before: &mut Value, after: &mut Value) {
         let original = before.clone();
-        self.mask(before, Some(after), Position::Structure, "before");
-        self.mask(after, Some(&original), Position::Structure, "after");
+        self.mask(before, Some(after), &Place::ROOT, "before");
+        self.mask(after, Some(&original), &Place::ROOT, "after");
         inspect::internal::mask_pair(before, after);
     }
 
-    fn mask(&self, value: &mut Value, other: Option<&Value>, position: Position, side: &str) {
+    fn mask(&self, value: &mut Value, other: Option<&Value>, place: &Place, side: &str) {
         match value {
             Value::Object(fields) => {
-                let positions: Vec<Position> = fields.keys().map(|key| position.of_field(fields, key)).collect();
-                for ((key, field), position) in fields.iter_mut().zip(positions) {
-                    self.mask(field, other.and_then(|other| other.get(key)), position, side);
+                let places: Vec<Place> = fields.keys().map(|key| place.of_field(fields, key)).collect();
+                for ((key, field), place) in fields.iter_mut().zip(places) {
+                    self.mask(field, other.and_then(|other| other.get(key)), &place, side);
                 }
             }
             Value::Array(items) => {
                 let others = other.and_then(Value::as_array).unwrap_or_default();
                 for (index, item) in items.iter_mut().enumerate() {
                     let namesake = others.iter().find(|other| name(item).is_some() && name(other) == name(item));
-                    self.mask(item, namesake.or(others.get(index)), position, side);
+                    let place = place.of_item(item);
+                    self.mask(item, namesake.or(others.get(index)), &place, side);
                 }
             }
             Value::Null | Value::Bool(_) => {}
             scalar => {
-                let is_masked = match position {
+                let is_masked = match place.position {
                     Position::Structure | Position::Identifier => false,
                     // The other version may be the only one that could be rendered.
                     Position::Property | Position::SecretStep => {
-                        self.has(scalar) || other.is_some_and(|it| self.has(it))
+                        self.is_source(place) || self.has(scalar) || other.is_some_and(|it| self.has(it))
                     }
-                    Position::Data => true,
+                    Position::Secret | Position::Credential | Position::Data => true,
                 };
                 if is_masked {
                     let differs = other.is_some_and(|other| other != scalar);
@@ -121,9 +193,11 @@ impl SecretValues {
         match property {
             Value::String(text) => {
                 let is_document = text.contains(['\n', '{']);
-                self.0.iter().any(|it| it == text.as_str() || is_part(text, it) || is_document && is_part(it, text))
+                self.values
+                    .iter()
+                    .any(|it| it == text.as_str() || is_part(text, it) || is_document && is_part(it, text))
             }
-            Value::Int(_) | Value::Float(_) => self.0.iter().any(|it| is_part(&json::to_string(property), it)),
+            Value::Int(_) | Value::Float(_) => self.values.iter().any(|it| is_part(&json::to_string(property), it)),
             _ => false,
         }
     }
@@ -154,6 +228,11 @@ mod tests {
             ("{type: create-config, properties: {config: {k: %}}}", true),
             ("{properties: {email: {password: {value: %}}}}", true),
             ("{properties: {values: {auth: {rootPassword: %}}}}", true),
+            ("{components: [{properties: {api_key: %, secret: %, auth: {secret: {value: %}}}}]}", true),
+            ("{properties: {env: [{name: DB_PASSWD, value: %}]}}", true),
+            ("{type: export2secret, properties: {data: {secretName: %}}}", true),
+            ("{properties: {existingSecret: %, credentials: {secretRef: {name: %, key: %}}}}", false),
+            ("{properties: {volumeMounts: {secret: [{mountPath: %, secretName: %}]}}}", false),
             ("{annotations: {kubectl.kubernetes.io/last-applied-configuration: %}}", true),
             ("{properties: {objects: [{kind: ConfigMap, data: {k: %}}]}}", false),
             ("{type: export2config, properties: {data: {k: %}}}", false),
@@ -169,5 +248,25 @@ mod tests {
         after.set_at(&["properties", "a"], "unrendered".into());
         secrets.mask_pair(&mut before, &mut after);
         assert_eq!(after, parse("{properties: {a: '*** (after)', b: '***', c: '***', d: '***', name: host, n: 1}}"));
+    }
+
+    #[test]
+    fn a_property_that_feeds_a_secret_is_masked_wherever_it_is_set() {
+        for target in ["name: db", "name: d", "name: 'd*'", "type: db"] {
+            let spec = |base: &str, patch: &str| {
+                let set = |value: &str| {
+                    format!("properties: {{url: {value}, size: s}}, traits: [{{type: t, properties: {{a: {value}}}}}]")
+                };
+                let policy = format!("{{type: override, properties: {{components: [{{{target}, {}}}]}}}}", set(patch));
+                parse(&format!("{{components: [{{name: db, {}}}], policies: [{policy}]}}", set(base)))
+            };
+            let mut secrets = SecretValues::of([&parse("{kind: Secret, stringData: {k: hunter2}}")]);
+            let (mut before, mut after) = (spec("old", "hunter2"), spec("new", "hunter2"));
+            secrets.trace(&before);
+            secrets.mask_pair(&mut before, &mut after);
+            assert_eq!([before, after], [spec("'*** (before)'", "'***'"), spec("'*** (after)'", "'***'")], "{target}");
+            let other = Place { component: "web".into(), path: vec!["properties".into(), "url".into()], ..Place::ROOT };
+            assert_eq!(secrets.is_source(&other), !matches!(target, "name: db" | "name: d"), "{target}");
+        }
     }
 }

@@ -21,6 +21,7 @@ pub mod resources;
 pub(crate) mod review;
 pub mod rollback;
 pub(crate) mod seen;
+mod sensitive;
 mod status;
 pub(crate) mod summary;
 pub mod workflow;

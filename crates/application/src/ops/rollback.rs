@@ -3,6 +3,7 @@
 use client::{Client, Patch, PatchParams, Resource, WriteParams};
 use jiff::Timestamp;
 use object::{Value, map};
+use runtime::status::is_deleted;
 
 use super::history::{self, ROLLBACKS, Record, completed_at};
 use super::seen::{Aspect, Seen};
@@ -83,7 +84,7 @@ pub async fn hidden_edit(client: &Client, application: &Value) -> Result<Option<
 ///
 /// # Errors
 ///
-/// If there is no such revision or it is damaged. The Application is unchanged in that case.
+/// If the revision is missing or damaged, or the Application is being deleted. Nothing is changed in that case.
 pub async fn rollback(client: &Client, namespace: &str, name: &str, to: Option<&str>) -> Result<Rollback, Error> {
     let requested = request(client, namespace, name, RollbackRequest { to, ..RollbackRequest::default() }).await?;
     Ok(Rollback { revision: requested.record.to, application: requested.application })
@@ -124,6 +125,10 @@ pub(super) async fn request(
 
 /// Returns the decoded revision that `to` names, or else the default target.
 pub(super) fn target(application: &Value, revisions: &[Revision], to: Option<&str>) -> Result<Revision, Error> {
+    if is_deleted(application) {
+        let name = application.name();
+        return Err(Error::Rejected(format!("application {name:?} is being deleted, so it cannot be rolled back")));
+    }
     let found = to.map_or_else(|| previous(application, revisions), |to| history::find(application, revisions, to));
     Ok(Revision::decode(found.map_err(Error::Rejected)?.object.clone())?)
 }

@@ -13,6 +13,8 @@ use crate::version::publish_version;
 
 /// The most characters of a message.
 const MAX_MESSAGE: usize = 200;
+/// The message of an Application whose status describes an earlier spec.
+const UNPROCESSED: &str = "the manager has not processed the latest spec yet";
 
 /// The health of a part of an Application, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,28 +53,41 @@ impl From<State> for Value {
     }
 }
 
+/// The live health of a component or a cluster, which may be worse than the manager has reported.
+pub(super) struct Finding {
+    /// The component, or an empty string.
+    pub component: String,
+    pub state: State,
+    pub message: String,
+}
+
 /// Returns the summary of an Application. It contains no properties.
 pub fn summary(application: &Value) -> Value {
+    with_findings(application, &[])
+}
+
+/// Returns the summary of an Application whose objects have been read.
+pub(super) fn with_findings(application: &Value, findings: &[Finding]) -> Value {
     let phase = application.str_at(&["status", "status"]).unwrap_or_default();
     let phase = if is_deleted(application) { "deleting" } else { phase };
-    let services = list(application, &["status", "services"]);
-    let mut components: BTreeMap<&str, Option<State>> = BTreeMap::new();
-    components
-        .extend(list(application, &["spec", "components"]).iter().filter_map(|it| Some((it.str_at(&["name"])?, None))));
-    for service in services {
-        let state = components.entry(service.str_at(&["name"]).unwrap_or_default()).or_default();
-        *state = (*state).max(Some(State::reported(service)));
+    let mut components = components(application, phase);
+    let (mut state, mut message) = reported(application, phase, components.values().copied().max().flatten());
+    for finding in findings {
+        if let Some(known) = components.get_mut(finding.component.as_str()) {
+            *known = known.map(|known| known.max(finding.state));
+        }
     }
-    // A finished workflow may have left out a component.
-    components.retain(|_, state| state.is_some() || !matches!(phase, "running" | "unhealthy"));
-    let state = match phase {
-        "" => State::Unknown,
-        "running" => State::Healthy,
-        "unhealthy" if components.values().max() == Some(&Some(State::Unknown)) => State::Unknown,
-        "unhealthy" => State::Unhealthy,
-        _ if phase != "deleting" && status::failure(application).is_some() => State::Unhealthy,
-        _ => State::Progressing,
-    };
+    // The message of a deletion or of a failed workflow is more useful than its effects on objects.
+    let is_explained = phase == "deleting" || state == State::Unhealthy && status::failure(application).is_some();
+    let worst = findings.iter().rev().max_by_key(|finding| finding.state).filter(|_| !is_explained);
+    if let Some(worst) = worst.filter(|worst| worst.state > state || worst.state == State::Unhealthy) {
+        state = worst.state;
+        if is_unprocessed(application) {
+            message = format!("{UNPROCESSED}; {}", worst.message);
+        } else if !worst.message.is_empty() {
+            message.clone_from(&worst.message);
+        }
+    }
     let held = messages::held(application);
     map! {
         "namespace" => application.namespace(),
@@ -86,12 +101,50 @@ pub fn summary(application: &Value) -> Value {
         "clusters" => Vec::from_iter(clusters::reported(application)),
         "revision" => history::current(application),
         "publishVersion" => publish_version(application),
-        "message" => shortened(&message(application, phase).unwrap_or_default()),
+        "message" => shortened(&message),
         "suspended" => workflow::can_resume(application),
         "held" => count(held.objects.len().saturating_add(held.omitted)),
         "created" => application.meta_str("creationTimestamp"),
     }
     .into()
+}
+
+/// Returns whether the spec has changed since the manager wrote the status.
+///
+/// The manager writes only to the status subresource, and such a write never changes the generation.
+fn is_unprocessed(application: &Value) -> bool {
+    let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
+    observed.is_some_and(|observed| observed < runtime::status::generation(application))
+}
+
+/// Returns the components, each with the worst state that the manager has reported.
+fn components<'a>(application: &'a Value, phase: &str) -> BTreeMap<&'a str, Option<State>> {
+    let declared = list(application, &["spec", "components"]).iter();
+    let mut components: BTreeMap<&str, Option<State>> =
+        declared.filter_map(|it| Some((it.str_at(&["name"])?, None))).collect();
+    for service in list(application, &["status", "services"]) {
+        let state = components.entry(service.str_at(&["name"]).unwrap_or_default()).or_default();
+        *state = (*state).max(Some(if phase == "deleting" { State::Progressing } else { State::reported(service) }));
+    }
+    // A finished workflow may have left out a component.
+    let is_finished = matches!(phase, "running" | "unhealthy") && !is_unprocessed(application);
+    components.retain(|_, state| state.is_some() || !is_finished);
+    components
+}
+
+/// Returns the health and the message that follow from the status. `worst` is the state of the worst component.
+fn reported(application: &Value, phase: &str, worst: Option<State>) -> (State, String) {
+    let state = match phase {
+        "deleting" => State::Progressing,
+        _ if is_unprocessed(application) => return (State::Progressing, UNPROCESSED.to_owned()),
+        "" => State::Unknown,
+        "running" => State::Healthy,
+        "unhealthy" if worst == Some(State::Unknown) => State::Unknown,
+        "unhealthy" => State::Unhealthy,
+        _ if status::failure(application).is_some() => State::Unhealthy,
+        _ => State::Progressing,
+    };
+    (state, message(application, phase).unwrap_or_default())
 }
 
 /// Returns the most important reason why an Application is not running.
@@ -151,8 +204,18 @@ mod tests {
                 "progressing 0/2 suspended at s",
             ),
             (&failed, &cut),
+            ("status: running, observedGeneration: 3, services: [{name: a, healthy: true}]", "healthy 1/1 "),
+            (
+                "status: running, observedGeneration: 2, services: [{name: a, healthy: true}]",
+                "progressing 1/2 the manager has not processed the latest spec yet",
+            ),
+            (
+                "status: workflowFailed, observedGeneration: 2",
+                "progressing 0/2 the manager has not processed the latest spec yet",
+            ),
         ] {
-            let application = format!("{{spec: {{components: [{{name: a}}, {{name: b}}]}}, status: {{{status}}}}}");
+            let spec = "{components: [{name: a}, {name: b}]}";
+            let application = format!("{{metadata: {{generation: 3}}, spec: {spec}, status: {{{status}}}}}");
             let row = summary(&object::yaml::parse(application.as_bytes()).unwrap());
             let [healthy, all] = ["healthyComponents", "components"].map(|key| row.get(key).unwrap().as_int().unwrap());
             assert_eq!(format!("{} {healthy}/{all} {}", text(&row, "health"), text(&row, "message")), expected);

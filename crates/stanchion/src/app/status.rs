@@ -144,6 +144,7 @@ fn full(status: &Value) -> String {
     let held =
         |it: &Value| format!("{} (UID {}): {}", object_name(it, "object"), text(it, &["uid"]), text(it, &["message"]));
     [
+        headline(status),
         table(&["NAME", "HEALTH", "DETAIL"], &rows),
         section("Workflow", steps.lines().map(str::to_owned)),
         section("Drift", list(status, &["drift"]).iter().map(drift)),
@@ -151,6 +152,18 @@ fn full(status: &Value) -> String {
         section("Held objects", list(status, &["held"]).iter().map(held).chain(more(status, "heldOmitted"))),
     ]
     .concat()
+}
+
+/// Returns the health of the whole Application with its cause, unless it is healthy.
+fn headline(status: &Value) -> String {
+    let [name, phase, health, message] =
+        ["name", "phase", "health", "message"].map(|key| text(status, &["summary", key]));
+    let state = if phase == "deleting" { "being deleted" } else { health };
+    match (health, message) {
+        ("healthy", _) => String::new(),
+        (_, "") => format!("Application {name} is {state}\n\n"),
+        _ => format!("Application {name} is {state}: {message}\n\n"),
+    }
 }
 
 /// Returns the line for the items that a field counts as omitted.

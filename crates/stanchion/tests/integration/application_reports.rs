@@ -13,6 +13,10 @@ const ADMIN: &str = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBindin
 const CLAIM: &str =
     "{name: data, type: k8s-objects, properties: {objects: [{apiVersion: v1, kind: PersistentVolumeClaim,
   spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
+const LOGIN: &str = r#"{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: login},
+  spec: {workload: {type: autodetects.core.oam.dev}, schematic: {cue: {template: "parameter: key: string\n
+  output: {apiVersion: \"v1\", kind: \"Secret\", stringData: url: \"db://\\(parameter.key)\"}"}}}}"#;
+const FACTS: &str = "/api/v1/namespaces/default/configmaps/facts";
 const CONFIRM: &str = "prune.stanchion.dev/confirm: 'true'";
 
 struct Fixture {
@@ -76,6 +80,14 @@ impl Fixture {
         assert_eq!(runtime.block_on(Client::new(self.server.target.clone()).send(&request)).unwrap().code, 200);
     }
 
+    /// Deletes an object, if it exists.
+    fn delete(&self, path: &str) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let request = Request::new("DELETE", path.to_owned());
+        let code = runtime.block_on(Client::new(self.server.target.clone()).send(&request)).unwrap().code;
+        assert!(matches!(code, 200 | 202 | 404), "{code}");
+    }
+
     /// Changes the resourceVersion, as any status update does.
     fn touch(&self) {
         self.patch(&format!("{APP}/status"), "status: {components: [{name: touched}]}");
@@ -134,6 +146,8 @@ fn status_names_the_reason_of_a_pod() {
     f.cli.ok(&f.up("", &format!("components: [{stuck}]")));
     f.expect(status, "clusters.components.objects.key/name,reason,outdated", "web ImagePullBackOff false old true");
     f.expect(status, "clusters.components.objects.pods.health,reason", "unhealthy ImagePullBackOff healthy");
+    f.expect(status, "summary.health,healthyComponents", "unhealthy 0");
+    assert!(pick(&f.json(status), "summary.message").contains("web: ImagePullBackOff"));
     for flags in ["", "--tree --detail", "--full"] {
         assert!(f.cli.ok(&format!("app status app --as dev {flags}")).contains("ImagePullBackOff"), "{flags}");
     }
@@ -147,14 +161,14 @@ fn drift_is_data_without_the_values_of_secrets() {
     let f = Fixture::new();
     let secret = "{name: key, type: k8s-objects, properties: {objects: [{apiVersion: v1, kind: Secret, stringData: {k: hunter2}}]}}";
     f.deploy("", &[&config("facts", "a"), secret]);
-    let (status, facts) = ("app status app --full", "/api/v1/namespaces/default/configmaps/facts");
-    f.patch(facts, "data: {k: b}");
+    let status = "app status app --full";
+    f.patch(FACTS, "data: {k: b}");
     f.expect(status, "corrections.object/apiVersion,object/name,fields,managers", "v1 facts data.k intruder");
 
     f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: 'true'}}");
     // The manager may correct a change before it has seen the label.
     for _ in 0..100 {
-        f.patch(facts, "data: {k: c}");
+        f.patch(FACTS, "data: {k: c}");
         f.patch("/api/v1/namespaces/default/secrets/key", "stringData: {k: swordfish}");
         std::thread::sleep(Duration::from_millis(300));
         if pick(&f.json(status), "drift.object/name") == "facts key" {
@@ -170,10 +184,7 @@ fn drift_is_data_without_the_values_of_secrets() {
 #[test]
 fn revisions_are_compared_with_secrets_masked() {
     let f = Fixture::new();
-    let definition = r#"{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: login},
-      spec: {workload: {type: autodetects.core.oam.dev}, schematic: {cue: {template: "parameter: key: string\n
-      output: {apiVersion: \"v1\", kind: \"Secret\", stringData: url: \"db://\\(parameter.key)\"}"}}}}"#;
-    f.cli.ok(&format!("app up -f {}", f.file(definition)));
+    f.cli.ok(&format!("app up -f {}", f.file(LOGIN)));
     let login = |key| format!("{{name: login, type: login, properties: {{key: {key}}}}}");
     f.deploy("", &[&login("hunter2"), &config("same", "a"), &config("old", "a")]);
     f.deploy("", &[&login("swordfish"), &config("same", "a"), &config("new", "a")]);
@@ -190,6 +201,82 @@ fn revisions_are_compared_with_secrets_masked() {
     assert!(!f.cli.run("app diff app --from 1 --exit-code").0);
     assert!(f.cli.ok("app diff app --from 2 --exit-code").contains("no differences"));
     f.cli.fails("app diff app --from 3", "its revisions are app-v1, app-v2");
+}
+
+#[test]
+fn a_property_is_masked_although_it_is_overridden_or_not_deployed() {
+    let f = Fixture::new();
+    f.cli.ok(&format!("app up -f {}", f.file(LOGIN)));
+    for version in [1, 2] {
+        let spec = "components: [{name: db, type: login, properties: {key: hunter-base%}},
+            {name: idle, type: login, properties: {key: hunter-idle%}}],
+          policies: [{name: here, type: topology, properties: {clusters: [local]}}, {name: prod, type: override,
+            properties: {selector: [db], components: [{name: db, properties: {key: hunter-prod%}}]}}]";
+        f.cli.ok(&format!("{} --wait", f.up("", &spec.replace('%', &version.to_string()))));
+    }
+    for words in ["app diff app --from 1 --to 2", "app rollback app --dry-run"] {
+        for shown in [f.cli.ok(words), json::to_string(&f.json(words))] {
+            assert!(!shown.contains("hunter") && shown.matches("key: '*** (before)'").count() == 3, "{shown}");
+        }
+    }
+    for object in ["applications.core.oam.dev app", "applicationrevisions.core.oam.dev app-v1"] {
+        let shown = f.cli.ok(&format!("ownership {object} --lines"));
+        assert!(!shown.contains("hunter") && shown.contains("key: \"***\""), "{shown}");
+    }
+}
+
+#[test]
+fn the_summary_reflects_what_the_manager_has_not_seen() {
+    let f = Fixture::new();
+    f.deploy("", &[&config("facts", "a"), &config("other", "a")]);
+    let (status, summary) = ("app status app --full", "summary.health,healthyComponents,message");
+    f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: 'true'}}");
+    // The manager may recreate the object before it has seen the label.
+    for _ in 0..100 {
+        f.delete(FACTS);
+        std::thread::sleep(Duration::from_millis(300));
+        if pick(&f.json(status), "clusters.components.objects.health") == "missing healthy" {
+            break;
+        }
+    }
+    f.expect(status, "clusters.components.name,health", "facts unhealthy other healthy");
+    f.expect(status, "clusters.health", "unhealthy");
+    f.expect(status, summary, "unhealthy 1 ConfigMap default/facts is missing");
+
+    f.patch(APP, &format!("spec: {{components: [{}]}}", config("facts", "b")));
+    let unprocessed = "the manager has not processed the latest spec yet";
+    f.expect("app list --summary", "health,message", &format!("progressing {unprocessed}"));
+    assert!(f.cli.ok(status).contains(&format!("Application app is unhealthy: {unprocessed}; ConfigMap")));
+    f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: null}}");
+    f.expect(status, summary, "healthy 1");
+    f.touch();
+    assert_eq!(pick(&f.json(status), summary), "healthy 1");
+}
+
+#[test]
+fn a_deletion_shows_what_it_waits_for_and_cannot_be_rolled_back() {
+    let f = Fixture::new();
+    f.deploy("", &[&config("facts", "a")]);
+    f.deploy("", &[&config("facts", "b"), &config("other", "a")]);
+    let status = "app status app --full";
+    f.patch(FACTS, "metadata: {finalizers: [example.com/keep]}");
+    f.delete(FACTS);
+    f.expect(status, "clusters.components.name,health", "facts unhealthy other healthy");
+    f.expect(status, "summary.health,healthyComponents", "unhealthy 1");
+
+    f.delete(APP);
+    f.cli.until(status, "Application app is being deleted: Waiting for ConfigMap");
+    f.expect(
+        status,
+        "clusters.components.objects.key/name,health,reason,outdated",
+        "facts progressing Terminating false",
+    );
+    f.expect(status, "clusters.health", "progressing");
+    f.expect(status, "summary.phase,health,healthyComponents", "deleting progressing 0");
+    assert!(f.cli.ok(&format!("{status} --as dev")).contains("example.com/keep"));
+    for flags in ["", "--to 1", "--dry-run", "--dry-run --to 1"] {
+        f.cli.fails(&format!("app rollback app {flags}"), "is being deleted, so it cannot be rolled back");
+    }
 }
 
 #[test]
@@ -283,6 +370,7 @@ fn a_cluster_that_cannot_be_read_is_not_empty() {
     member.kill();
     let status = of_administrator();
     assert_eq!(pick(&status, "clusters.visible,health"), "true unknown");
+    assert_eq!(pick(&status, "summary.health"), "unknown");
     assert_eq!(pick(&status, "clusters.components.objects.health"), "unknown");
 }
 

@@ -13,8 +13,7 @@ use object::{Value, map};
 use super::clusters::Clusters;
 use super::held::Held;
 use super::seen::Seen;
-use super::summary::summary;
-use super::{count, history, namespaced};
+use super::{count, history, namespaced, summary};
 use crate::api::revision::Revision;
 use crate::tracker::Trackers;
 
@@ -40,13 +39,14 @@ pub(super) async fn read(client: &Client, clusters: Clusters<'_>, application: &
     let external = revision.as_ref().and_then(|it| it.object.at(&["spec", "workflow"]));
     let plan = crate::workflow::plan(deployed, external).unwrap_or_default();
     let held = Held::of(application, trackers);
+    let (tree, findings) = tree::describe(clusters, application, deployed, &objects);
     map! {
         "uid" => application.meta_str("uid"),
         "resourceVersion" => application.meta_str("resourceVersion"),
         "seen" => Seen::describe(application),
-        "summary" => summary(application),
+        "summary" => summary::with_findings(application, &findings),
         "workflow" => steps::describe(application, &plan),
-        "clusters" => tree::describe(clusters, application, deployed, &objects),
+        "clusters" => tree,
         "drift" => objects.iter().flat_map(|object| object.drift.clone()).collect::<Vec<_>>(),
         "corrections" => corrections,
         "held" => held.describe(application),

@@ -1,7 +1,10 @@
 //! The live state of each object of an Application.
 
+use std::collections::BTreeMap;
+
 use futures_util::FutureExt;
 use object::{Value, map};
+use runtime::status::is_deleted;
 
 use super::drift;
 use super::pods::{self, Diagnosis, Pods};
@@ -15,7 +18,12 @@ use crate::ops::clusters::{Clusters, Unreadable, key};
 use crate::ops::summary::State;
 use crate::ops::{count, diff};
 use crate::render::AUXILIARY;
-use crate::tracker::{Entry, Tracker, Trackers};
+use crate::tracker::{Entry, ResourceKey, Tracker, Trackers};
+
+/// The reason of an object that runs once and no longer exists.
+const FINISHED: &str = "Deleted";
+/// The reason of an object that is being deleted.
+const TERMINATING: &str = "Terminating";
 
 /// An object with what was read about it.
 pub(super) struct Inspected<'a> {
@@ -34,24 +42,38 @@ pub(super) struct Inspected<'a> {
     pods: Pods,
 }
 
-/// Reads all objects concurrently, except for the held ones.
+/// Reads all objects concurrently. Held objects are included only while the Application is being deleted.
 pub(super) async fn inspect<'a>(
     clusters: Clusters<'_>,
     application: &Value,
     trackers: &'a Trackers,
 ) -> Vec<Inspected<'a>> {
-    let healed = diff::healed(application, trackers);
+    let is_deleting = is_deleted(application);
+    let (entries, healed) = match is_deleting {
+        true => (remaining(trackers), BTreeMap::new()),
+        false => (trackers.kept(false), diff::healed(application, trackers)),
+    };
     let mut reads = Vec::new();
-    for (key, (tracker, entry)) in trackers.kept(false).into_iter().filter(|(_, (_, entry))| !entry.deleted) {
-        let is_outdated = trackers.history.iter().any(|earlier| std::ptr::eq(earlier, tracker));
+    for (key, (tracker, entry)) in entries.into_iter().filter(|(_, (_, entry))| is_deleting || !entry.deleted) {
+        let is_outdated = !is_deleting && trackers.history.iter().any(|earlier| std::ptr::eq(earlier, tracker));
         let healing = healed.contains_key(&key).then_some(application);
         reads.push((entry.cluster.clone(), read(clusters, tracker, entry, healing, is_outdated).boxed()));
     }
     let mut all = side_by_side(reads).await;
     all.retain(|object| !object.is_outdated || object.diagnosis.state != State::Missing || !object.drift.is_empty());
+    if is_deleting {
+        all.retain(|object| object.diagnosis.state != State::Missing && !object.has_finished());
+        all.iter_mut().filter(|object| !object.uid.is_empty()).for_each(Inspected::expect_deletion);
+    }
     // The workload of a component has no trait, so it comes first.
     all.sort_by_key(|object| (object.entry.from_trait.clone(), object.entry.key()));
     all
+}
+
+/// Returns the entries that the deletion of an Application may have to wait for. Their trackers are terminating.
+fn remaining(trackers: &Trackers) -> BTreeMap<ResourceKey, (&Tracker, &Entry)> {
+    let trackers = trackers.iter().filter(|tracker| !tracker.is_archived());
+    trackers.flat_map(|tracker| tracker.entries.iter().map(move |entry| (entry.key(), (tracker, entry)))).collect()
 }
 
 /// Reads one object. Its drift is compared if `healing` is the Application that heals it.
@@ -80,7 +102,7 @@ async fn read<'a>(
     // An inferred entry has no manifest for a Job that may have finished.
     let has_finished = tracker.has_finished(entry) || entry.raw.is_none() && entry.identity.kind.kind == "Job";
     let mut object = match &live {
-        None if has_finished => unread(Diagnosis::new(State::Unknown, "Deleted", "it runs once and no longer exists")),
+        None if has_finished => unread(Diagnosis::new(State::Unknown, FINISHED, "it runs once and no longer exists")),
         None => unread(Diagnosis::new(State::Missing, "NotFound", "")),
         Some(live) => {
             let pods = pods::of(clusters, entry, live).await;
@@ -103,6 +125,13 @@ async fn read<'a>(
 
 /// Returns the health of a live object. A workload that is not ready is progressing unless something has failed.
 fn diagnose(live: &Value, pods: Option<&Pods>) -> Diagnosis {
+    if is_deleted(live) {
+        let message = match live.meta_list("finalizers").join(", ") {
+            finalizers if finalizers.is_empty() => "is being deleted".to_owned(),
+            finalizers => format!("is being deleted, and waits for the finalizers {finalizers}"),
+        };
+        return Diagnosis::new(State::Unhealthy, TERMINATING, message);
+    }
     let health = health::of(live);
     if health.healthy {
         return Diagnosis::new(State::Healthy, "", health.message);
@@ -127,6 +156,29 @@ fn diagnose(live: &Value, pods: Option<&Pods>) -> Diagnosis {
 }
 
 impl Inspected<'_> {
+    /// Returns whether it ran once and no longer exists, which is not a problem.
+    pub fn has_finished(&self) -> bool {
+        self.diagnosis.state == State::Unknown && self.diagnosis.reason == FINISHED
+    }
+
+    /// Returns the name of the object with the cause of its health.
+    pub fn cause(&self) -> String {
+        let Diagnosis { state, reason, message } = &self.diagnosis;
+        if *state == State::Missing {
+            return format!("{} is missing", located(self.entry));
+        }
+        let parts = [&located(self.entry), reason, message].map(String::clone);
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+    }
+
+    /// Marks an existing object of an Application that is being deleted.
+    fn expect_deletion(&mut self) {
+        self.diagnosis.state = State::Progressing;
+        if self.diagnosis.reason != TERMINATING {
+            self.diagnosis = Diagnosis::new(State::Progressing, "", "its Application is being deleted");
+        }
+    }
+
     /// Returns the object as it appears in the result.
     pub fn to_value(&self) -> Value {
         map! {

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use object::{Value, map};
+use runtime::status::is_deleted;
 
 use super::objects::Inspected;
 use crate::api::spec::{list, text};
 use crate::ops::clusters::{Clusters, LOCAL, cluster_name, cluster_of};
-use crate::ops::summary::State;
+use crate::ops::summary::{Finding, State};
 
 /// A component in one cluster.
 #[derive(Default)]
@@ -17,15 +18,18 @@ struct Component<'a> {
     objects: Vec<&'a Inspected<'a>>,
 }
 
-/// Returns the clusters, the local one first. `deployed` has the spec of the current revision.
+/// Returns the clusters, the local one first, and the findings for the summary.
+///
+/// `deployed` has the spec of the current revision.
 pub(super) fn describe(
     clusters: Clusters<'_>,
     application: &Value,
     deployed: &Value,
     objects: &[Inspected<'_>],
-) -> Vec<Value> {
+) -> (Vec<Value>, Vec<Finding>) {
     let mut tree: BTreeMap<&str, BTreeMap<&str, Component<'_>>> = BTreeMap::new();
-    for service in list(application, &["status", "services"]) {
+    // The manager no longer checks the components of an Application that it is deleting.
+    for service in list(application, &["status", "services"]).iter().filter(|_| !is_deleted(application)) {
         let name = service.str_at(&["name"]).unwrap_or_default();
         tree.entry(cluster_of(service)).or_default().entry(name).or_default().services.push(service);
     }
@@ -36,7 +40,27 @@ pub(super) fn describe(
     let mut tree = Vec::from_iter(tree);
     tree.sort_by_key(|(name, _)| *name != LOCAL);
     let declared = list(deployed, &["spec", "components"]);
-    tree.into_iter().map(|(name, components)| cluster(clusters, name, components, declared)).collect()
+    let findings = tree.iter().flat_map(|(name, components)| findings(clusters, name, components)).collect();
+    (tree.into_iter().map(|(name, components)| cluster(clusters, name, components, declared)).collect(), findings)
+}
+
+/// Returns the parts of a cluster that are not healthy. There are none if it is not visible.
+fn findings(clusters: Clusters<'_>, name: &str, components: &BTreeMap<&str, Component<'_>>) -> Vec<Finding> {
+    if clusters.hides(name).is_some() {
+        return Vec::new();
+    }
+    let trouble = clusters.fleet.trouble(name);
+    let finding = |(name, component): (&&str, &Component<'_>)| {
+        let (state, message) = match &trouble {
+            Some(why) => (State::Unknown, why.clone()),
+            None => {
+                (component.state(), component.cause().unwrap_or_else(|| format!("{name}: {}", component.message())))
+            }
+        };
+        let message = message.trim_end_matches([':', ' ']).to_owned();
+        (state > State::NotVisible).then(|| Finding { component: (*name).to_owned(), state, message })
+    };
+    components.iter().filter_map(finding).collect()
 }
 
 fn cluster(clusters: Clusters<'_>, name: &str, components: BTreeMap<&str, Component<'_>>, declared: &[Value]) -> Value {
@@ -67,15 +91,33 @@ impl Component<'_> {
         self.services.iter().copied().max_by_key(|service| State::reported(service))
     }
 
-    /// Returns the manager's verdict, which includes the definition's health rule, or else that of the objects.
+    fn worst_object(&self) -> Option<&Inspected<'_>> {
+        self.objects.iter().rev().copied().filter(|it| !it.has_finished()).max_by_key(|it| it.diagnosis.state)
+    }
+
+    /// Returns the worse of the objects' health and the manager's verdict, which includes the definition's health rule.
     fn state(&self) -> State {
-        let objects = self.objects.iter().map(|object| object.diagnosis.state).max();
+        let objects = self.worst_object().map(|object| object.diagnosis.state);
         match (self.worst_service().map(State::reported), objects) {
+            (_, Some(State::Missing)) => State::Unhealthy,
+            // The manager does not distinguish a rollout from a failure.
             (Some(State::Unhealthy), Some(State::Progressing)) => State::Progressing,
-            (Some(reported), _) => reported,
-            (None, Some(State::Missing)) => State::Unhealthy,
-            (None, objects) => objects.unwrap_or(State::Unknown),
+            (Some(reported), None | Some(State::NotVisible)) => reported,
+            (Some(reported), Some(objects)) => reported.max(objects),
+            (None, objects) => objects.unwrap_or(State::Healthy),
         }
+    }
+
+    /// Describes the worst object, unless it is healthy or not visible.
+    fn cause(&self) -> Option<String> {
+        self.worst_object().filter(|object| object.diagnosis.state > State::NotVisible).map(Inspected::cause)
+    }
+
+    /// Returns the manager's message, unless the manager has missed a problem.
+    fn message(&self) -> String {
+        let service = self.worst_service();
+        let is_missed = service.is_none_or(|service| State::reported(service) == State::Healthy);
+        self.cause().filter(|_| is_missed).or_else(|| service.map(|it| text(it, "message"))).unwrap_or_default()
     }
 
     fn to_value(&self, name: &str, kind: &str) -> Value {
@@ -85,7 +127,7 @@ impl Component<'_> {
             "name" => name,
             "type" => kind,
             "health" => self.state(),
-            "message" => text(service, "message"),
+            "message" => self.message(),
             "traits" => list(service, &["traits"]).iter().map(of_trait).collect::<Vec<_>>(),
             "objects" => self.objects.iter().map(|object| object.to_value()).collect::<Vec<_>>(),
         }
