@@ -18,6 +18,7 @@ use super::request::Request;
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
 use super::{auth, download, process, sha256, values};
+use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
 use crate::dispatch::write::Writer;
@@ -186,6 +187,13 @@ impl Operation<'_, '_, '_> {
         if chart.has_external_schema {
             self.warn(
                 "the values are not validated, because a values.schema.json of the chart refers to other documents",
+            );
+        }
+        let policies = self.inventory.writer.policies.to_list();
+        if action == Action::Upgrade && list(&policies, &[]).iter().any(|it| it.str_at(&["type"]) == Some("apply-once"))
+        {
+            self.warn(
+                "the apply-once policy only limits healing; a Helm upgrade sets every field that the chart declares",
             );
         }
         // Asking to create a namespace needs a permission that tenants lack, even if it exists.

@@ -32,7 +32,7 @@ mod workspace;
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::is_busy;
 pub use settings::{Settings, configure};
-pub(crate) use tracked::{has_releases, is_of_release};
+pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::run_delete_hooks;
 pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};
 

@@ -52,6 +52,15 @@ pub(crate) fn is_of_release(entry: &Entry) -> bool {
         })
 }
 
+/// Returns whether a manifest belongs to a release that is still `wanted`, even if by another component.
+pub(crate) fn is_in_wanted_release(manifest: &Value, cluster: &str, wanted: &[ResourceKey]) -> bool {
+    let [namespace, name] = [RELEASE_NAMESPACE, RELEASE_NAME].map(|key| manifest.annotation(key).map(str::to_owned));
+    namespace.zip(name).is_some_and(|(namespace, name)| {
+        let target = Target { cluster: cluster.into(), namespace, name };
+        wanted.iter().any(|key| target.has_record(key))
+    })
+}
+
 /// A `k8s-objects` component may contain a copy of a release Secret.
 pub(super) fn is_of_helmchart(entry: &Entry) -> bool {
     !entry.from_trait.is_empty()
@@ -200,6 +209,9 @@ mod tests {
         assert_eq!((release.sources[0].kind(), release.values_digest.as_str()), ("Secret", "0123"));
         assert!(has_releases(&tracker));
         assert!(!release.store(&mut tracker));
+        let keys: Vec<ResourceKey> = tracker.entries.iter().map(Entry::key).collect();
+        let claim = tracker.entries[3].to_object();
+        assert!(is_in_wanted_release(&claim, "", &keys) && !is_in_wanted_release(&claim, "", &keys[2..]));
     }
 
     #[test]

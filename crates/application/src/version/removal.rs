@@ -11,6 +11,7 @@ use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
 use crate::gc::garbage::{Garbage, Item};
+use crate::helm;
 use crate::multicluster::Fleet;
 use crate::multicluster::actor::Actor;
 use crate::tracker::{Entry, ResourceKey};
@@ -104,11 +105,12 @@ impl Renderer<'_> {
             for index in indices {
                 let Some(item) = garbage.items.get_mut(index) else { continue };
                 let key = item.entry.key();
+                // A release outlives a renamed component, and its chart may have dropped the object.
+                let has_left = removed.contains(item.entry.component.as_str())
+                    && !helm::is_in_wanted_release(item.object(), &item.entry.cluster, &wanted.keys);
                 if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;
-                } else if (before.contains(&key) || removed.contains(item.entry.component.as_str()))
-                    && !after.contains(&key)
-                {
+                } else if (before.contains(&key) || has_left) && !after.contains(&key) {
                     item.cause = Cause::Edit;
                 }
             }
