@@ -105,6 +105,13 @@ def test_updates_are_charged_for_their_increase(c: Cluster) -> None:
     eventually(lambda: used(c, "growing-1/q"), "6")
     assert "cannot be lowered below current usage" in c.patch("CustomQuota", "growing-1/q", {"spec": {"limit": 5}}).message
     assert "cannot be changed while usage" in c.patch("CustomQuota", "growing-1/q", {"spec": {"sources": [SECRETS]}}).message
+    scopes = {"scopeSelectors": [{"matchLabels": {"a": "b"}}]}
+    assert "scopeSelectors cannot be changed" in c.patch("CustomQuota", "growing-1/q", {"spec": scopes}).message
+
+
+def test_sources_that_cannot_be_evaluated_are_rejected(c: Cluster) -> None:
+    assert "cannot be listed and watched" in c.create(quota("default/q", 1, {"kind": "Binding", "op": "count"})).message
+    assert "need celExpressions" in c.create(quota("default/q", 1, SECRETS | {"selectors": [{"fieldSelectors": [".data.n>3"]}]})).message
 
 
 def test_a_kind_is_limited_once_it_is_served_and_also_through_scale(c: Cluster) -> None:
@@ -247,6 +254,34 @@ def test_a_stored_quota_that_is_invalid_is_reported_and_can_be_corrected(_: Clus
         assert c.create(new("Secret", "old-1/s")).ok
         c.reconcile(quota("old-1/q", 1, SECRETS))
         assert used(c, "old-1/q") == "1"
+
+
+def test_quotas_outside_tenants_fail_closed_after_a_restart_without_the_manager(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start("embedded").apply(binding("operator", "cluster-admin", user("operator")))
+        for name in ("local", "wide", "shared", "free"):
+            team(c, name)
+        teams = {name: [{"matchLabels": {"team": name}}] for name in ("shared", "pooled")}
+        template = {"metadata": {"labels": {"a": "b"}}, "spec": pod("p")["spec"]}
+        c.apply(new("Deployment", "local-1/web", spec={"selector": {"matchLabels": {"a": "b"}}, "template": template}))
+        c.reconcile(quota("local-1/q", 5, SECRETS, {"apiVersion": "apps/v1", "kind": "Deployment", "path": ".spec.replicas"}))
+        c.reconcile(quota("wide", 1, SECRETS, team="wide"))
+        c.reconcile(new("GlobalResourceQuota", "shared", spec={"namespaceSelectors": teams["shared"], "quota": {"hard": {"secrets": 1}}}))
+        c.reconcile(new("ResourcePool", "p", spec={"selectors": teams["pooled"], "quota": {"hard": {"secrets": 1}}, "defaults": {"secrets": 0}}))
+        c.stop("server")
+        c.start_server()
+        team(c, "pooled")
+        assert "CustomQuotas, GlobalCustomQuotas, GlobalResourceQuotas, ResourcePools but no manager" in (c.directory / "server.log").read_text()
+        limits = {"local": "CustomQuota q", "wide": "GlobalCustomQuota wide", "shared": "GlobalResourceQuota shared", "pooled": "ResourcePool p"}
+        for name, limit in limits.items():
+            assert f"no manager enforces the {limit}" in c.create(new("Secret", f"{name}-1/s"), "operator").message
+            assert c.create(new("ConfigMap", f"{name}-1/c"), "operator").ok
+            assert c.create(new("Secret", f"{name}-1/s")).ok and c.delete("Secret", f"{name}-1/s", "operator").ok
+        scale = path(new("Deployment", "local-1/web")) + "/scale"
+        assert "no manager enforces" in c.send("PATCH", scale, {"spec": {"replicas": 9}}, "operator", MERGE).message
+        assert c.create(new("Secret", "free-1/s"), "operator").ok
+        c.start_manager()
+        eventually(lambda: c.create(new("Secret", "local-1/s"), "operator").ok)
 
 
 def watches(c: Cluster) -> dict[str, int]:

@@ -49,6 +49,9 @@ def test_parallel_claims_do_not_overdraw_a_pool(c: Cluster) -> None:
     eventually(lambda: {"NoExhaustions", "PoolExhausted"} <= {event["reason"] for i in (1, 2) for event in c.get("Event", f"rush-{i}/")["items"]})
     assert "cannot be reduced to 8 while 9 is claimed" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": 8}}}}).message
     assert "immutable" in c.patch(POOL, "rush", {"spec": {"quota": {"hard": {"secrets": None, "pods": 1}, "scopes": ["BestEffort"]}, "defaults": None}}).message
+    selector = {"matchExpressions": [{"scopeName": "PriorityClass", "operator": "Exists"}]}
+    scoped = {"quota": {"hard": {"secrets": None, "pods": 1}, "scopeSelector": selector}, "defaults": None}
+    assert "while claims are granted" in c.patch(POOL, "rush", {"spec": scoped}).message
     if "manager" not in c.processes:
         samples = {'capsule_pool_usage_percentage{pool="rush",resource="secrets"} 90', 'capsule_pool_exhaustion{pool="rush",resource="secrets"} 27'}
         eventually(lambda: samples <= set(c.send("GET", "/metrics").body["text"].splitlines()))
@@ -97,6 +100,7 @@ def test_an_owner_cannot_bypass_a_pool(c: Cluster) -> None:
     eventually(lambda: reasons(c, "sly-1/foreign"), {"Ready": "Failed"})
     assert c.get(POOL, "rich")["status"]["claimCount"] == 0
     assert "must not be negative" in c.create(claim("sly-1/negative", -5), "sly").message
+    assert c.create(claim("sly-1/half", "0.5"), "sly").message.endswith("spec.claim[secrets]: must be an integer")
     assert "metadata.name" in c.create(claim("sly-1/a.b", 1), "sly").message
     forged = c.send("PATCH", f"{path(new(CLAIM, 'sly-1/foreign'))}/status", {"status": {"pool": {"name": "rich", "uid": "1"}}}, "sly", MERGE)
     assert "only the controller writes this status" in forged.message
@@ -113,6 +117,34 @@ def test_a_replication_claims_for_every_namespace(c: Cluster) -> None:
     eventually(lambda: limits(c, "even"), [2, 2])
     assert c.delete("GlobalTenantResource", "even").ok
     eventually(lambda: limits(c, "even"), [0, 0])
+
+
+def test_a_new_namespace_is_limited_from_its_first_write(c: Cluster) -> None:
+    pooled(c, "eager", 1)
+    for i in range(3, 23):
+        assert c.create(new("Namespace", f"eager-{i}"), "eager").ok
+        message = c.create(new("Secret", f"eager-{i}/s")).message
+        assert "capsule-pool-eager" in message, message
+
+
+def test_a_recreated_pool_serves_claims_in_use_first_and_reports_other_usage(c: Cluster) -> None:
+    pooled(c, "again", 2)
+    assert c.create(claim("again-1/a", 3), "again").ok and c.create(claim("again-2/b", 1), "again").ok
+    eventually(lambda: c.create(new("Secret", "again-2/s"), "again").ok)
+    assert c.patch(CLAIM, "again-1/a", {"spec": {"claim": {"secrets": 2}}}).ok
+
+    def delete_pool() -> None:
+        assert c.delete(POOL, "again").ok
+        eventually(lambda: c.get(POOL, "again"), {})
+
+    delete_pool()
+    c.reconcile(pool("again", {"secrets": 2}))
+    eventually(lambda: limits(c, "again"), [0, 1])
+
+    delete_pool()
+    assert c.delete(CLAIM, "again-2/b").ok
+    c.reconcile(pool("again", {"secrets": 2}))
+    eventually(lambda: "again-2 uses secrets=1, above its limit of 0" in c.condition(POOL, "again", "Enforced"))
 
 
 def test_a_pool_without_defaults_is_reported(c: Cluster) -> None:

@@ -2,7 +2,7 @@
 
 use crate::admission::{Admission, index_parents, reduce, watch_pages};
 use crate::api::{
-    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS,
+    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, POOLS,
     TENANT_OWNERS, TENANT_RESOURCES, TENANTS, labels,
 };
 use crate::index::{TENANT_LABEL, Tenancy};
@@ -18,6 +18,7 @@ use crate::resources::identity::Account;
 use crate::resources::identity::Defaults;
 use crate::shared::custom_quotas::CustomQuotas;
 use crate::shared::pending::PendingScopes;
+use crate::shared::watches::{isolated, synced_or_forbidden};
 use crate::shared::{BY_ACCOUNT, REPLICATION_PREFIX, Shared};
 use crate::tenant::controller::{Tenants, watch_classes};
 use crate::tenant::provisioner::Provisioner;
@@ -102,6 +103,7 @@ impl Controllers {
             tenant_owners: open(&TENANT_OWNERS),
             global_quotas: open(&GLOBAL_QUOTAS),
             custom_quotas: CustomQuotas::open(&client),
+            pools: Cache::open(isolated(&client).api(&POOLS), Selection::default()),
             cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
             promoted_owners: promoted(labels::PROMOTE_OWNER),
             promoted_accounts: promoted(labels::PROMOTE),
@@ -147,6 +149,7 @@ impl Controllers {
             cache.synced().await;
         }
         shared.custom_quotas.synced().await;
+        synced_or_forbidden(&shared.pools).await;
         for cache in shared.parents() {
             index_parents(cache);
             cache.index(BY_ACCOUNT, recorded_accounts);

@@ -100,6 +100,12 @@ fn validate_pool(object: &Value, old: Option<&Value>, context: &mut Context<'_>)
     if scopes(before) != scopes(after) {
         return Err("spec.quota.scopes is immutable, as in a ResourceQuota; create another pool".to_owned());
     }
+    let selector = |quota: &Value| quota.sub("scopeSelector").list("matchExpressions").to_vec();
+    if selector(before) != selector(after) && !status::grants(old).is_empty() {
+        return Err(
+            "spec.quota.scopeSelector cannot be changed while claims are granted; create another pool".to_owned()
+        );
+    }
     let (granted, lowered) = (total(&status::grants(old)), excess(&amounts(before.members("hard")), &pool.hard));
     for (name, granted) in granted.iter().filter(|(name, _)| lowered.contains_key(*name)) {
         let change = match pool.hard.get(name) {

@@ -1,10 +1,10 @@
-//! Fails closed on a server that used to enforce its Tenants in process and now runs without a manager.
+//! Fails closed on a server that used to enforce its Tenants and quotas in process and now runs without a manager.
 //!
 //! It rejects about the same writes as webhooks that get no response, until another manager takes over.
 
 use super::protection::{PROTECTED_BY, is_part_of_the_cluster};
 use crate::api::subject::is_superuser;
-use crate::api::{GROUP, TENANTS};
+use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, GROUP, POOLS, TENANTS};
 use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::{VALIDATING_WEBHOOKS, WEBHOOKS_NAME};
 use crate::tenant::roles::relies_on_server;
@@ -17,6 +17,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 const REMEDY: &str = "restart the server with --manager, or run `stanchion manager` with webhooks";
+const EFFECT: &str =
+    "writes in tenants and writes that a quota or a pool would limit are rejected, and permits do not expire";
 
 /// The admission step of a server without a manager.
 #[derive(Default)]
@@ -26,15 +28,14 @@ pub struct Unmanaged {
 }
 
 impl Unmanaged {
-    /// Activates the step if the stored Tenants need it. Call it before the server accepts requests.
+    /// Activates the step if the stored objects need it. Call it before the server accepts requests.
     pub async fn open(&self, client: Client) {
         // After an error, each write that would be rejected checks again.
-        if !is_abandoned(&client).await.unwrap_or(true) {
-            return;
+        match abandoned_kinds(&client).await {
+            Ok(kinds) if kinds.is_empty() => return,
+            Ok(kinds) => tracing::warn!("this server has {} but no manager, so {EFFECT}; {REMEDY}", kinds.join(", ")),
+            Err(error) => tracing::warn!(%error, "failed to check for tenants and quotas that need a manager"),
         }
-        tracing::warn!(
-            "this server has Tenants but no manager, so writes in tenants are rejected and permits do not expire; {REMEDY}"
-        );
         self.client.get_or_init(|| client);
         self.is_active.store(true, Ordering::Relaxed);
     }
@@ -51,26 +52,39 @@ impl Unmanaged {
     /// The reason for rejecting the write.
     pub async fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
         let Some(client) = self.client.get() else { return Ok(()) };
-        let failed = |error: Error| format!("failed to check for tenants: {error}");
-        if !needs_manager(client, request, object).await.map_err(failed)? {
-            return Ok(());
-        }
-        if is_abandoned(client).await.map_err(failed)? {
-            return Err(format!("no manager enforces the rules of tenants; {REMEDY}"));
+        let failed = |error: Error| format!("failed to check for tenants and quotas: {error}");
+        let unenforced = match object {
+            _ if needs_manager(client, request, object).await.map_err(failed)? => {
+                Some("the rules of tenants".to_owned())
+            }
+            Some(object) => Box::pin(super::quota::unmanaged::find(client, request, object)).await.map_err(failed)?,
+            None => None,
+        };
+        let Some(unenforced) = unenforced else { return Ok(()) };
+        if !abandoned_kinds(client).await.map_err(failed)?.is_empty() {
+            return Err(format!("no manager enforces {unenforced}; {REMEDY}"));
         }
         self.is_active.store(false, Ordering::Relaxed);
         Ok(())
     }
 }
 
-/// Returns whether Tenants exist that were last enforced in process.
-async fn is_abandoned(client: &Client) -> Result<bool, Error> {
-    let all = ListParams::default();
-    match client.api(&TENANTS).list("", &ListParams { limit: 1, ..ListParams::default() }).await {
-        Ok(tenants) if !tenants.items.is_empty() => {}
-        Err(error) if !error.is_not_found() => return Err(error),
-        _ => return Ok(false),
+/// Returns the kinds, in the plural, that have objects which were last enforced in process.
+async fn abandoned_kinds(client: &Client) -> Result<Vec<String>, Error> {
+    let mut kinds = Vec::new();
+    for resource in [&CUSTOM_QUOTAS, &GLOBAL_CUSTOM_QUOTAS, &GLOBAL_QUOTAS, &POOLS, &TENANTS] {
+        match client.api(resource).list("", &ListParams { limit: 1, ..ListParams::default() }).await {
+            Ok(list) if !list.items.is_empty() => kinds.push(format!("{}s", resource.kind)),
+            Err(error) if !error.is_not_found() => return Err(error),
+            _ => {}
+        }
     }
+    Ok(if kinds.is_empty() || was_in_process(client).await? { kinds } else { Vec::new() })
+}
+
+/// Returns whether the last manager ran in the server, and no other has taken over.
+async fn was_in_process(client: &Client) -> Result<bool, Error> {
+    let all = ListParams::default();
     let is_successor = |configuration: &Value| {
         configuration.name() == WEBHOOKS_NAME
             || configuration.list("webhooks").iter().any(|hook| hook.text("name").ends_with(".projectcapsule.dev"))

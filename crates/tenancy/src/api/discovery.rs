@@ -50,6 +50,14 @@ pub async fn patchable(client: &Client) -> Result<Vec<Resource>, Error> {
     Ok(resources)
 }
 
+/// Returns whether a resource supports `list` and `watch`.
+pub async fn is_watchable(client: &Client, resource: &Resource) -> Result<bool, Error> {
+    let root = if resource.group.is_empty() { "api" } else { "apis" };
+    let list = client.get_path(&format!("/{root}/{}", resource.api_version())).await?;
+    let entry = list.list("resources").iter().find(|entry| entry.text("name") == resource.plural);
+    Ok(entry.is_some_and(|entry| ["list", "watch"].iter().all(|verb| entry.strings("verbs").contains(verb))))
+}
+
 fn read(group: &str, version: &str, entry: &Value) -> Resource {
     Resource {
         group: group.to_owned().into(),

@@ -32,6 +32,8 @@ pub struct State {
     pub grants: Vec<Grant>,
     /// By namespace.
     pub quotas: BTreeMap<String, Quota>,
+    /// What each namespace used before the pool's first grant. The claims that cover it are served first.
+    pub prior_usage: BTreeMap<String, Amounts>,
 }
 
 /// The result for one claim.
@@ -82,7 +84,7 @@ struct Allocator<'a> {
     result: Allocation,
 }
 
-/// Serves claims by creation time, name and namespace.
+/// Serves the claims that cover prior usage and then the others, each by creation time, name and namespace.
 ///
 /// Capacity returns to the pool in two steps. First the limit is lowered, unless the namespace uses that capacity. A later
 /// call removes the grant, once the lower limit is in force.
@@ -95,7 +97,11 @@ pub fn allocate(pool: &Pool, state: &State) -> Allocation {
     let granted = total(&state.grants);
     allocator.withdraw(&mut entries, excess(&granted, &pool.hard));
     let mut free = excess(&pool.hard, &granted);
-    entries.iter_mut().for_each(|entry| allocator.serve(entry, &mut free));
+    let mut others = Vec::new();
+    for entry in &mut entries {
+        if allocator.covers_prior_usage(entry) { allocator.serve(entry, &mut free) } else { others.push(entry) }
+    }
+    others.into_iter().for_each(|entry| allocator.serve(entry, &mut free));
     for entry in entries.iter_mut().rev() {
         let target = entry.request.filter(|_| entry.is_served).cloned().unwrap_or_default();
         allocator.lower(entry, target);
@@ -146,6 +152,15 @@ impl Allocator<'_> {
             if overlaps(&overdraft, &entry.allowed) && self.lower(entry, Amounts::new()) {
                 overdraft = excess(&overdraft, &entry.grant.amounts);
             }
+        }
+    }
+
+    /// Returns whether a claim is for a resource of which its namespace used more than it is allowed so far.
+    fn covers_prior_usage(&self, entry: &Entry<'_>) -> bool {
+        let namespace = &entry.grant.id.namespace;
+        match (entry.request, self.state.prior_usage.get(namespace), self.result.limits.get(namespace)) {
+            (Some(request), Some(used), Some(limit)) => overlaps(&excess(used, limit), request),
+            _ => false,
         }
     }
 
@@ -305,6 +320,16 @@ mod tests {
         for (name, rows, expected) in cases {
             assert_eq!(result(&pool(), &state(rows)), *expected, "{name}");
         }
+    }
+
+    #[test]
+    fn claims_that_cover_prior_usage_are_served_first() {
+        let mut state = state(&[[10, 0, 0, 0], [1, 0, 0, 0]]);
+        state.prior_usage.insert("1".to_owned(), pods(1));
+        assert_eq!(result(&pool(), &state), [[0, 0], [1, 1]]);
+        assert_eq!(result(&Pool { is_ordered: true, ..pool() }, &state), [[0, 0], [1, 1]]);
+        // The defaults cover this usage.
+        assert_eq!(result(&Pool { defaults: pods(1), ..pool() }, &state), [[10, 11], [0, 1]]);
     }
 
     #[test]

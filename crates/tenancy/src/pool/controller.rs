@@ -7,6 +7,8 @@ use super::{metrics, status};
 use crate::api::labels::FINALIZER;
 use crate::api::{POOL_CLAIMS, POOLS, discovery};
 use crate::generated::{Generated, delete_unchanged, ignore_gone};
+use crate::quota::Budget;
+use crate::quota::usage::Amounts;
 use crate::shared::Shared;
 use crate::status::ready_status;
 use client::cache::Selection;
@@ -38,14 +40,11 @@ struct Pools {
 
 /// Runs the controller until the future is dropped.
 pub async fn run(shared: Arc<Shared>) {
-    for resource in [&POOLS, &POOL_CLAIMS] {
-        discovery::wait_for_permission(&shared.client, resource).await;
-    }
-    let [pools, claims] = [&POOLS, &POOL_CLAIMS].map(|it| Cache::open(shared.client.api(it), Selection::default()));
+    discovery::wait_for_permission(&shared.client, &POOL_CLAIMS).await;
+    let (pools, claims) = (shared.pools.clone(), Cache::open(shared.client.api(&POOL_CLAIMS), Selection::default()));
     claims.index(BY_POOL, |claim| vec![pool_of(claim).to_owned()]);
     metrics::register(&shared.metrics, &pools, &claims);
     let controller = Arc::new(Pools { shared, queue: Queue::default(), pools, claims, quotas: OnceLock::new() });
-    // While the pools are not listed yet, it costs nothing that subscribing reports every namespace.
     controller.subscribe();
     controller.pools.synced().await;
     controller.claims.synced().await;
@@ -65,6 +64,8 @@ struct Snapshot {
     claims: Vec<Arc<Value>>,
     /// By namespace.
     quotas: BTreeMap<String, Arc<Value>>,
+    /// By namespace. Measured only if claims compete for the pool's first grants.
+    prior_usage: BTreeMap<String, Amounts>,
 }
 
 /// An allocation with its input.
@@ -149,16 +150,19 @@ impl Pools {
         if is_deleted(&object) && errors.is_empty() && allocation.grants.is_empty() {
             return ignore_gone(self.set_finalizer(object, false).await).map(|()| None);
         }
-        self.report(object, pool, allocation, &errors).await?;
+        self.report(object, pool, &plan, &errors).await?;
         errors.into_iter().next().map_or(Ok((!allocation.shrinking.is_empty()).then_some(RECHECK)), Err)
     }
 
     /// Writes the whole status of a pool.
-    async fn report(&self, object: Value, pool: &Pool, allocation: &Allocation, errors: &[Error]) -> Result<(), Error> {
+    async fn report(&self, object: Value, pool: &Pool, plan: &Plan, errors: &[Error]) -> Result<(), Error> {
+        let allocation = &plan.allocation;
         let mut problems: Vec<Error> = errors.iter().filter(|error| !error.is_conflict()).cloned().collect();
         problems
             .extend(status::overdraft(pool, &allocation.grants).filter(|_| !is_deleted(&object)).map(Error::Content));
-        let mut status = ready_status(&self.shared, &object, &problems, &spec::warnings(&object, pool));
+        let mut warnings = spec::warnings(&object, pool);
+        warnings.extend(status::overuse(allocation, &plan.state.quotas));
+        let mut status = ready_status(&self.shared, &object, &problems, &warnings);
         let exhausted = [status::exhausted(allocation)];
         let conditions = with_conditions(status.get("conditions"), &exhausted, generation(&object), self.shared.now());
         status.insert("conditions", conditions);
@@ -169,6 +173,9 @@ impl Pools {
     /// Allocates from the caches, but reads a namespace from the server before taking anything from it.
     async fn plan(&self, object: &Value, pool: &Pool) -> Result<Plan, Error> {
         let (mut snapshot, mut current) = (self.snapshot(object.name(), pool).await, BTreeSet::new());
+        if status::grants(object).is_empty() {
+            snapshot.prior_usage = self.measure_competitors(object, &snapshot.plan(object, pool)).await?;
+        }
         loop {
             let plan = snapshot.plan(object, pool);
             let leaving =
@@ -185,6 +192,23 @@ impl Pools {
         }
     }
 
+    /// Returns the usage of the namespaces with claims, if a plan grants some claims and not others. The ResourceQuotas of
+    /// a new pool cannot report it yet.
+    async fn measure_competitors(&self, object: &Value, plan: &Plan) -> Result<BTreeMap<String, Amounts>, Error> {
+        if plan.allocation.grants.is_empty() || plan.allocation.exhaustions.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let namespaces: BTreeSet<_> = plan.state.claims.iter().map(|claim| claim.id.namespace.clone()).collect();
+        // A pool has the `spec.quota` of a GlobalResourceQuota.
+        match Budget::global(object).list(&self.shared, &Vec::from_iter(namespaces)).await {
+            Err(error) if error.is_forbidden() => {
+                tracing::warn!(%error, pool = object.name(), "failed to measure prior usage; claims are served by age");
+                Ok(BTreeMap::new())
+            }
+            usage => usage.map(|usage| usage.by_namespace),
+        }
+    }
+
     async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
         let namespaces = self.shared.tenancy.every_namespace();
         let namespaces = namespaces.iter().filter(|namespace| pool.selectors.select(namespace));
@@ -196,6 +220,7 @@ impl Pools {
             namespaces: namespaces.map(|namespace| namespace.name().to_owned()).collect(),
             claims: self.claims.indexed(BY_POOL, name),
             quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
+            prior_usage: BTreeMap::new(),
         }
     }
 
@@ -300,8 +325,8 @@ impl Pools {
 impl Snapshot {
     fn plan(&self, object: &Value, pool: &Pool) -> Plan {
         let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
-        let mut state =
-            State { namespaces: self.namespaces.clone(), claims: Vec::new(), grants: status::grants(object), quotas };
+        let (namespaces, prior_usage) = (self.namespaces.clone(), self.prior_usage.clone());
+        let mut state = State { namespaces, claims: Vec::new(), grants: status::grants(object), quotas, prior_usage };
         let mut rejected = BTreeMap::new();
         for claim in &self.claims {
             let is_selected = self.namespaces.contains(claim.namespace());

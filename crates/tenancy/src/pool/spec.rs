@@ -193,7 +193,9 @@ fn check_name(object: &Value) -> Result<(), String> {
 fn check_quota(path: &str, template: &Value, hard: &Amounts) -> Result<(), String> {
     let Some((kind, _)) = kinds::find("", "v1", "resourcequotas") else { return Ok(()) };
     let errors = (kind.strategy.validate)(&map! { "spec" => quota_spec(template, hard) }.into());
-    let Some(error) = errors.first().map(ToString::to_string) else { return Ok(()) };
+    let Some(error) = errors.first() else { return Ok(()) };
+    // The API server prints the value in Go's syntax.
+    let error = if error.detail.is_empty() { error.to_string() } else { format!("{}: {}", error.field, error.detail) };
     Err(match error.strip_prefix("spec.hard") {
         Some(rest) => format!("{path}{rest}"),
         None => error.replacen("spec.", "spec.quota.", 1),
@@ -221,8 +223,10 @@ mod tests {
             ("ResourcePool", "a", "{selectors: [{}, {matchExpressions: [{operator: Is}]}]}", "spec.selectors[1]"),
         ] {
             let error = validate(&object(kind, name, spec)).unwrap_err();
-            assert!(error.starts_with(&format!("{field}: ")), "{error}");
+            assert!(error.starts_with(&format!("{field}: ")) && !error.contains('{'), "{error}");
         }
+        let fraction = validate(&object("ResourcePoolClaim", "a", "{claim: {pods: '0.5'}}"));
+        assert_eq!(fraction.unwrap_err(), "spec.claim[pods]: must be an integer");
     }
 
     #[test]

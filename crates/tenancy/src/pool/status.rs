@@ -6,6 +6,7 @@ use crate::quota::usage::{Amounts, add, amounts, excess, get};
 use kinds::read::Read;
 use object::{Map, Value, map};
 use runtime::status::Condition;
+use std::collections::BTreeMap;
 
 /// Returns the grants in a pool's status. Capsule accepted negative amounts, which would enlarge the pool.
 pub fn grants(pool: &Value) -> Vec<Grant> {
@@ -75,4 +76,19 @@ pub fn exhausted(allocation: &Allocation) -> Condition {
 pub fn overdraft(pool: &Pool, grants: &[Grant]) -> Option<String> {
     let (name, amount) = excess(&total(grants), &pool.hard).pop_first()?;
     Some(format!("the granted claims exceed spec.quota.hard[{name}] by {amount}; raise it or reduce the usage"))
+}
+
+/// Returns a message if namespaces use more than their limits, which objects that are older than the limits can cause.
+pub fn overuse(allocation: &Allocation, quotas: &BTreeMap<String, Quota>) -> Option<String> {
+    let mut exceeding = allocation.limits.iter().filter_map(|(namespace, limits)| {
+        let used = &quotas.get(namespace)?.used;
+        let (name, limit) = limits.iter().find(|(name, limit)| get(used, name) > **limit)?;
+        Some(format!("the namespace {namespace} uses {name}={}, above its limit of {limit}", get(used, name)))
+    });
+    let first = exceeding.next()?;
+    let others = match exceeding.count() {
+        0 => String::new(),
+        count => format!(" (and {count} more)"),
+    };
+    Some(format!("{first}{others}; the excess does not count against the pool"))
 }

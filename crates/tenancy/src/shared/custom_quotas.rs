@@ -1,10 +1,10 @@
 //! The caches of CustomQuotas and GlobalCustomQuotas, and their parsed specs.
 
-use super::watches::isolated;
+use super::watches::{isolated, synced_or_forbidden};
 use crate::api::custom_quota::{Evaluation, Spec};
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS};
 use client::cache::{Selection, key};
-use client::{Cache, Client, ListParams};
+use client::{Cache, Client};
 use object::Value;
 use parking_lot::Mutex;
 use runtime::runner::compute;
@@ -16,8 +16,6 @@ use tokio::sync::watch;
 
 /// How long an admitted quota is expected to appear. API servers abandon a write after 34 seconds.
 const EXPECTED: Duration = Duration::from_secs(40);
-/// How long a cache may take to sync before its permission is checked.
-const PERMISSION_CHECK: Duration = Duration::from_millis(500);
 
 /// One generation of a quota.
 pub struct Compiled {
@@ -76,15 +74,7 @@ impl CustomQuotas {
     /// Waits until each cache has synced or turns out to be forbidden.
     pub async fn synced(&self) {
         for cache in self.caches() {
-            let Some(api) = cache.api() else { continue };
-            while tokio::time::timeout(PERMISSION_CHECK, cache.synced()).await.is_err() {
-                let listed = api.list("", &ListParams { limit: 1, metadata_only: true, ..ListParams::default() }).await;
-                if let Some(error) = listed.err().filter(client::Error::is_forbidden) {
-                    let plural = &api.resource().plural;
-                    tracing::warn!(%error, "{plural} are not enforced until the manager has permissions for them");
-                    break;
-                }
-            }
+            synced_or_forbidden(cache).await;
         }
     }
 

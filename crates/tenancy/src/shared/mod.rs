@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     pub tenant_owners: Arc<Cache>,
     pub global_quotas: Arc<Cache>,
     pub custom_quotas: Arc<CustomQuotas>,
+    /// The ResourcePools. A missing CRD or permission does not make the manager unready.
+    pub pools: Arc<Cache>,
     pub cluster_role_bindings: Arc<Cache>,
     /// ServiceAccounts that are labelled as owners.
     pub promoted_owners: Arc<Cache>,
@@ -63,7 +65,7 @@ pub(crate) struct Shared {
     /// The QuantityLedgers as this process last saw them and when, by namespace and name.
     pub known_ledgers: Mutex<HashMap<String, (Instant, Value)>>,
     pub usage_watches: Watches,
-    /// Opened by the first write that a shared quota covers.
+    /// Opened by the first write that a shared quota or a pool covers.
     pub resource_quotas: OnceLock<Arc<Cache>>,
     pub hostname_locks: Locks,
     /// Opened by the first collision check. The number is the highest resource version that the cache has held.

@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 
 /// How long a deleted object is remembered. Its reservation has expired by then.
 const REMEMBERED: Duration = Duration::from_secs(60);
+/// How long a cache may take to sync before its permission is checked.
+const PERMISSION_CHECK: Duration = Duration::from_millis(500);
 const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
 /// Is called with the view and the namespace of an object whose usage may have changed.
@@ -113,6 +115,19 @@ impl Watches {
 /// Returns a client whose failing caches do not make the manager unready.
 pub fn isolated(client: &Client) -> Client {
     client.with_monitor(Monitor::new(client.monitor().and_then(Monitor::sync_period).unwrap_or_default()))
+}
+
+/// Waits until the cache of an optional kind has synced or turns out to be forbidden.
+pub async fn synced_or_forbidden(cache: &Cache) {
+    let Some(api) = cache.api() else { return };
+    while tokio::time::timeout(PERMISSION_CHECK, cache.synced()).await.is_err() {
+        let listed = api.list("", &ListParams { limit: 1, metadata_only: true, ..ListParams::default() }).await;
+        if let Some(error) = listed.err().filter(Error::is_forbidden) {
+            let plural = &api.resource().plural;
+            tracing::warn!(%error, "{plural} are not enforced until the manager has permissions for them");
+            return;
+        }
+    }
 }
 
 impl Watch {

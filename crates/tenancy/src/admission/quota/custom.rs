@@ -53,13 +53,17 @@ pub(super) async fn covering(
     Ok(found)
 }
 
-/// Status updates and the cluster's own updates are counted afterwards, but never rejected. Neither are the objects that
-/// the manager needs to run.
+/// The objects that the manager needs to run are never rejected.
 fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
+    is_counted_afterwards(request)
+        || shared.is_controller(request.user) && request.namespace == ledger::namespace(shared)
+}
+
+/// Returns whether a write is a status update or an update by the cluster itself, which no custom quota rejects.
+pub(in crate::admission) fn is_counted_afterwards(request: &Request<'_>) -> bool {
     let is_autoscaler = request.subresource == "scale" && AUTOSCALER_USERS.contains(&request.user);
     !matches!(request.subresource, "" | "resize" | "ephemeralcontainers" | "scale")
         || request.old.is_some() && is_part_of_the_cluster(request.user) && !is_autoscaler
-        || shared.is_controller(request.user) && request.namespace == ledger::namespace(shared)
 }
 
 /// Waits until the cache holds a quota that this process has admitted, if it was stored.

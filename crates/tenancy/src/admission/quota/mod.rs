@@ -1,6 +1,8 @@
 //! Charges writes to the budgets that cover them.
 
-mod custom;
+pub(super) mod custom;
+pub(super) mod pools;
+pub(super) mod unmanaged;
 pub(crate) mod webhooks;
 
 use super::rejection::Rejection;
@@ -62,6 +64,9 @@ pub(super) async fn admit(
     }
     let cached = shared.tenancy.namespace(request.namespace);
     let Some(namespace) = (if is_namespace { Some(object) } else { cached.as_deref() }) else { return Ok(()) };
+    if !is_namespace && !shared.pools.is_empty() {
+        Box::pin(pools::await_quotas(shared, request, object, namespace)).await?;
+    }
     let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace).await? };
     let mut charges = Vec::new();
     let (tenant, global);
@@ -188,14 +193,12 @@ async fn exists(shared: &Shared, request: &Request<'_>, claim: &Claim) -> bool {
 
 /// Returns the error with which the ResourceQuota admission plugin, which runs last, is going to reject a write.
 async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
-    let Request { group, resource: plural, subresource, namespace, old, now, .. } = *request;
-    let write = native::Request { group, plural, subresource, object, old, now };
+    let (Request { resource: plural, namespace, .. }, write) = (*request, native_request(request, object));
     // How the plugin counts Pod-level resources depends on the server's version and feature gates.
     if namespace.is_empty() || !write.counts() || plural == "pods" && object.sub("spec").has("resources") {
         return Ok(());
     }
-    let api = shared.client.api(&RESOURCE_QUOTAS);
-    let cache = shared.resource_quotas.get_or_init(|| Cache::open(api.clone(), Selection::default()));
+    let (api, cache) = (shared.client.api(&RESOURCE_QUOTAS), resource_quotas(shared));
     let _ = tokio::time::timeout(SYNC_TIMEOUT, cache.synced()).await;
     for cached in cache.in_namespace(namespace).iter().filter(|quota| native::charge(quota, &write).is_err()) {
         // The cache may be behind.
@@ -204,6 +207,17 @@ async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &
         }
     }
     Ok(())
+}
+
+/// Returns a write as the ResourceQuota admission plugin sees it.
+pub(super) fn native_request<'a>(request: &Request<'a>, object: &'a Value) -> native::Request<'a> {
+    let Request { group, resource: plural, subresource, old, now, .. } = *request;
+    native::Request { group, plural, subresource, object, old, now }
+}
+
+/// Returns the cache of all ResourceQuotas, which the first call opens.
+fn resource_quotas(shared: &Shared) -> &Cache {
+    shared.resource_quotas.get_or_init(|| Cache::open(shared.client.api(&RESOURCE_QUOTAS), Selection::default()))
 }
 
 fn exceeded(budget: &Budget<'_>, request: &Request<'_>, current: &Amounts, delta: &Amounts) -> String {

@@ -2,10 +2,12 @@
 
 use super::super::Context;
 use super::super::confinement::is_allowed;
-use crate::api::custom_quota::Spec;
+use crate::api::custom_quota::{Kind, Spec};
+use crate::api::discovery;
 use crate::quota::custom::in_turn;
 use crate::quota::usage::quantity;
 use crate::shared::Shared;
+use client::Resource;
 use kinds::read::Read;
 use object::{Value, map};
 use runtime::admission::Request;
@@ -39,7 +41,7 @@ pub(super) async fn review(
             kind.resolve(&shared.client).await.map_err(|error| format!("failed to discover {kind}: {error}"))?;
         match &resource {
             Some(resource) if !resource.namespaced => return Err(format!("spec.sources: {kind} is not namespaced")),
-            Some(_) => {}
+            Some(resource) => check_watchable(shared, kind, resource).await?,
             None => context.warnings.push(format!("{kind} is not served; the quota applies to it once it is")),
         }
         // The status reports the names and the values of the objects.
@@ -56,13 +58,21 @@ pub(super) async fn review(
     Ok(())
 }
 
+async fn check_watchable(shared: &Shared, kind: &Kind, resource: &Resource) -> Result<(), String> {
+    match discovery::is_watchable(&shared.client, resource).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(format!("spec.sources: {kind} cannot be limited, because it cannot be listed and watched")),
+        Err(error) => Err(format!("failed to discover {kind}: {error}")),
+    }
+}
+
 fn check_change(old: &Value, new: &Value, spec: &Spec) -> Result<(), String> {
     let used = quantity(old.sub("status").sub("usage").sub("used"));
     let Some(used) = used.filter(|used| used.sign().is_gt()) else { return Ok(()) };
     let (old, new) = (old.sub("spec"), new.sub("spec"));
-    if old.list("sources") != new.list("sources") {
+    if let Some(field) = ["sources", "scopeSelectors"].into_iter().find(|field| old.list(field) != new.list(field)) {
         return Err(format!(
-            "spec.sources cannot be changed while usage is recorded (usage: {used}); create a new quota instead"
+            "spec.{field} cannot be changed while usage is recorded (usage: {used}); create a new quota instead"
         ));
     }
     if spec.limit < used && quantity(old.sub("limit")).is_some_and(|previous| spec.limit < previous) {

@@ -1,5 +1,6 @@
 //! The JSONPaths, field selectors and CEL expressions of a custom quota. Each evaluation deducts from `work`.
 
+use super::syntax::{is_plain_path, literal, split_at_equals};
 use cel::env::{Env, VariableDecl};
 use cel::interpret::{Limits, Program};
 use cel::library::ExpressionSet;
@@ -60,13 +61,19 @@ pub enum Condition {
 impl Condition {
     /// Parses `PATH`, `PATH=VALUE`, `PATH==VALUE` or `PATH!=VALUE`.
     pub fn field(selector: &str) -> Result<Self, String> {
+        Condition::parse_field(selector).map_err(|why| {
+            format!("{why}; a field selector is PATH, PATH=VALUE or PATH!=VALUE, and other tests need celExpressions")
+        })
+    }
+
+    fn parse_field(selector: &str) -> Result<Self, String> {
         let Some((path, value)) = split_at_equals(selector) else { return Path::parse(selector).map(Condition::IsSet) };
         let value = value.strip_prefix('=').unwrap_or(value).trim();
         if value.is_empty() {
             return Err("lacks a value; write '' for an empty one".to_owned());
         }
-        let unquoted = ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
-        let value = unquoted.unwrap_or(value).trim().to_owned();
+        let value = literal(value).ok_or_else(|| format!("{value:?} is not a single value, or needs quotes"))?;
+        let value = value.trim().to_owned();
         Ok(match path.strip_suffix('!') {
             Some(path) => Condition::Differs(Path::parse(path)?, value),
             None => Condition::Equals(Path::parse(path)?, value),
@@ -100,7 +107,8 @@ impl Path {
         if !text.starts_with('.') || text.len() > MAX_PATH_LENGTH {
             return Err(format!("must start with a dot and have at most {MAX_PATH_LENGTH} characters"));
         }
-        let parsed = JsonPath::parse(text).ok_or_else(|| format!("{text:?} is not a valid JSONPath"))?;
+        let parsed = JsonPath::parse(text).filter(|_| is_plain_path(text));
+        let parsed = parsed.ok_or_else(|| format!("{text:?} is not a valid JSONPath"))?;
         Ok(Path { text: text.to_owned(), parsed })
     }
 
@@ -110,24 +118,6 @@ impl Path {
         let text = |value: &Value| value.as_str().map_or_else(|| json::to_string(value), str::to_owned);
         found.into_iter().filter(|value| !value.is_null()).map(|value| charge(text(value), work)).collect()
     }
-}
-
-/// Splits at the first `=` that is outside brackets and quotes.
-fn split_at_equals(selector: &str) -> Option<(&str, &str)> {
-    let (mut depth, mut quote, mut is_escaped) = (0_usize, None, false);
-    for (at, c) in selector.char_indices() {
-        match (quote, c) {
-            _ if is_escaped => is_escaped = false,
-            (_, '\\') => is_escaped = true,
-            (Some(open), _) => quote = Some(open).filter(|open| *open != c),
-            (None, '"' | '\'') => quote = Some(c),
-            (None, '[') => depth += 1,
-            (None, ']') => depth = depth.saturating_sub(1),
-            (None, '=') if depth == 0 => return Some((selector.get(..at)?, selector.get(at + 1..)?)),
-            (None, _) => {}
-        }
-    }
-    None
 }
 
 fn compile(expression: &str, types: &[Type]) -> Result<Program, String> {

@@ -1,6 +1,7 @@
 //! The `spec` of a CustomQuota or GlobalCustomQuota, and the amount that it charges for an object.
 
 mod expression;
+mod syntax;
 #[cfg(test)]
 mod tests;
 
@@ -189,7 +190,13 @@ impl Kind {
             && names::dns1123_label(&name.to_lowercase()).is_empty();
         match (group, name) {
             _ if !is_valid => Err("apiVersion and kind must name one kind".to_owned()),
-            ("" | "events.k8s.io", "Event") | ("authorization.k8s.io", _) => Err(format!("{name}s cannot be limited")),
+            ("" | "events.k8s.io", "Event") => Err("Events cannot be limited".to_owned()),
+            ("", "Binding")
+            | ("policy", "Eviction")
+            | ("autoscaling", "Scale")
+            | ("authentication.k8s.io" | "authorization.k8s.io", _) => {
+                Err(format!("{name} cannot be limited, because it cannot be listed and watched"))
+            }
             _ => Ok(Kind { group: group.to_owned(), version: version.replace('*', ""), name: name.to_owned() }),
         }
     }

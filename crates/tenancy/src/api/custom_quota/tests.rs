@@ -72,6 +72,29 @@ fn selectors_are_alternatives_whose_tests_must_all_hold() {
 }
 
 #[test]
+fn field_selectors_with_unsupported_syntax_are_rejected() {
+    let comparisons = [".a>3", ".a>=3", ".a < 3", ".a in (x)", ".a notin (x,y)", "!.a", ".a=~x", ".a===x", ".a=>3"];
+    let combinations = [".a,.b", ".a=x,.b=y", ".a=x or .b=y", ".a='x' && .b='y'", ".a||.b"];
+    let filters = [".a[?(@.b='x')]", ".a[?(@.b=='x' && @.c=='y')]", ".a[?(@.b in (x))]", ".a[0]>3", r#".a["b"]"#];
+    for selector in [&comparisons[..], &combinations, &filters].concat() {
+        assert!(Condition::field(selector).is_err_and(|why| why.contains("celExpressions")), "{selector}");
+    }
+    for selector in [
+        r".metadata.labels.app\.kubernetes\.io/name = web",
+        r".a\ é['b>c']",
+        ".a='x,y'",
+        ".a!=''",
+        ".a..b.*[*][0, 1][-2:]",
+        ".a[?(@.b[0].c >= 1.5)].d",
+        ".a[?(@.b)]",
+        r#".a[?(@.image=="nginx:1.27.0")]"#,
+        r#".a[?(@=="x && y")]"#,
+    ] {
+        assert_eq!(Condition::field(selector).err(), None, "{selector}");
+    }
+}
+
+#[test]
 fn finished_pods_count_only_for_selectors_that_test_the_phase() {
     let finished = POD.replace("Running", "Succeeded");
     assert_eq!(evaluate("op: count", &finished), "none");
@@ -104,6 +127,8 @@ fn invalid_specs_name_their_field() {
         ("{kind: Pod, cel: '1'}", "spec.sources[0].cel: must evaluate to kubernetes.Quantity"),
         ("{kind: '*', op: count}", "spec.sources[0]: apiVersion and kind"),
         ("{apiVersion: ../v1, kind: Pod, op: count}", "spec.sources[0]: apiVersion and kind"),
+        ("{kind: Pod, path: .a*2}", "spec.sources[0].path:"),
+        ("{kind: Binding, op: count}", "spec.sources[0]: Binding cannot"),
         ("{kind: Event, op: count}", "spec.sources[0]: Events cannot"),
         (
             "{kind: Pod, op: count, selectors: [{fieldSelectors: [.a=]}]}",

@@ -1,0 +1,63 @@
+//! Delays the writes that a ResourcePool's defaults limit until the namespace's ResourceQuota is in force.
+
+use super::super::rejection::Rejection;
+use super::{native_request, resource_quotas};
+use crate::pool::spec::{Pool, quota_name};
+use crate::quota::ledger;
+use crate::shared::Shared;
+use kinds::admission::quota as native;
+use kinds::read::Read;
+use object::Value;
+use runtime::admission::{Request, wait_until};
+use runtime::status::is_deleted;
+use std::time::Duration;
+
+/// How long a write waits before the client is told to retry.
+const QUOTA_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Waits until the ResourceQuota of each pool that limits a write is in force.
+pub(super) async fn await_quotas(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    namespace: &Value,
+) -> Result<(), Rejection> {
+    // The manager cannot write a ResourceQuota without its own objects.
+    if shared.is_controller(request.user) && request.namespace == ledger::namespace(shared) {
+        return Ok(());
+    }
+    for pool in shared.pools.list() {
+        let limited = limited_resources(&pool, request, object, namespace);
+        if limited.is_empty() {
+            continue;
+        }
+        let (quotas, name) = (resource_quotas(shared), quota_name(pool.name()));
+        let is_ready = || quotas.get(request.namespace, &name).is_some_and(|quota| enforces(&quota, &limited));
+        if tokio::time::timeout(QUOTA_TIMEOUT, wait_until(is_ready)).await != Ok(true) {
+            return Err(Rejection::Unavailable(format!("the ResourceQuota {name} is not in force yet; try again")));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the resources in a pool's defaults that a write in a namespace may use.
+pub(in crate::admission) fn limited_resources(
+    pool: &Value,
+    request: &Request<'_>,
+    object: &Value,
+    namespace: &Value,
+) -> Vec<String> {
+    let is_used = |name: &str| native::is_about(request.group, request.resource, name);
+    let spec = pool.sub("spec");
+    let mut names = spec.members("defaults").keys().chain(spec.sub("quota").members("hard").keys());
+    if !native_request(request, object).counts() || is_deleted(pool) || !names.any(is_used) {
+        return Vec::new();
+    }
+    let pool = Pool::read(pool).ok().filter(|pool| pool.selectors.select(namespace));
+    pool.into_iter().flat_map(|pool| pool.defaults.into_keys()).filter(|name| is_used(name)).collect()
+}
+
+/// Returns whether the API server enforces a ResourceQuota for some resources.
+pub(in crate::admission) fn enforces(quota: &Value, resources: &[String]) -> bool {
+    resources.iter().all(|name| quota.sub("status").members("hard").get(name).is_some())
+}
