@@ -50,7 +50,7 @@ class Release:
 
     def __init__(self, cluster: Cluster, namespace: str, chart: Json, actor: str = "", **spec: Any) -> None:
         self.cluster, self.namespace, self.actor, self.spec = cluster, namespace, actor, spec
-        self.key = f"{namespace}/app"
+        self.key, self.component = f"{namespace}/app", "shop"
         # The cluster that the release is expected in.
         self.target = cluster
         self.properties: Json = {"chart": chart}
@@ -58,7 +58,7 @@ class Release:
             cluster.apply(new("Namespace", namespace))
 
     def manifest(self) -> Json:
-        return application(self.key, {"name": "shop", "type": "helmchart", "properties": self.properties}, **self.spec)
+        return application(self.key, {"name": self.component, "type": "helmchart", "properties": self.properties}, **self.spec)
 
     def write(self, **properties: Any) -> None:
         """Replaces some properties, and creates or updates the Application."""

@@ -84,6 +84,15 @@ def is_intact(obj: Json) -> bool:
     return bool(obj) and "deletionTimestamp" not in obj["metadata"]
 
 
+def test_the_guard_holds_a_claim_when_the_component_is_renamed_too(e: Environment) -> None:
+    release = Release(e.cluster, "rename", e.allowed.publish("rename", "1.0.0"))
+    release.deploy(release={"name": "shop"}, values={"objects": [CLAIM]})
+    release.component = "store"
+    release.deploy(values={"color": "red"})
+    eventually(lambda: any(it["type"] == "DeletionHeld" for it in release.application()["status"]["conditions"]))
+    assert is_intact(release.get("PersistentVolumeClaim", "data"))
+
+
 def test_another_chart_with_the_same_version_is_deployed(e: Environment) -> None:
     release = Release(e.cluster, "swap", e.allowed.publish("left", "1.0.0"))
     release.deploy()
@@ -108,6 +117,18 @@ def test_an_atomic_upgrade_that_fails_is_undone(e: Environment) -> None:
     eventually(lambda: (release.settings()["color"], "old" in release.names()), ("white", True))
     release.delete()
     assert release.names() == set()
+
+
+def test_an_atomic_installation_that_fails_spares_an_existing_claim(e: Environment) -> None:
+    release = Release(e.cluster, "spare", e.allowed.publish("spare", "1.0.0", CLAIM, new("ConfigMap", "bad", data={"a b": ""})))
+    claim = new("PersistentVolumeClaim", "spare/data", {"app.kubernetes.io/managed-by": "Helm"}, spec=CLAIM["spec"])
+    claim["metadata"]["annotations"] = {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "spare"}
+    e.cluster.apply(claim)
+    release.deploy("has been uninstalled", options={"atomic": True})
+    assert is_intact(release.get("PersistentVolumeClaim", "data"))
+    # The claim is tracked now. No controller here removes its finalizer.
+    assert e.cluster.delete("Application", release.key).ok
+    eventually(lambda: is_intact(release.get("PersistentVolumeClaim", "data")), False)
 
 
 def test_a_release_from_helm_is_adopted(e: Environment) -> None:

@@ -32,6 +32,8 @@ pub(super) struct Gatekeeper<'a, 'b, 'c> {
     deletable: Mutex<HashSet<ResourceKey>>,
     /// The kinds and names of the hooks of the new revision.
     hooks: Mutex<HashSet<Name>>,
+    /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
+    spared: Mutex<HashSet<String>>,
     rollback: Mutex<Rollback>,
 }
 
@@ -47,7 +49,8 @@ struct Write {
 
 impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
-        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks: Mutex::default(), rollback: Mutex::default() }
+        let (hooks, spared, rollback) = Default::default();
+        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback }
     }
 
     pub fn target(&self) -> &Target {
@@ -69,6 +72,9 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
 
     async fn read(&self, request: Request<Bytes>) -> Result<Response> {
         let path = request.uri().path();
+        if self.spared.lock().contains(path) {
+            return Ok(rejection(StatusCode::NOT_FOUND, "the object is left to garbage collection"));
+        }
         let may_be_hidden = self.rollback.lock().hides_name(path.rsplit('/').next().unwrap_or_default());
         if may_be_hidden && self.find(path).await?.is_some_and(|live| self.rollback.lock().hides(&live)) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
@@ -118,6 +124,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         if let Some(record) = (role == Role::Record).then(|| Record::read(object.clone())).flatten() {
             self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
             self.rollback.lock().note_revision(&record.objects()?);
+            self.spared.lock().clear();
         }
         let is_restored = role == Role::Member && self.rollback.lock().reveal(object);
         if !matches!(role, Role::Record | Role::Hook) && !is_restored {
@@ -157,6 +164,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         if role == Role::Member && self.inventory.check_access(&live).is_ok() {
             self.inventory.adopt(std::slice::from_ref(&live)).await?;
         }
+        self.spared.lock().insert(request.uri().path().to_owned());
         Ok(respond(StatusCode::OK, &live))
     }
 
