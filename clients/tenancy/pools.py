@@ -128,23 +128,23 @@ def test_a_new_namespace_is_limited_from_its_first_write(c: Cluster) -> None:
 
 
 def test_a_recreated_pool_serves_claims_in_use_first_and_reports_other_usage(c: Cluster) -> None:
-    pooled(c, "again", 2)
-    assert c.create(claim("again-1/a", 3), "again").ok and c.create(claim("again-2/b", 1), "again").ok
-    eventually(lambda: c.create(new("Secret", "again-2/s"), "again").ok)
-    assert c.patch(CLAIM, "again-1/a", {"spec": {"claim": {"secrets": 2}}}).ok
+    pooled(c, "reborn", 2)
+    assert c.create(claim("reborn-1/a", 3), "reborn").ok and c.create(claim("reborn-2/b", 1), "reborn").ok
+    eventually(lambda: c.create(new("Secret", "reborn-2/s"), "reborn").ok)
+    assert c.patch(CLAIM, "reborn-1/a", {"spec": {"claim": {"secrets": 2}}}).ok
 
     def delete_pool() -> None:
-        assert c.delete(POOL, "again").ok
-        eventually(lambda: c.get(POOL, "again"), {})
+        assert c.delete(POOL, "reborn").ok
+        eventually(lambda: c.get(POOL, "reborn"), {})
 
     delete_pool()
-    c.reconcile(pool("again", {"secrets": 2}))
-    eventually(lambda: limits(c, "again"), [0, 1])
+    c.reconcile(pool("reborn", {"secrets": 2}))
+    eventually(lambda: limits(c, "reborn"), [0, 1])
 
     delete_pool()
-    assert c.delete(CLAIM, "again-2/b").ok
-    c.reconcile(pool("again", {"secrets": 2}))
-    eventually(lambda: "again-2 uses secrets=1, above its limit of 0" in c.condition(POOL, "again", "Enforced"))
+    assert c.delete(CLAIM, "reborn-2/b").ok
+    c.reconcile(pool("reborn", {"secrets": 2}))
+    eventually(lambda: "reborn-2 uses secrets=1, above its limit of 0" in c.condition(POOL, "reborn", "Enforced"))
 
 
 def test_a_pool_without_defaults_is_reported(c: Cluster) -> None:

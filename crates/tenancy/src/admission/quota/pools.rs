@@ -1,7 +1,7 @@
 //! Delays the writes that a ResourcePool's defaults limit until the namespace's ResourceQuota is in force.
 
 use super::super::rejection::Rejection;
-use super::{native_request, resource_quotas};
+use super::{check_resource_quotas, native_request, resource_quotas};
 use crate::pool::spec::{Pool, quota_name};
 use crate::quota::ledger;
 use crate::shared::Shared;
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// How long a write waits before the client is told to retry.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Waits until the ResourceQuota of each pool that limits a write is in force.
+/// Waits until the ResourceQuota of each pool that limits a write is in force, and rejects a write that exceeds it.
 pub(super) async fn await_quotas(
     shared: &Shared,
     request: &Request<'_>,
@@ -26,6 +26,7 @@ pub(super) async fn await_quotas(
     if shared.is_controller(request.user) && request.namespace == ledger::namespace(shared) {
         return Ok(());
     }
+    let mut is_limited = false;
     for pool in shared.pools.list() {
         let limited = limited_resources(&pool, request, object, namespace);
         if limited.is_empty() {
@@ -36,6 +37,11 @@ pub(super) async fn await_quotas(
         if tokio::time::timeout(QUOTA_TIMEOUT, wait_until(is_ready)).await != Ok(true) {
             return Err(Rejection::Unavailable(format!("the ResourceQuota {name} is not in force yet; try again")));
         }
+        is_limited = true;
+    }
+    if is_limited {
+        // The cache of kube-apiserver's own plugin may still lack a new ResourceQuota.
+        check_resource_quotas(shared, request, object).await?;
     }
     Ok(())
 }
