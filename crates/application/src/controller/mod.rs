@@ -254,7 +254,14 @@ impl Controller {
                 let application = own.upgrade().and_then(|own| own.applications.get_key(&owner));
                 was || application.is_some_and(|it| crate::api::status::condition(&it, "ClustersReachable").is_some())
             };
-            if (goes && !was) || (change.old.is_none() && !is_made()) || (change.new.is_some() && is_waiting()) {
+            // A reconciliation collects parts only after the cache shows that their tracker is gone.
+            let frees_parts =
+                change.new.is_none() && tracker.get("metadata").into_iter().flat_map(parts::listed).next().is_some();
+            if frees_parts
+                || (goes && !was)
+                || (change.old.is_none() && !is_made())
+                || (change.new.is_some() && is_waiting())
+            {
                 of_trackers.add(owner);
             }
         });
