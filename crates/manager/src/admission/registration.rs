@@ -141,20 +141,20 @@ mod tests {
     }
 
     #[test]
-    fn registrations_name_what_is_asked_where() {
+    fn webhooks_have_their_names_and_paths() {
         let endpoint = Endpoint::Url("https://here:9443/".to_owned());
         let [(_, mutating), (_, validating)] = registrations(&endpoint, "PEM", "me", false);
         assert_eq!(
-            webhooks(&mutating)[..3],
-            ["defaults", "permits", "namespaces"]
+            webhooks(&mutating)[..4],
+            ["defaults", "permits", "pools", "namespaces"]
                 .map(|n| format!("{n}.stanchion-manager.capsule.clastix.io Fail https://here:9443/mutate"))
         );
         assert_eq!(
-            webhooks(&validating)[..6],
-            ["kinds", "permits", "statuses", "namespaces", "accounts", "protection"]
+            webhooks(&validating)[..7],
+            ["kinds", "permits", "pool-claims", "statuses", "namespaces", "accounts", "protection"]
                 .map(|n| format!("{n}.stanchion-manager.capsule.clastix.io Fail https://here:9443/validate"))
         );
-        assert!(webhooks(&mutating)[3].starts_with("metadata.stanchion-manager.capsule.clastix.io Fail"));
+        assert!(webhooks(&mutating)[4].starts_with("metadata.stanchion-manager.capsule.clastix.io Fail"));
         let endpoint = Endpoint::Service { namespace: "n".into(), name: "s".into(), port: 443 };
         assert_eq!(endpoint.client_config("/x", "PEM").str_at(&["service", "name"]), Some("s"));
         assert_eq!(endpoint.client_config("/x", "PEM").str_at(&["caBundle"]), Some("UEVN"));

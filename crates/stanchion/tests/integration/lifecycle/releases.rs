@@ -213,6 +213,16 @@ fn check_prints_every_field_of_each_output_format() {
     }
 }
 
+/// Removes the one documented change of an upgrade: the totals that a GlobalResourceQuota adds to its ResourceQuotas.
+fn without_quota_totals(mut object: Value) -> Value {
+    if object.label("projectcapsule.dev/global-resource-quota").is_some() {
+        let metadata = object.metadata_mut();
+        metadata.retain(|field, _| !["resourceVersion", "managedFields"].contains(&field));
+        metadata.object_entry("annotations").retain(|key, _| !key.starts_with("quota.capsule.clastix.io/"));
+    }
+    object
+}
+
 #[test]
 fn an_upgrade_rewrites_no_managed_object_and_can_roll_back() {
     for release in releases() {
@@ -230,7 +240,8 @@ fn an_upgrade_rewrites_no_managed_object_and_can_roll_back() {
             eventually(controller, || total(&cluster.ok("GET", "/metrics", ""), &series) >= (count * rounds) as f64);
         }
         for path in strings(expected.get("managed").unwrap()) {
-            assert_eq!(json::to_string(&cluster.get(path)), json::to_string(objects.get(path).unwrap()), "{path}");
+            let [live, stored] = [cluster.get(path), objects.get(path).unwrap().clone()].map(without_quota_totals);
+            assert_eq!(json::to_string(&live), json::to_string(&stored), "{path}");
         }
         for (path, spec) in entries(expected.get("v1").unwrap()) {
             cluster.cli(&format!("app rollback {} -n shop", path.rsplit('/').next().unwrap()));
