@@ -26,7 +26,7 @@ impl Major {
     }
 }
 
-/// What Helm is asked to do.
+/// An operation of Helm.
 pub(super) enum Command<'a> {
     Deploy(Deployment<'a>),
     Uninstall,

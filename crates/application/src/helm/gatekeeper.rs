@@ -160,7 +160,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             }
             return Ok(response);
         }
-        // Helm is told that it succeeded. The object stays in a tracker, so its deletion passes the guard.
+        // Helm receives a success. The object stays in a tracker, so its deletion passes the guard.
         if role == Role::Member && self.inventory.check_access(&live).is_ok() {
             self.inventory.adopt(std::slice::from_ref(&live)).await?;
         }

@@ -93,7 +93,7 @@ impl Registry<'_> {
         Err("the chart has too many tags; specify an exact version".into())
     }
 
-    /// Sends a request, and repeats it with a token if the registry asks for one.
+    /// Sends a request, and repeats it with a token if the registry requires one.
     async fn get(&mut self, path: &str, accept: &'static str, limit: usize) -> Result<Response<Vec<u8>>> {
         let url = format!("{}/{path}", self.base);
         let response = get(&url, accept, self.token.as_ref().unwrap_or(self.login), limit).await?;
@@ -114,7 +114,7 @@ impl Registry<'_> {
     }
 }
 
-/// Returns the URL that issues the token which a `Bearer` challenge asks for.
+/// Returns the URL that issues the token which a `Bearer` challenge requires.
 fn token_url(challenge: &str) -> Option<String> {
     let (_, parameters) = challenge.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))?;
     let parameter = |name: &str| parameters.split_once(&format!("{name}=\""))?.1.split('"').next();

@@ -46,7 +46,7 @@ pub(super) fn description(chart: &Chart, values: &Value) -> String {
     format!("{DESCRIPTION}{:.32}", sha256(format!("{} {}", chart.digest, json::to_string(values)).as_bytes()))
 }
 
-/// Decides for a release that is not pending. `is_own` tells whether its latest revision belongs to the Application.
+/// Decides for a release that is not pending. `is_own` specifies whether its latest revision belongs to the Application.
 pub(super) fn decide(history: &History, is_own: bool, chart: &Chart, values: &Value) -> Action {
     // An installation that never completed is repeated, because an upgrade would not run its hooks.
     let Some(latest) = history.latest.as_ref().filter(|it| it.status() != "uninstalled" && history.was_deployed())
