@@ -162,6 +162,9 @@ try {
       await show(page, origin, screen);
       await saveVariants(page, join(directory, name));
     }
+    const stranger = await fixture.signedIn(hub, "--as", "carol");
+    await show(stranger.page, stranger.origin, ["applications?namespace=store", "You do not have permission"]);
+    await saveVariants(stranger.page, join(directory, "forbidden"));
     await show(page, origin, SCREENS.application);
     await hub.stop();
     await page.getByText("Disconnected.").waitFor();
