@@ -1,15 +1,13 @@
 //! `stanchion console`.
 
 use crate::cluster::{ClusterArgs, Connections, Failure};
+use crate::process::STACK;
 use crate::terminal::{note, say};
 use ::console::{Cluster, Console, Options};
 use application::internal::operations::Applications;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-
-/// Operations recurse over objects of up to `object::json::MAX_DEPTH` levels.
-const STACK: usize = 16 << 20;
 
 /// Open a local page for Applications, permits and traces. It acts with your kubeconfig, and stores nothing.
 #[derive(Debug, clap::Args)]

@@ -3,6 +3,9 @@
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use tokio::signal::unix::{SignalKind, signal};
 
+/// The size of a thread's stack: room for the deepest object that JSON may nest. Only the used part is resident.
+pub const STACK: usize = 16 << 20;
+
 /// Raises the limit on open files to its maximum, and turns an exceeded file size limit into an ordinary write error.
 /// Must be called inside a runtime.
 pub fn prepare() -> std::io::Result<()> {

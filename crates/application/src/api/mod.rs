@@ -10,6 +10,7 @@ mod long_window;
 pub mod names;
 pub mod revision;
 pub(crate) mod roles;
+pub(crate) mod secret;
 pub mod spec;
 pub mod status;
 pub(crate) mod suggestion;

@@ -9,7 +9,7 @@ use object::{Map, Value, json};
 use super::download::host;
 use super::error::Result;
 use super::request::{Location, Request};
-use super::values::secret_data;
+use crate::api::secret::secret_data;
 use crate::egress::Tls;
 
 #[derive(Clone, Default)]

@@ -7,9 +7,9 @@ use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json, map};
 
 use super::archive::Chart;
-use super::values::secret_data;
 use super::{is_parsable, sha256};
 use crate::api::names;
+use crate::api::secret::secret_data;
 use crate::api::spec::{list, text};
 
 const PREFIX: &str = "sh.helm.release.v1.";

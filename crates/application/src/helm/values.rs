@@ -1,12 +1,11 @@
 //! Reads the `valuesFrom` sources of a release and merges values.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use client::Client;
 use client::resources::{CONFIG_MAPS, SECRETS};
 use object::{Map, Value};
 
 use super::error::Result;
+use crate::api::secret::secret_data;
 
 /// A key of a ConfigMap or a Secret in the Application's cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,11 +46,6 @@ pub(super) fn merge(base: &mut Value, overlay: Value) {
         }
         (base, overlay) => *base = overlay,
     }
-}
-
-/// Returns the decoded value of a key of a Secret.
-pub(super) fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
-    STANDARD.decode(secret.str_at(&["data", key])?).ok()
 }
 
 impl Source {

@@ -2,8 +2,8 @@
 
 use crate::cluster::Failure;
 use crate::terminal::LOOK;
+use application::internal::did_you_mean;
 use client::Error;
-use object::internal::spelling::nearest;
 use std::time::{Duration, Instant};
 
 /// How long a request is retried while the manager starts.
@@ -35,6 +35,5 @@ pub fn explain(error: Error) -> Failure {
 
 /// Returns `; did you mean "NAME"?` for the nearest candidate, or an empty string.
 pub fn suggestion<'a>(written: &str, candidates: impl IntoIterator<Item = &'a str>) -> String {
-    let others = candidates.into_iter().filter(|candidate| *candidate != written);
-    nearest(written, others).map_or_else(String::new, |name| format!("; did you mean {name:?}?"))
+    did_you_mean(written, candidates.into_iter().filter(|candidate| *candidate != written))
 }

@@ -54,8 +54,6 @@ use tokio::sync::watch;
 const END: Duration = Duration::from_secs(1);
 /// How long requests that are in flight may take when the server ends.
 const DRAIN: Duration = Duration::from_secs(10);
-/// Room for the deepest object that JSON may nest; the memory is touched only where it is needed.
-const STACK: usize = 16 * 1024 * 1024;
 
 /// The flags of `stanchion server`.
 #[derive(Debug, ClapArgs)]
@@ -235,7 +233,8 @@ pub fn run(args: Args) -> Result<(), Error> {
     for (flag, reason) in &args.ignored_flags {
         tracing::warn!("ignoring --{flag}: {reason}");
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK).build()?;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(crate::process::STACK).build()?;
     let outcome = runtime.block_on(serve(args, verbosity, started));
     // Whatever still runs must not hold the process back.
     runtime.shutdown_timeout(Duration::from_millis(200));

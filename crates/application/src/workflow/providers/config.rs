@@ -6,7 +6,8 @@ use cue::Selector;
 use object::{Map, Value, json, map};
 
 use super::kube::matching;
-use super::{Error, Result, Session, field, reference, secret_data, string};
+use super::{Error, Result, Session, field, reference, string};
+use crate::api::secret::secret_data;
 use crate::cue_template::calls::{Progress, Results};
 use crate::cue_template::{self, Role, Template};
 use crate::definition::catalog::SYSTEM_NAMESPACE;

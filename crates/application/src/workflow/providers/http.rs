@@ -11,7 +11,8 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 
-use super::{Result, Session, duration, field, items, reference, secret_data, string};
+use super::{Result, Session, duration, field, items, reference, string};
+use crate::api::secret::secret_data;
 use crate::egress::Tls;
 use crate::egress::http::{Request, send};
 

@@ -204,8 +204,3 @@ pub(super) fn duration(arguments: &Value, name: &str) -> Result<Option<Duration>
 pub(super) fn reference(api_version: &str, kind: &str, namespace: &str, name: &str) -> Value {
     map! { "apiVersion" => api_version, "kind" => kind, "metadata" => map! { "namespace" => namespace, "name" => name } }.into()
 }
-
-/// Returns the decoded value of a key of a Secret.
-fn secret_data(secret: &Value, key: &str) -> Option<Vec<u8>> {
-    base64::Engine::decode(&base64::engine::general_purpose::STANDARD, secret.str_at(&["data", key])?).ok()
-}

@@ -12,7 +12,7 @@ use runtime::admission::{Request, wait_until};
 use runtime::status::is_deleted;
 use std::time::Duration;
 
-/// How long a write waits before the client is told to retry.
+/// How long a write waits before it is rejected with a status that clients retry.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Waits until the ResourceQuota of each pool that limits a write is in force, and rejects a write that exceeds it.
