@@ -62,13 +62,17 @@ impl Registry {
         }
     }
 
-    /// Deletes an object, or marks it for deletion if it has finalizers. Returns whether it is gone.
-    pub(crate) async fn delete_or_mark(&self, key: &str) -> Outcome<bool> {
+    /// Deletes an object, or marks it for deletion if it has finalizers. Returns whether it is gone. With a `uid`, another
+    /// object of the same name is left unchanged.
+    pub(crate) async fn delete_or_mark(&self, key: &str, uid: Option<&str>) -> Outcome<bool> {
         loop {
             let entry = self.store.get(key, None).await.map_err(registry::read_failure)?;
             let Some(entry) = entry else { return Ok(true) };
             let stored = registry::stored(&entry)?;
             let meta = stored.metadata();
+            if uid.is_some_and(|uid| stored.uid().as_deref() != Some(uid)) {
+                return Ok(true);
+            }
             let holds = meta.get("finalizers").and_then(Value::as_array).is_some_and(|f| !f.is_empty());
             if holds && meta.get("deletionTimestamp").is_some_and(|t| !t.is_null()) {
                 return Ok(false);

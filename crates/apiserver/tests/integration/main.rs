@@ -5,6 +5,7 @@
 mod authorization_cost;
 mod certificates;
 mod conversion_failures;
+mod crd_deletion;
 mod first_objects;
 mod layers;
 mod limits;

@@ -101,7 +101,7 @@ async fn a_definition_serves_when_its_create_is_answered() {
     // Its end takes the objects along.
     assert_eq!(f.send("DELETE", &format!("{DEFINITIONS}/foos.x.io"), "").await.0, 200);
     f.until(&format!("{DEFINITIONS}/foos.x.io"), 404).await;
-    assert_eq!(f.send("GET", FOOS, "").await.0, 404);
+    f.until(FOOS, 404).await;
 }
 
 #[tokio::test]

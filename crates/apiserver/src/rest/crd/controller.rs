@@ -3,8 +3,8 @@
 //! A CRD is reconciled during the request that changes it, so its resource is served when the response is sent. Only
 //! the custom resources of a deleted CRD are removed in the background.
 
+use super::cleanup::{self, Cleanups, Progress};
 use super::{naming, serving};
-use crate::api::conditions::set_condition;
 use crate::api::generated::time;
 use crate::api::response::Failure;
 use crate::registry::catalogue::Resource;
@@ -12,18 +12,12 @@ use crate::registry::strategy::Part;
 use crate::registry::{self, Registry, definition};
 use crate::rest::hooks::CreateTransaction;
 use futures_util::future::BoxFuture;
-use jiff::Timestamp;
 use object::Value;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 use store::{ListOptions, Range, ReadError, Revision};
 use tokio::sync::MutexGuard;
 
-/// The finalizer that holds a CRD until its custom resources are deleted.
-const FINALIZER: &str = "customresourcecleanup.apiextensions.k8s.io";
-/// The time after which all servers of a store have seen that a CRD is terminating.
-const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 /// The key prefix of CRDs.
 pub(crate) const PREFIX: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
 
@@ -31,13 +25,12 @@ pub(crate) const PREFIX: &str = "/registry/apiextensions.k8s.io/customresourcede
 pub(crate) struct Controller {
     registry: Arc<Registry>,
     known: tokio::sync::Mutex<Groups>,
-    /// The CRDs whose custom resources are about to be deleted.
-    pending_cleanups: parking_lot::Mutex<HashSet<String>>,
+    cleanups: Cleanups,
 }
 
 impl Controller {
     pub fn new(registry: Arc<Registry>) -> Self {
-        Controller { registry, known: Default::default(), pending_cleanups: Default::default() }
+        Controller { registry, known: Default::default(), cleanups: Default::default() }
     }
 }
 
@@ -149,28 +142,6 @@ fn named(controller: &Controller, definition: &Value, taken: &naming::ClaimedNam
     let resource = catalogue.resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")?;
     let ownership = resource.strategy.ownership();
     Some(ownership.updated(Part::Status, definition, new, "kube-apiserver", now.as_second(), None))
-}
-
-/// Marks a CRD for deletion with its finalizer and a condition. The generation is unchanged.
-pub(crate) fn mark_deleted(definition: &Value, now: Timestamp) -> Value {
-    let mut out = definition.clone();
-    let meta = out.metadata_mut();
-    meta.insert("deletionTimestamp", time(now));
-    let mut finalizers: Vec<String> = definition.meta_list("finalizers").into_iter().map(str::to_owned).collect();
-    if !finalizers.iter().any(|f| f == FINALIZER) {
-        finalizers.push(FINALIZER.to_owned());
-    }
-    out.metadata_mut().insert("finalizers", finalizers);
-    let message = "CustomResourceDefinition marked for deletion; CustomResource deletion will begin soon";
-    terminating(&mut out, "True", "InstanceDeletionPending", message, now);
-    out
-}
-
-fn terminating(definition: &mut Value, status: &str, reason: &str, message: &str, now: Timestamp) {
-    let held = definition.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
-    let mut conditions = held.to_vec();
-    set_condition(&mut conditions, "Terminating", status, reason, message, &time(now));
-    definition.set_at(&["status", "conditions"], Value::Array(conditions));
 }
 
 /// Loads all CRDs at start-up.
@@ -286,86 +257,22 @@ async fn assign_names(controller: &Arc<Controller>, group: &mut GroupState, name
 
 /// Deletes the custom resources of a terminating CRD in the background, and then the CRD.
 pub(crate) fn start_cleanup(controller: &Arc<Controller>, name: &str) {
-    if !controller.pending_cleanups.lock().insert(name.to_owned()) {
-        return;
-    }
+    let Some(mut requests) = controller.cleanups.request(name) else { return };
     let (controller, name) = (controller.clone(), name.to_owned());
     tokio::spawn(async move {
-        if controller.registry.shared {
-            // Other servers accept new custom resources until they see the deletion.
-            tokio::time::sleep(PROPAGATION_DELAY).await;
-        }
-        // Cleared first, so that a write during the cleanup starts another one.
-        controller.pending_cleanups.lock().remove(&name);
-        if let Err(failure) = remove_instances(&controller, &name).await {
-            tracing::error!(?failure, name, "failed to delete the custom resources of a CRD");
+        let key = format!("{PREFIX}{name}");
+        loop {
+            requests.mark_unchanged();
+            let progress = cleanup::run(&controller.registry, &key).await.unwrap_or_else(|failure| {
+                tracing::error!(?failure, name, "failed to delete the custom resources of a CRD");
+                Progress::Waiting
+            });
+            match progress {
+                Progress::Written => changed(&controller, &key).await,
+                Progress::Waiting => cleanup::wait(&mut requests).await,
+                Progress::Done if controller.cleanups.finish(&name, &requests) => return,
+                Progress::Done => {}
+            }
         }
     });
-}
-
-async fn remove_instances(controller: &Arc<Controller>, name: &str) -> Result<(), Failure> {
-    let key = format!("{PREFIX}{name}");
-    let Some(entry) = controller.registry.store.get(&key, None).await.map_err(registry::read_failure)? else {
-        return Ok(());
-    };
-    let definition = registry::stored(&entry)?.value(entry.mod_revision);
-    let finalizers = definition.meta_list("finalizers");
-    if definition.meta_str("deletionTimestamp").is_empty() || !finalizers.contains(&FINALIZER) {
-        return Ok(());
-    }
-    let text = |path: &[&str]| definition.str_at(path).unwrap_or_default();
-    let prefix = format!("/registry/{}/{}/", text(&["spec", "group"]), text(&["spec", "names", "plural"]));
-    let page = controller
-        .registry
-        .store
-        .list(&Range::prefix(prefix), ListOptions::default())
-        .await
-        .map_err(registry::read_failure)?;
-    let mut left = 0;
-    for entry in page.entries {
-        left += usize::from(!controller.registry.delete_or_mark(&entry.key).await?);
-    }
-    let now = (controller.registry.clock)();
-    if left > 0 {
-        let (reason, message) = ("InstanceDeletionInProgress", "CustomResource deletion is in progress");
-        controller
-            .registry
-            .rewrite(&key, |definition| {
-                let mut new = definition.clone();
-                terminating(&mut new, "True", reason, message, now);
-                (new != *definition).then_some(new)
-            })
-            .await?;
-        changed(controller, &key).await;
-        return Ok(());
-    }
-    let mut last = false;
-    controller
-        .registry
-        .rewrite(&key, |definition| {
-            let rest: Vec<String> =
-                definition.meta_list("finalizers").into_iter().filter(|f| *f != FINALIZER).map(str::to_owned).collect();
-            last = rest.is_empty();
-            if last {
-                return None;
-            }
-            let mut new = definition.clone();
-            new.metadata_mut().insert("finalizers", rest);
-            terminating(&mut new, "False", "InstanceDeletionCompleted", "removed all instances", now);
-            Some(new)
-        })
-        .await?;
-    if last {
-        let write = store::Write::delete(key.as_str(), store::Expect::Any);
-        match controller.registry.store.write(write).await {
-            Ok(version) => {
-                let previous = registry::Previous { entry: &entry, object: &definition };
-                controller.registry.trace_direct(&key, registry::Written::Deleted(previous, None), version);
-            }
-            Err(store::WriteError::Conflict { .. }) => {}
-            Err(error) => return Err(registry::write_failure(&error)),
-        }
-    }
-    Box::pin(changed(controller, &key)).await;
-    Ok(())
 }

@@ -1,5 +1,6 @@
 //! CustomResourceDefinitions and custom resources.
 
+mod cleanup;
 pub(crate) mod controller;
 mod naming;
 mod serving;
@@ -45,7 +46,7 @@ impl Hooks for Arc<Controller> {
 
     fn mark_deleted(&self, request: &Request<'_>, live: &Value, _: &DeleteOptions) -> Option<Deletion> {
         let is_first_delete = live.meta_str("deletionTimestamp").is_empty();
-        is_first_delete.then(|| Deletion::Later(controller::mark_deleted(live, request.now)))
+        is_first_delete.then(|| Deletion::Later(cleanup::mark_deleted(live, request.now)))
     }
 }
 

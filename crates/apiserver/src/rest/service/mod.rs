@@ -82,7 +82,7 @@ async fn delete_endpoints(request: &Request<'_>, service: &str) {
     if registry.store.get(&key, None).await.is_ok_and(|entry| entry.is_none()) {
         return;
     }
-    match registry.delete_or_mark(&key).await {
+    match registry.delete_or_mark(&key, None).await {
         Ok(_) => request.committed(endpoints, &key).await,
         Err(_) => tracing::error!(namespace, name, "failed to delete the Endpoints of a deleted Service"),
     }
