@@ -49,6 +49,12 @@ pub use funcs::Set as Functions;
 pub use settings::{Data, Limits, MissingKey, Settings};
 pub use tree::Tree;
 
+/// Items that other crates of this workspace need. They may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::funcs::semver::highest_in_range;
+}
+
 use object::Value;
 use std::fmt;
 

@@ -1,7 +1,6 @@
 //! Selects a version of a chart from the index of a repository, or from the tags in a registry.
 
-use object::{Value, map};
-use template::{Data, Functions, Settings, Template};
+use object::Value;
 
 use super::is_parsable;
 use crate::api::spec::{list, text};
@@ -54,21 +53,7 @@ pub(super) fn select<'a>(versions: &[&'a str], wanted: &str) -> Option<&'a str> 
         return Some(exact);
     }
     let range = if matches!(wanted, "" | "latest") { "*" } else { wanted };
-    // Sprig has Helm's syntax for ranges.
-    let check = Template::parse("range", "{{ semverCompare .range .version }}", Functions::Sprig).ok()?;
-    let is_in_range = |version: &&str| {
-        let data = Value::from(map! { "range" => range, "version" => *version });
-        check.render(&Data::from(&data), &Settings::default()).is_ok_and(|result| result == "true")
-    };
-    versions.iter().copied().filter(is_in_range).max_by_key(|version| precedence(version))
-}
-
-/// Returns a key that sorts semantic versions.
-fn precedence(version: &str) -> (Vec<u64>, bool, Vec<Result<u64, &str>>) {
-    let version = version.trim_start_matches('v').split('+').next().unwrap_or_default();
-    let (core, prerelease) = version.split_once('-').unwrap_or((version, ""));
-    let numbers = core.split('.').map(|number| number.parse().unwrap_or_default()).collect();
-    (numbers, prerelease.is_empty(), prerelease.split('.').map(|part| part.parse().map_err(|_| part)).collect())
+    template::internal::highest_in_range(versions, range)
 }
 
 #[cfg(test)]
