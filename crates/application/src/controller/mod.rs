@@ -1,4 +1,4 @@
-//! The Application controller: its caches, and what triggers a reconciliation.
+//! The Application controller: its caches, its workers, and the state that it keeps between reconciliations.
 
 mod cached;
 mod clusters;
@@ -17,6 +17,7 @@ mod releases;
 mod resolve;
 mod restart;
 mod storage;
+mod triggers;
 mod verify;
 mod workflow;
 
@@ -27,7 +28,7 @@ use std::time::Duration;
 
 use client::cache::Selection;
 use client::events::{EventType, Recorder};
-use client::{Cache, Change, Client, Clock, Error, Queue};
+use client::{Cache, Client, Clock, Error, Queue};
 use jiff::Timestamp;
 use object::{Value, json};
 use parking_lot::Mutex;
@@ -38,11 +39,9 @@ use crate::api::kinds::{APPLICATIONS, REVISIONS, TRACKERS};
 use crate::api::names;
 use crate::api::names::MANAGER;
 use crate::api::revision::Revision;
-use crate::api::spec::bare;
 use crate::definition::catalog::Catalogue;
-use crate::definition::kind::DefinitionKind;
-use crate::multicluster::{self, ClusterEvent, Connector, Fleet};
-use crate::policy::placement;
+use crate::merge::three_way::owner_of;
+use crate::multicluster::{self, Connector, Fleet};
 use crate::tracker::compression::Compression;
 use crate::tracker::{Trackers, parts};
 use crate::workflow::{backoff, duration};
@@ -60,9 +59,6 @@ use verify::Listed;
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The shortest interval that an application may ask for.
 const SHORTEST: Duration = Duration::from_secs(10);
-
-/// The time for which changes of managed objects are collected before health is assessed.
-const HEALTH_DELAY: Duration = Duration::from_millis(100);
 
 /// How the controller runs.
 #[derive(Clone)]
@@ -170,7 +166,7 @@ impl Controller {
         let fleet = Fleet::new(&client, keeping, options.connector.clone(), &options.cluster_namespace);
         let trackers = Cache::open_reduced(client.api(&TRACKERS), metadata.clone(), reduce_tracker);
         trackers.index("parts", |part| parts::application_of(part).map(str::to_owned).into_iter().collect());
-        trackers.index("application", |tracker| tracker_owner(tracker).into_iter().collect());
+        trackers.index("application", |tracker| owner_of(tracker).into_iter().collect());
         let revisions = Cache::open_reduced(client.api(&REVISIONS), metadata, reduce_revision);
         revisions.index("application", |revision| {
             let name = revision.label(names::APP_NAME).map(|name| format!("{}/{name}", revision.namespace()));
@@ -210,138 +206,17 @@ impl Controller {
         self.catalogue.synced().await;
         self.measure_held();
         let queue = Queue::fair(|key: &String| runner::namespace_lane(key));
-        let controller = Arc::downgrade(&self);
-        let drift_delay = move |key: &str| controller.upgrade()?.drift_delay(key);
-        let (changed, delay) = (queue.clone(), drift_delay.clone());
-        let listener = move |key: &str| changed.after(key.to_owned(), delay(key).unwrap_or(HEALTH_DELAY));
-        _ = self.fleet.listener.set(Arc::new(listener));
-        let (own, controller) = (queue.clone(), Arc::downgrade(&self));
-        self.applications.subscribe(move |change| {
-            let [old, new] =
-                [&change.old, &change.new].map(|it| it.as_deref().and_then(|it| it.at(&["status", "status"])));
-            let Some(controller) = controller.upgrade() else { return };
-            if change.old.is_none() && controller.postpone(change.object()) {
-                return;
-            }
-            if old != new {
-                let dependents = controller.memory.lock().dependents.clone();
-                dependents.into_iter().for_each(|key| own.after(key, HEALTH_DELAY));
-            }
-            if is_to_be_seen(change) {
-                own.add(change.key());
-            }
-        });
+        self.follow_objects(&queue);
+        self.follow_applications(&queue);
         self.memory.lock().has_started = true;
-        let (of_trackers, own) = (queue.clone(), Arc::downgrade(&self));
-        self.trackers.subscribe(move |change| {
-            let was = change.old.as_deref().is_some_and(is_deleted);
-            let goes = change.new.as_deref().is_none_or(is_deleted);
-            let tracker = change.new.as_deref().or(change.old.as_deref());
-            // The parts of an Application that is gone have no other occasion to be collected.
-            if let Some(owner) = change.new.as_deref().and_then(parts::application_of)
-                && own.upgrade().is_some_and(|own| own.applications.get_key(owner).is_none())
-            {
-                of_trackers.add(owner.to_owned());
-            }
-            let Some((tracker, owner)) = tracker.and_then(|tracker| Some((tracker, tracker_owner(tracker)?))) else {
-                return;
-            };
-            // One that came from elsewhere has something to do as well; of those made here there is nothing to tell.
-            let is_made =
-                || own.upgrade().is_some_and(|own| own.has_made(&owner, tracker.name()) || own.is_unverified(&owner));
-            // Detaching a cluster rewrites the trackers that wait for it.
-            let is_waiting = || {
-                let application = own.upgrade().and_then(|own| own.applications.get_key(&owner));
-                was || application.is_some_and(|it| crate::api::status::condition(&it, "ClustersReachable").is_some())
-            };
-            // A reconciliation collects parts only after the cache shows that their tracker is gone.
-            let frees_parts =
-                change.new.is_none() && tracker.get("metadata").into_iter().flat_map(parts::listed).next().is_some();
-            if frees_parts
-                || (goes && !was)
-                || (change.old.is_none() && !is_made())
-                || (change.new.is_some() && is_waiting())
-            {
-                of_trackers.add(owner);
-            }
-        });
+        self.follow_trackers(&queue);
         let mut tasks = JoinSet::new();
         let definitions = self.follow_definitions(&queue);
         runner::run(&mut tasks, Arc::new(Revisions(self.clone())), &definitions, 1, &self.options.metrics);
-        let (told, applications) = (queue.clone(), Arc::downgrade(&self.applications));
-        let tell = move |news: ClusterEvent| match news {
-            ClusterEvent::Work(keys) => keys.into_iter().for_each(|key| match drift_delay(&key) {
-                Some(delay) => told.after(key, delay),
-                None => told.add(key),
-            }),
-            ClusterEvent::Membership => {
-                let all = applications.upgrade().map(|cache| cache.list()).unwrap_or_default();
-                // Those that select clusters, and those that may wait for one.
-                let is_over = |app: &Value| app.at(&["status", "workflow", "finished"]) == Some(&Value::Bool(true));
-                all.iter()
-                    .filter(|app| placement::selects(app) || refers(app) || !is_over(app))
-                    .for_each(|app| told.add(client::cache::key(app)));
-            }
-        };
         runner::run(&mut tasks, self.clone(), &queue, self.options.workers.max(1), &self.options.metrics);
-        tasks.spawn(self.fleet.clone().run(Arc::new(tell)));
+        tasks.spawn(self.fleet.clone().run(Arc::new(self.cluster_listener(&queue))));
         tasks.spawn(self.verify_existing(queue));
         while tasks.join_next().await.is_some() {}
-    }
-
-    /// Leaves an Application to the verification if it exists at the start and is not known to have changed.
-    fn postpone(&self, application: &Value) -> bool {
-        let key = client::cache::key(application);
-        {
-            let mut memory = self.memory.lock();
-            if memory.has_started || !self.can_wait(application) || is_ignored(application) {
-                return false;
-            }
-            memory.unverified.insert(key.clone(), None);
-        }
-        self.expect_objects(&key, &unpack_application(application));
-        true
-    }
-
-    /// The definitions that changed, for those who make their revisions. Applications that follow definitions, or wait
-    /// for some, are put into `applications`.
-    fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
-        // Installing a chart's definitions must not delay those of other namespaces.
-        let queue = Queue::fair(|key: &String| runner::namespace_lane(key.split_once('/').unwrap_or_default().1));
-        let (told, controller) = (applications.clone(), Arc::downgrade(self));
-        let tell: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
-            if let Some(controller) = controller.upgrade() {
-                controller.requeue(&told, refers);
-            }
-        });
-        self.catalogue.follow_outside(&tell);
-        for of in DefinitionKind::ALL {
-            let (own, told) = (queue.clone(), applications.clone());
-            let controller = Arc::downgrade(self);
-            self.catalogue.cache(of).subscribe(move |change| {
-                let key = format!("{}/{}", of.name(), change.key());
-                let Some(controller) = controller.upgrade() else { return };
-                Revisions(controller.clone()).note_replaced(&key, change);
-                own.add(key);
-                let generation = |object: &Value| object.at(&["metadata", "generation"]).cloned();
-                let of_old = change.old.as_deref().map(generation);
-                let edited =
-                    change.new.as_deref().filter(|new| of_old.as_ref().is_some_and(|old| *old != generation(new)));
-                controller.requeue(&told, |app| {
-                    follows(app)
-                        || of == DefinitionKind::Policy && definition_history::concerns(app, change)
-                        || edited.is_some_and(|definition| uses(app, of, definition.name()))
-                });
-            });
-        }
-        queue
-    }
-
-    /// Queues the selected Applications, except for those whose verification is still to come.
-    fn requeue(&self, queue: &Queue, is_selected: impl Fn(&Value) -> bool) {
-        let all = self.applications.list();
-        let keys = all.iter().filter(|application| is_selected(application)).map(|it| client::cache::key(it));
-        keys.filter(|key| !self.is_unverified(key)).for_each(|key| queue.add(key));
     }
 
     /// Returns the cached Applications, for reading their specs.
@@ -563,33 +438,6 @@ fn is_ignored(application: &Value) -> bool {
         || application.annotation(names::VERSION_REQUIRED).is_some_and(|wanted| !["", VERSION].contains(&wanted))
 }
 
-/// Whether an application is to be looked at when definitions change.
-fn follows(application: &Value) -> bool {
-    let conditions = application.at(&["status", "conditions"]).and_then(Value::as_array).unwrap_or_default();
-    let is_parsed = |condition: &Value| condition.str_at(&["type"]) == Some("Parsed");
-    let waits = |condition: &Value| is_parsed(condition) && condition.str_at(&["status"]) == Some("False");
-    application.annotation(names::AUTO_UPDATE) == Some("true") || conditions.iter().any(waits)
-}
-
-/// Whether components or traits of an application have a definition, whose health may now be another.
-fn uses(application: &Value, of: DefinitionKind, definition: &str) -> bool {
-    let components = application.at(&["spec", "components"]).and_then(Value::as_array).unwrap_or_default();
-    let is_meant = |part: &Value| bare(part.str_at(&["type"]).unwrap_or_default()) == definition;
-    let has_trait =
-        |component: &Value| component.get("traits").and_then(Value::as_array).unwrap_or_default().iter().any(is_meant);
-    match of {
-        DefinitionKind::Component => components.iter().any(is_meant),
-        DefinitionKind::Trait => components.iter().any(has_trait),
-        DefinitionKind::Policy | DefinitionKind::WorkflowStep => false,
-    }
-}
-
-/// Whether an application names, or may name, a Workflow or policies outside of it.
-fn refers(application: &Value) -> bool {
-    let workflow = application.at(&["spec", "workflow"]);
-    workflow.is_some_and(|workflow| workflow.str_at(&["ref"]).is_some() || workflow.get("steps").is_some())
-}
-
 /// A digest of what others declare in an application.
 fn declared(application: &Value) -> u64 {
     let mut hasher = DefaultHasher::new();
@@ -601,26 +449,4 @@ fn declared(application: &Value) -> u64 {
 
 fn version(object: &Value) -> u64 {
     object.meta_str("resourceVersion").parse().unwrap_or(u64::MAX)
-}
-
-/// Whether a change is one that somebody else made: to what is declared, or to how the workflow goes on.
-fn is_to_be_seen(change: &Change) -> bool {
-    let (Some(old), Some(new)) = (change.old.as_deref(), change.new.as_deref()) else { return true };
-    let metadata = |object: &Value, key: &str| object.at(&["metadata", key]).cloned();
-    let flag =
-        |object: &Value, key: &str| object.at(&["status", "workflow", key]).and_then(Value::as_bool) == Some(true);
-    let steps = |object: &Value| object.at(&["status", "workflow", "steps"]).cloned();
-    ["generation", "deletionTimestamp", "labels", "annotations"].iter().any(|key| metadata(old, key) != metadata(new, key))
-        // The controller continues by itself after it adds the finalizer.
-        || !new.meta_list("finalizers").contains(&names::FINALIZER)
-        || flag(old, "suspend") && !flag(new, "suspend")
-        // A step that suspends the run changes the steps as well.
-        || !flag(old, "suspend") && flag(new, "suspend") && steps(old) == steps(new)
-        || !flag(old, "terminated") && flag(new, "terminated")
-        || old.at(&["status", "workflow"]).is_some() && new.at(&["status", "workflow"]).is_none()
-}
-
-/// The application of a tracker, as `NAMESPACE/NAME`.
-fn tracker_owner(tracker: &Value) -> Option<String> {
-    crate::merge::three_way::owner_of(tracker)
 }
