@@ -120,6 +120,9 @@ soon() {
     return 1
 }
 
+# is_not_served GROUP/VERSION: whether discovery lacks it. That happens a moment after its last CRD is gone.
+is_not_served() { ! k get --raw "/apis/$1"; }
+
 # watchers RESOURCE: how many watches of the resource are open.
 watchers() {
     k get --raw /metrics | sed -n "/^apiserver_longrunning_requests{.*resource=\"$1\".*verb=\"WATCH\"/s/.* //p" | awk '{ sum += $1 } END { print sum + 0 }'

@@ -47,4 +47,5 @@ refused "a wrong kind" 'no matches for kind "Gadget" in version "shop.example.co
 refused "a name that cannot be" 'metadata.name: Invalid value: "Big_One": a lowercase RFC 1123 subdomain' sh -c "printf 'apiVersion: v1\nkind: ConfigMap\nmetadata: {name: Big_One}\n' | '$KUBECTL' create -f -"
 
 works "nothing left of the kind" k delete -f "$here/widgets.yaml"
+soon is_not_served shop.example.com/v1
 refused "explain a kind that is gone" "doesn't have a resource type|couldn't find resource" k explain widget

@@ -3,8 +3,18 @@
 source "$(dirname "$0")/../lib.sh"
 start_server --workloads simulated --simulated-pod-start 200ms
 
+# await_scheduler TEXT: waits until the scheduler's view of the nodes makes it report TEXT for a Pod that fits nowhere.
+await_scheduler() {
+    k run probe --image=nginx --overrides='{"spec": {"nodeSelector": {"absent": "true"}}}' >/dev/null
+    soon probe_reports "$1"
+    k delete pod probe >/dev/null
+}
+probe_reports() { [[ $(field pod/probe '.status.conditions[*].message') == *"$1"* ]]; }
+has_event() { [ -n "$(k get events --field-selector "involvedObject.name=$1,reason=$2" -o name)" ]; }
+
 has_nodes() { [ "$(k get nodes -o name | wc -l)" = 3 ]; }
 works "there are three nodes" soon has_nodes
+k wait nodes --all --for=condition=Ready --timeout=120s >/dev/null
 says "they are ready" 'node-1 +Ready.*node-2 +Ready.*node-3 +Ready' k get nodes
 says "describe a node" 'Name: +node-1.*KubeletReady.*Capacity:.*Allocated resources' k describe node node-1
 k create deployment web --image=nginx --replicas=4 >/dev/null
@@ -16,6 +26,7 @@ says "cordon" 'node/node-1 cordoned' k cordon node-1
 says "cordon again" 'node/node-1 already cordoned' k cordon node-1
 says "it takes no pods" 'node-1 +Ready,SchedulingDisabled' k get nodes
 refused "drain leaves pods that nobody makes again" 'cannot delete Pods that declare no controller \(use --force to override\): default/single' k drain node-1
+await_scheduler "1 node(s) were unschedulable"
 says "drain by force" 'pod/single evicted.*node/node-1 drained' k drain node-1 --force --timeout=60s
 prints "nothing is left there" "" k get pods -o name --field-selector=spec.nodeName=node-1
 works "the others are elsewhere" k rollout status deployment/web --timeout=120s
@@ -41,12 +52,15 @@ refused "a taint that cannot be" 'invalid taint effect: Never|invalid taint spec
 says "take it off" 'node/node-3 untainted' k taint node node-3 kind-
 refused "which is not there" 'taint "kind" not found' k taint node node-3 kind-
 says "taint nodes by label" 'node/node-1 tainted.*node/node-2 tainted.*node/node-3 tainted' k taint node -l kubernetes.io/os=linux only=big:NoSchedule
+await_scheduler "3 node(s) had untolerated taint {only: big}"
 k run waits --image=nginx >/dev/null
 works "nobody runs what does not tolerate it" k wait pod/waits --for=jsonpath='{.status.conditions[?(@.type=="PodScheduled")].reason}'=Unschedulable --timeout=120s
+soon has_event waits FailedScheduling
 says "and an event says why" 'FailedScheduling.*untolerated taint' k events --for pod/waits
 k taint node --all only- >/dev/null
 works "it runs without" k wait pod/waits --for=condition=Ready --timeout=120s
 
+soon has_event waits Scheduled
 says "events" 'Scheduled +Pod/waits.*Successfully assigned default/waits to node-' k events
 says "events of one type" 'LAST SEEN +TYPE +REASON +OBJECT +MESSAGE\s+.* Warning +FailedScheduling' k events --types=Warning
 says "events in all namespaces" 'NAMESPACE +LAST SEEN' k events -A

@@ -26,6 +26,9 @@ refused "expose what has no selector" 'cannot be exposed|couldn.t retrieve selec
 
 says "set an image" 'deployment.apps/web image updated' k set image deployment/web nginx=nginx:2
 says "that rolls out" 'successfully rolled out' k rollout status deployment/web --timeout=60s
+# A rollout is complete while its old Pods are still terminating.
+has_no_terminating_pod() { [ -z "$(k get pods -l app=web -o 'jsonpath={.items[*].metadata.deletionTimestamp}')" ]; }
+soon has_no_terminating_pod
 prints "all pods have it" "nginx:2" sh -c "'$KUBECTL' get pods -l app=web --field-selector=status.phase=Running -o 'jsonpath={range .items[*]}{.spec.containers[0].image}{\"\n\"}{end}' | sort -u"
 refused "set the image of no container" 'unable to find container named "none"' k set image deployment/web none=x
 says "history" 'deployment.apps/web\s+REVISION +CHANGE-CAUSE\s+1 +<none>\s+2 +<none>' k rollout history deployment/web
