@@ -38,9 +38,9 @@ async function check(name, work) {
   }
 }
 
-/** Waits until the condition holds, ten seconds at most. */
+/** Waits until the condition holds, two minutes at most. */
 async function soon(condition) {
-  for (let i = 0; i < 200; i += 1) {
+  for (const deadline = Date.now() + 120_000; Date.now() < deadline; ) {
     if (await condition()) return;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }

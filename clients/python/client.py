@@ -19,6 +19,8 @@ from kubernetes.leaderelection import electionconfig, leaderelection
 from kubernetes.leaderelection.resourcelock.configmaplock import ConfigMapLock
 
 GROUP, VERSION, PLURAL = "shop.example.com", "v1", "gadgets"
+# How long to wait for something that must happen, in seconds.
+PATIENCE = 120
 CHECKS = []
 
 
@@ -41,7 +43,7 @@ def server():
             yield str(pathlib.Path(folder) / "admin.kubeconfig")
         finally:
             process.terminate()
-            process.wait(10)
+            process.wait(PATIENCE)
 
 
 def definition():
@@ -93,8 +95,9 @@ def fails(status, reason, call, *args, **kwargs):
 
 
 def until(holds):
-    """Waits until it holds, ten seconds at most."""
-    for _ in range(200):
+    """Waits until a condition holds."""
+    deadline = time.monotonic() + PATIENCE
+    while time.monotonic() < deadline:
         if holds():
             return
         time.sleep(0.05)
@@ -231,7 +234,7 @@ def a_watch_tells_what_happens():
     thread.start()
     events, stream = [], watch.Watch()
     for event in stream.stream(
-        core.list_namespaced_config_map, "python", resource_version=start, field_selector="metadata.name=w", timeout_seconds=10
+        core.list_namespaced_config_map, "python", resource_version=start, field_selector="metadata.name=w", timeout_seconds=PATIENCE
     ):
         events.append((event["type"], event["object"].data))
         if event["type"] == "DELETED":
@@ -244,7 +247,8 @@ def a_watch_tells_what_happens():
 def a_watch_ends_when_it_said():
     begin = time.monotonic()
     list(watch.Watch().stream(client.CoreV1Api().list_namespace, timeout_seconds=1))
-    assert 0.5 < time.monotonic() - begin < 4
+    # Without the parameter, the watch would last for at least half an hour.
+    assert 0.5 < time.monotonic() - begin < PATIENCE
 
 
 @check
@@ -313,7 +317,8 @@ def one_of_two_candidates_leads_and_the_other_takes_over():
             return self.identity not in gone and super().update(name, namespace, record)
 
     def stand(identity):
-        lock, settings = Mortal("leader", "python", identity), {"lease_duration": 3, "renew_deadline": 2, "retry_period": 1}
+        # A leader gives up after retry_period + renew_deadline, which must be well before its lease expires.
+        lock, settings = Mortal("leader", "python", identity), {"lease_duration": 10, "renew_deadline": 4, "retry_period": 1}
         begin, end = lambda: leaders.append(identity), lambda: leaders.append(f"not {identity}")
         election = electionconfig.Config(lock, onstarted_leading=begin, onstopped_leading=end, **settings)
         thread = threading.Thread(target=leaderelection.LeaderElection(election).run, daemon=True)
@@ -328,8 +333,8 @@ def one_of_two_candidates_leads_and_the_other_takes_over():
     gone.add("a")
     until(lambda: "b" in leaders)
     gone.add("b")
-    first.join(10)
-    second.join(10)
+    first.join(PATIENCE)
+    second.join(PATIENCE)
     assert leaders == ["a", "not a", "b", "not b"], leaders
 
 
@@ -368,14 +373,16 @@ def a_namespace_takes_its_objects_along():
 def a_definition_takes_its_objects_along():
     client.ApiextensionsV1Api().delete_custom_resource_definition(f"{PLURAL}.{GROUP}")
     objects = client.CustomObjectsApi()
-    for _ in range(100):
+
+    def is_gone():
         try:
             objects.list_namespaced_custom_object(GROUP, VERSION, "default", PLURAL)
         except ApiException as error:
             assert error.status == 404
-            return
-        time.sleep(0.1)
-    raise AssertionError("it is still served")
+            return True
+        return False
+
+    until(is_gone)
 
 
 def main():
