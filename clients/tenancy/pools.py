@@ -143,6 +143,9 @@ def test_a_recreated_pool_serves_claims_in_use_first_and_reports_other_usage(c: 
 
     delete_pool()
     assert c.delete(CLAIM, "reborn-2/b").ok
+    # Claims and pools have separate watches. A manager that reports a later change of a claim has seen the deletion.
+    assert c.patch(CLAIM, "reborn-1/a", {"spec": {"claim": {"secrets": 1}}}).ok
+    eventually(lambda: c.condition(CLAIM, "reborn-1/a") != "outdated")
     c.reconcile(pool("reborn", {"secrets": 2}))
     eventually(lambda: "reborn-2 uses secrets=1, above its limit of 0" in c.condition(POOL, "reborn", "Enforced"))
 

@@ -107,8 +107,12 @@ test("a row keeps the focus when it moves, and navigation cancels a dialog", asy
 
 test("a held deletion is approved or released", async () => {
   const components = ["orders", "users"].map((name) => ({ name, type: "database" }));
-  for (const suffix of ["data", "disk"]) {
+  for (const [index, suffix] of ["data", "disk"].entries()) {
     await hub.apply(databaseDefinition(suffix));
+    // Until the manager has seen the change, it renders the previous definition.
+    await eventually(
+      async () => (await hub.get("componentdefinition database")).status.latestRevision.revision === index + 1,
+    );
     await deploy(hub, application("ledger", [...components, settings("volume", { suffix })]));
   }
   await show("applications/default/ledger");
