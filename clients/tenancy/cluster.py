@@ -1,5 +1,6 @@
 """Starts clusters with a tenant controller on loopback, and sends requests to them."""
 
+import atexit
 import contextlib
 import http.client
 import json
@@ -98,9 +99,12 @@ def eventually(read: Callable[[], Any], expected: Any = True, seconds: float = T
 
 
 def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
+    """Reserves a loopback port until this process exits. Linux assigns it to no other job, but a server with SO_REUSEADDR can listen on it."""
+    reservation = socket.socket()
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservation.bind(("127.0.0.1", 0))
+    atexit.register(reservation.close)
+    return int(reservation.getsockname()[1])
 
 
 class Cluster(contextlib.ExitStack):
