@@ -25,6 +25,7 @@ mod operations;
 mod ownership;
 mod packaging;
 mod permit;
+mod ports;
 mod reference;
 mod repositories;
 mod scenarios;

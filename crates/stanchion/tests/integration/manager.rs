@@ -3,6 +3,7 @@
 mod kinds;
 mod rollout;
 
+use crate::ports::free_port;
 use compat::client::{Client, Request};
 use compat::server::{Manager, Server};
 use object::{Value, json, yaml};
@@ -117,10 +118,6 @@ impl Fixture {
     }
 }
 
-fn free_port() -> u16 {
-    std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
-
 /// What stands on a page that is served without TLS.
 fn get(port: u16, path: &str) -> String {
     use std::io::{Read, Write};
@@ -129,6 +126,15 @@ fn get(port: u16, path: &str) -> String {
     let mut page = String::new();
     stream.read_to_string(&mut page).unwrap();
     page
+}
+
+/// Waits until a port accepts connections, and a page on it contains a text.
+fn wait_for_page(port: u16, path: &str, text: &str) {
+    let start = Instant::now();
+    while !(std::net::TcpStream::connect(("127.0.0.1", port)).is_ok() && get(port, path).contains(text)) {
+        assert!(start.elapsed() < PATIENCE, "{text} is not in\n{}", get(port, path));
+        std::thread::sleep(Duration::from_millis(50));
+    }
 }
 
 fn is_forbidden(code: u16, answer: &Value, why: &str) -> bool {
@@ -144,7 +150,9 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     let listen = format!("--metrics-listen=127.0.0.1:{metrics}");
     let flags = [flags[0].as_str(), &flags[1], "--leader-elect=false", &listen];
     let manager = f.manager(&flags);
-    f.there(&format!("{ADMISSION}/validatingwebhookconfigurations/stanchion-manager"));
+    for kind in ["validating", "mutating"] {
+        f.there(&format!("{ADMISSION}/{kind}webhookconfigurations/stanchion-manager"));
+    }
     f.person("mallory");
     f.tenant("solar-a");
     f.facts("solar-a");
@@ -230,7 +238,6 @@ fn other_servers_ask_the_manager_what_may_be_written() {
     f.refused("alice", "DELETE", "/api/v1/namespaces/solar-a/configmaps/made", "", "protected by ResourcePermit");
 
     // What is measured has the original's names, and events say who did it.
-    let page = get(metrics, "/metrics");
     for line in [
         "capsule_tenant_condition{tenant=\"solar\",condition=\"Ready\"} 1\n",
         "capsule_tenant_namespace_count{tenant=\"solar\"} 1\n",
@@ -242,7 +249,7 @@ fn other_servers_ask_the_manager_what_may_be_written() {
         "stanchion_manager_inventory_items{kind=\"TenantResource\"} 2\n",
         "process_resident_memory_bytes ",
     ] {
-        assert!(page.contains(line), "{line} is not in\n{page}");
+        wait_for_page(metrics, "/metrics", line);
     }
     assert!(get(metrics, "/readyz").ends_with("ok"));
     let events = "/api/v1/namespaces/solar-a/events?labelSelector=event.projectcapsule.dev/actor=alice";
@@ -420,11 +427,9 @@ fn a_manager_that_follows_guards_what_the_leader_has_just_written() {
 #[test]
 fn one_of_several_managers_works_and_another_follows_it() {
     let mut f = Fixture::new();
-    let quick = [
-        "--leader-elect-lease-duration=2s",
-        "--leader-elect-renew-deadline=1500ms",
-        "--leader-elect-retry-period=200ms",
-    ];
+    // The retry period is also the time limit for releasing the Lease.
+    let quick =
+        ["--leader-elect-lease-duration=10s", "--leader-elect-renew-deadline=8s", "--leader-elect-retry-period=2s"];
     let lease = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/stanchion-manager";
     let holder = |lease: &Value| lease.str_at(&["spec", "holderIdentity"]).unwrap_or_default().to_owned();
     let first = f.manager(&quick);

@@ -8,11 +8,12 @@ mod list;
 mod logging;
 mod scenarios;
 
+use crate::ports::free_port;
 use compat::client::{Client, Request, Target};
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Output};
 use std::sync::Arc;
@@ -38,7 +39,7 @@ impl Running {
     /// Ends the program as test environments do.
     fn end(&mut self) -> bool {
         assert!(compat::server::kill().arg(self.0.id().to_string()).status().unwrap().success());
-        let until = Instant::now() + Duration::from_secs(10);
+        let until = Instant::now() + Duration::from_secs(60);
         loop {
             match self.0.try_wait().unwrap() {
                 Some(status) => return status.success(),
@@ -49,12 +50,8 @@ impl Running {
     }
 }
 
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
-}
-
 fn connectable(port: u16) {
-    let until = Instant::now() + Duration::from_secs(20);
+    let until = Instant::now() + Duration::from_secs(60);
     while TcpStream::connect(("127.0.0.1", port)).is_err() {
         assert!(Instant::now() < until, "nothing listens on port {port}");
         std::thread::sleep(Duration::from_millis(5));

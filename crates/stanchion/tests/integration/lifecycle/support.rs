@@ -1,10 +1,11 @@
 //! A server, and a standalone manager whose log and probes can be read.
 
+use crate::ports::free_port;
 use compat::client::{Client, Request};
 use compat::server::Server;
 use object::{Value, json, yaml};
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -93,7 +94,7 @@ impl Cluster {
     }
 
     pub fn manager(&self, flags: &str) -> Manager {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let address = SocketAddr::from(([127, 0, 0, 1], free_port()));
         let log = tempfile::NamedTempFile::new().unwrap();
         let mut command = self.command(&format!("manager --leader-elect=false --metrics-listen={address} {flags}"));
         let manager = Manager { child: command.stderr(log.reopen().unwrap()).spawn().unwrap(), address, log };

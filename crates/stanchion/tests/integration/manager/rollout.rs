@@ -1,9 +1,8 @@
 //! Replicas with different flags, readiness, and webhook rules without wildcards.
 
-use super::{ADMISSION, Fixture, PATIENCE, free_port, get, is_forbidden};
+use super::{ADMISSION, Fixture, free_port, is_forbidden, wait_for_page};
 use compat::server::Manager;
 use object::{Value, json};
-use std::time::{Duration, Instant};
 
 /// Starts a manager that listens on `port` and registers `registered`. Returns it with the port of its probes.
 fn replica(f: &Fixture, port: u16, registered: u16, flags: &[&str]) -> (Manager, u16) {
@@ -17,11 +16,7 @@ fn replica(f: &Fixture, port: u16, registered: u16, flags: &[&str]) -> (Manager,
 }
 
 fn wait_for_readiness(probes: u16, text: &str) {
-    let start = Instant::now();
-    while !(std::net::TcpStream::connect(("127.0.0.1", probes)).is_ok() && get(probes, "/readyz").contains(text)) {
-        assert!(start.elapsed() < PATIENCE, "{}", get(probes, "/readyz"));
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    wait_for_page(probes, "/readyz", text);
 }
 
 fn authenticates(configuration: &Value) -> bool {
