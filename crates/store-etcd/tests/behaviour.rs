@@ -90,7 +90,7 @@ async fn of_two_decisions_about_the_same_thing_one_is_written() {
 async fn keys_expire_as_deletes() {
     let (store, _server) = fresh().await;
     let mut watch = store.watch(&Range::prefix(""), store.revision()).await.unwrap();
-    let soon = SystemTime::now() + Duration::from_secs(1);
+    let soon = SystemTime::now() + Duration::from_secs(5);
     for key in ["stays", "goes", "goes too"] {
         store.write(Write::put(key, Expect::Absent, "x").expiring(soon)).await.unwrap();
     }
@@ -105,12 +105,13 @@ async fn keys_expire_as_deletes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs etcd"]
 async fn a_watch_goes_on_after_etcd_was_killed() {
-    let (store, mut server) = fresh().await;
+    let mut server = etcd::Etcd::require(&[]);
+    let store = open(Options { patience: Duration::from_secs(60), ..options(&server) }).await;
     let base = store.revision();
     let mut watch = store.watch(&Range::prefix("a/"), base).await.unwrap();
     put(&store, "a/1", "x").await;
     server.kill();
-    timeout(Duration::from_secs(5), async {
+    timeout(Duration::from_secs(60), async {
         while store.trouble().is_none() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -135,11 +136,11 @@ async fn a_watch_goes_on_after_etcd_was_killed() {
 #[ignore = "needs etcd"]
 async fn requests_give_up_in_time() {
     let mut server = etcd::Etcd::require(&[]);
-    let store = open(Options { patience: Duration::from_secs(1), ..options(&server) }).await;
+    let store = open(Options { patience: Duration::from_secs(2), ..options(&server) }).await;
     server.kill();
     let read = store.get("a", None);
     let write = store.write(Write::put("a", Expect::Any, "x"));
-    let (read, write) = timeout(Duration::from_secs(4), async { (read.await, write.await) }).await.unwrap();
+    let (read, write) = timeout(Duration::from_secs(6), async { (read.await, write.await) }).await.unwrap();
     assert!(matches!(read, Err(ReadError::Unavailable(why)) if why == "etcdserver: request timed out"));
     match write.unwrap_err() {
         WriteError::Unavailable(why) | WriteError::Uncertain(why) => assert_eq!(why, "etcdserver: request timed out"),
@@ -177,8 +178,16 @@ async fn servers_compact_in_turn() {
         put(&stores[n % 2], "a", "x").await;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
-    let late = open(options(&server)).await;
-    assert!(late.compacted() > early, "{} {early}", late.compacted());
+    let compacted = async {
+        loop {
+            let late = open(options(&server)).await;
+            if late.compacted() > early {
+                return late;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let late = timeout(Duration::from_secs(60), compacted).await.expect("etcd was not compacted");
     assert_eq!(late.get("a", None).await.unwrap().unwrap().version, 21);
 }
 

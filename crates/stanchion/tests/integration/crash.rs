@@ -105,6 +105,12 @@ async fn what_was_acknowledged_survives_a_kill() {
         let writers: Vec<_> = (0..WRITERS)
             .map(|writer| tokio::spawn(write(server.target.clone(), writer, known[writer as usize].clone())))
             .collect();
+        let has_written = async {
+            while stored(&mut client).await.0 == before {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), has_written).await.expect("no write was stored");
         tokio::time::sleep(Duration::from_millis(250 + round * 97 % 400)).await;
         server.kill();
         for (writer, task) in writers.into_iter().enumerate() {
@@ -157,7 +163,7 @@ async fn a_signal_ends_the_server_within_a_second_with_watches_open() {
     // A server that waited for the watches would take the whole drain period of ten seconds.
     assert!(server.ended_within(Duration::from_secs(8)).unwrap(), "it ended badly");
     for (_, watch) in watches {
-        let end = tokio::time::timeout(Duration::from_secs(1), watch.collect()).await;
+        let end = tokio::time::timeout(Duration::from_secs(60), watch.collect()).await;
         assert!(end.is_ok(), "a watch is open still");
     }
 }

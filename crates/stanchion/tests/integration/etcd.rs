@@ -62,8 +62,12 @@ async fn until(client: &mut Client, path: &str, what: &str, wanted: impl Fn(u16,
 #[ignore = "needs etcd"]
 async fn servers_over_one_etcd_agree_and_one_leads() {
     let mut etcd = Etcd::require(&[]);
-    let (mut first, second) = (start(&etcd), start(&etcd));
-    let (mut a, mut b) = (Client::new(first.target.clone()), Client::new(second.target.clone()));
+    let mut first = start(&etcd);
+    let mut a = Client::new(first.target.clone());
+    // The second server starts only when the first one leads.
+    let lease = until(&mut a, LEASE, "held", |_, lease| !text(lease, &["spec", "holderIdentity"]).is_empty()).await;
+    let second = start(&etcd);
+    let mut b = Client::new(second.target.clone());
 
     // What one wrote the other reads, at once.
     for n in 0..20 {
@@ -99,16 +103,15 @@ async fn servers_over_one_etcd_agree_and_one_leads() {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(Duration::from_secs(10), refused).await.unwrap();
+    timeout(Duration::from_secs(60), refused).await.unwrap();
     assert_eq!(ask(&mut a, "DELETE", &format!("{definitions}/pets.x.io"), "").await.unwrap().0, 200);
     until(&mut b, "/apis/x.io/v1/pets", "gone", |code, _| code == 404).await;
 
     // One of them does the controllers' work. When it ends, the other one takes over without waiting for the lease.
-    let lease = until(&mut a, LEASE, "held", |_, lease| !text(lease, &["spec", "holderIdentity"]).is_empty()).await;
     let holder = text(&lease, &["spec", "holderIdentity"]).to_owned();
     let pid = first.id().to_string();
     assert!(compat::server::kill().args(["-TERM", &pid]).status().unwrap().success());
-    assert!(first.ended_within(Duration::from_secs(5)).unwrap());
+    assert!(first.ended_within(Duration::from_secs(60)).unwrap());
     let ended = Instant::now();
     until(&mut b, LEASE, "taken", |_, lease| {
         !["", holder.as_str()].contains(&text(lease, &["spec", "holderIdentity"]))

@@ -153,6 +153,8 @@ async fn show_explains_cascading_deletions() {
     for path in [&format!("{MAPS}/root"), "/api/v1/namespaces/team", &format!("{crds}/widgets.example.com")] {
         traced.ok("cleanup", &format!("DELETE {path}")).await;
     }
+    // A request is recorded when it ends, which can be after the collector has acted on its write.
+    traced.await_deletion("cm/child").await;
     for (object, causes) in [
         (
             "cm/leaf",

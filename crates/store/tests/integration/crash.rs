@@ -116,7 +116,12 @@ async fn no_acknowledged_write_is_lost_and_none_is_half_there() {
     let rounds = std::env::var("STANCHION_CRASH_ROUNDS").map_or(10, |rounds| rounds.parse().unwrap());
     let dir = tempfile::tempdir().unwrap();
     let mut known: HashMap<String, (u64, u64)> = HashMap::new();
-    for round in 0..rounds {
+    let has_snapshot = || {
+        let mut names = std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().file_name());
+        names.any(|name| name.to_string_lossy().starts_with("snapshot-"))
+    };
+    // A slow disk needs more rounds to write enough for a snapshot.
+    for round in (0..rounds + 200).take_while(|round| *round < rounds || !has_snapshot()) {
         let acknowledged = write_and_kill(dir.path(), Duration::from_millis(20 + round * 37 % 300));
         assert!(!acknowledged.is_empty());
         known.extend(acknowledged);
@@ -144,8 +149,7 @@ async fn no_acknowledged_write_is_lost_and_none_is_half_there() {
         assert!(store.revision() >= newest);
         known = found;
     }
-    let mut names = std::fs::read_dir(dir.path()).unwrap().map(|file| file.unwrap().file_name());
-    assert!(names.any(|name| name.to_string_lossy().starts_with("snapshot-")), "there were no snapshots");
+    assert!(has_snapshot(), "there were no snapshots");
 }
 
 /// Whether the history has a delete of the key after a revision.

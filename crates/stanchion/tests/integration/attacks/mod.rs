@@ -9,6 +9,7 @@ mod webhooks;
 use compat::client::{Client, Request, Response};
 use compat::server::Server;
 use std::path::Path;
+use std::time::Duration;
 
 /// What the secret holds; no answer to the attacker may contain it (or its base64 form).
 const TREASURE: &str = "the-treasure";
@@ -692,6 +693,16 @@ fn read(answer: &Response) -> serde_json::Value {
 async fn nothing_is_smuggled_through_subresources() {
     let mut attack = Attack::new().await;
     for (path, body) in PARTS {
+        // Admission waits only a second for the default ServiceAccount of a new namespace.
+        if let Some(namespace) = path.strip_suffix("/pods") {
+            let account = format!("{namespace}/serviceaccounts/default");
+            let exists = async {
+                while attack.send("admintoken", "GET", &account, "", "").await.code != 200 {
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+            };
+            tokio::time::timeout(Duration::from_secs(60), exists).await.expect(&account);
+        }
         let answer = attack.send("admintoken", "POST", path, "", body).await;
         assert_eq!(answer.code, 201, "{path} {}", String::from_utf8_lossy(&answer.body));
     }

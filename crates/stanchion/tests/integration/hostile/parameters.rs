@@ -306,13 +306,14 @@ async fn odd_headers_are_refused_or_passed_over() {
     well(&server).await;
 }
 
-/// Bytes sent as they are over TLS; gives what comes until the server closes, or pauses for a second.
-async fn raw(target: &compat::client::Target, bytes: &[u8]) -> String {
+/// Sends bytes over TLS. Returns the response up to its end, or up to a pause of a second after `at_least` bytes.
+async fn raw(target: &compat::client::Target, bytes: &[u8], at_least: usize) -> String {
     let mut stream = target.connect().await.unwrap();
     let _ = stream.write_all(bytes).await;
     let mut answer = Vec::new();
     let mut buffer = [0; 4096];
-    while let Ok(Ok(count @ 1..)) = tokio::time::timeout(Duration::from_secs(1), stream.read(&mut buffer)).await {
+    let patience = |received| if received < at_least { LIMIT } else { Duration::from_secs(1) };
+    while let Ok(Ok(count @ 1..)) = tokio::time::timeout(patience(answer.len()), stream.read(&mut buffer)).await {
         answer.extend_from_slice(&buffer[..count]);
     }
     String::from_utf8_lossy(&answer).into_owned()
@@ -352,7 +353,7 @@ async fn what_is_no_http_is_told_so() {
     ] {
         let target = server.target.clone();
         checks.push(tokio::spawn(async move {
-            let came = raw(&target, &bytes).await;
+            let came = raw(&target, &bytes, answer.len()).await;
             let sent = String::from_utf8_lossy(&bytes).chars().take(120).collect::<String>();
             assert!(came.starts_with(answer), "{came:?} to {sent:?}");
         }));
@@ -360,6 +361,6 @@ async fn what_is_no_http_is_told_so() {
     for check in checks {
         check.await.unwrap();
     }
-    assert!(start.elapsed() < Duration::from_secs(15));
+    assert!(start.elapsed() < LIMIT);
     well(&server).await;
 }

@@ -126,6 +126,8 @@ rules:
     }
     let lines = scenario.str_at(&["state"]).unwrap().lines().filter(|line| line.contains("solar") && is_tenancy(line));
     wait_for(&mut t, &lines.collect::<Vec<_>>().join("\n")).await;
+    // Only this copy shows that the list has succeeded after its faults.
+    wait_for(&mut t, r#"/api/v1/namespaces/solar/configmaps/source kind "ConfigMap""#).await;
     assert_eq!(t.requests().iter().filter(|request| request.fault.is_some()).count(), 6);
 }
 

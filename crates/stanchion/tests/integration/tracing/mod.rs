@@ -70,12 +70,18 @@ impl Traced {
         let deletes = |effect: &record::Effect| {
             effect.action == record::Action::Deleted && effect.resource == resource && effect.name == name
         };
+        self.recorded(&format!("the deletion of {resource}/{name}"), |request| request.effects.iter().any(deletes))
+            .await
+    }
+
+    /// Waits until the trace has a matching request.
+    async fn recorded(&self, subject: &str, matches: impl Fn(&record::Request) -> bool) -> record::Request {
         let start = Instant::now();
         loop {
-            if let Some(request) = self.requests().into_iter().find(|request| request.effects.iter().any(deletes)) {
+            if let Some(request) = self.requests().into_iter().find(&matches) {
                 return request;
             }
-            assert!(start.elapsed() < PATIENCE, "{resource}/{name} was not deleted");
+            assert!(start.elapsed() < PATIENCE, "{subject} was not recorded");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

@@ -181,6 +181,8 @@ async fn a_killed_server_loses_no_acknowledged_request() {
 #[tokio::test]
 async fn requests_are_served_while_the_trace_cannot_be_written() {
     let mut t = Traced::start("", &["--trace-max-size=1", "--controllers=-*"]);
+    // The server's only own request would otherwise count as dropped too.
+    t.recorded("the list at startup", |request| request.resource == "clusterrolebindings").await;
     let (directory, moved) = (t.directory(), t.scratch.path().join("moved"));
     std::fs::rename(&directory, &moved).unwrap();
     std::fs::write(&directory, "not a directory").unwrap();
