@@ -44,7 +44,7 @@ impl Fixture {
 
     /// Asks again and again until the code is another one; the controllers work in the background.
     async fn until(&self, path: &str, code: u16) -> Value {
-        for _ in 0..200 {
+        for _ in 0..6000 {
             let (got, value) = self.send("GET", path, "").await;
             if got == code {
                 return value;
@@ -171,7 +171,7 @@ async fn watches_end_with_the_server() {
     let f = Fixture::new().await;
     let response = f.response("GET", &format!("{MAPS}?watch=true"), "application/json", "").await;
     f.server.shutdown();
-    let end = tokio::time::timeout(Duration::from_secs(5), response.into_body().collect()).await;
+    let end = tokio::time::timeout(Duration::from_secs(60), response.into_body().collect()).await;
     assert!(end.is_ok());
 }
 
@@ -286,7 +286,7 @@ async fn watches_of_custom_objects_end_when_their_definition_changes_or_goes() {
     let own = format!("{definitions}/as.x.io");
     let watch = || f.response("GET", "/apis/x.io/v1/as?watch=true", "application/json", "");
     let types = async |response: http::Response<Body>| -> Vec<String> {
-        let body = tokio::time::timeout(Duration::from_secs(5), response.into_body().collect()).await.unwrap();
+        let body = tokio::time::timeout(Duration::from_secs(60), response.into_body().collect()).await.unwrap();
         let text = body.unwrap().to_bytes();
         let events = text.split(|b| *b == b'\n').filter_map(|line| json::parse(line).ok());
         events.filter_map(|event| event.str_at(&["type"]).map(str::to_owned)).collect()

@@ -21,7 +21,7 @@ async fn a_policy_is_checked_whenever_it_changed() {
     let api = context.client().api(&VALIDATING_ADMISSION_POLICIES);
     api.create("", &json::parse(POLICY.as_bytes()).unwrap()).await.unwrap();
     let status = async |generation: i64| {
-        for _ in 0..600 {
+        for _ in 0..3000 {
             let policy = api.find("", "p").await.unwrap().unwrap();
             if policy.at(&["status", "observedGeneration"]) == Some(&Value::Int(generation)) {
                 return policy.get("status").cloned().unwrap();

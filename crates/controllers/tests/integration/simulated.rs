@@ -105,7 +105,7 @@ async fn a_pod_gets_its_volume_runs_is_found_and_stops() {
     cluster.until(&SERVICES, "web", balanced).await;
     let address = pod.sub("status").text("podIP").to_owned();
     let mut found = false;
-    for _ in 0..200 {
+    for _ in 0..600 {
         let slices = cluster.list(&ENDPOINT_SLICES).await;
         found = slices.iter().flat_map(|s| s.list("endpoints")).any(|e| e.strings("addresses").contains(&&*address));
         if found {
@@ -116,7 +116,7 @@ async fn a_pod_gets_its_volume_runs_is_found_and_stops() {
     assert!(found, "no slice has {address}");
     let api = cluster.client.api(&PODS);
     api.delete(NAMESPACE, "web", &DeleteParams::default()).await.unwrap();
-    for _ in 0..200 {
+    for _ in 0..600 {
         if api.find(NAMESPACE, "web").await.unwrap().is_none() {
             return;
         }

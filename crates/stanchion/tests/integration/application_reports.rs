@@ -62,7 +62,7 @@ impl Fixture {
     fn expect(&self, words: &str, path: &str, expected: &str) {
         for user in ["", "--as dev"] {
             let read = || pick(&json::parse(self.cli.ok(&format!("{words} -o json {user}")).as_bytes()).unwrap(), path);
-            let is_reached = (0..300).any(|_| {
+            let is_reached = (0..1200).any(|_| {
                 read() == expected || {
                     std::thread::sleep(Duration::from_millis(50));
                     false

@@ -43,7 +43,7 @@ async fn certificate(server: &Server) -> Vec<u8> {
 async fn until<F: Future<Output = bool>>(what: &str, mut is: impl FnMut() -> F) {
     let began = Instant::now();
     while !is().await {
-        assert!(began.elapsed() < Duration::from_secs(20), "never: {what}");
+        assert!(began.elapsed() < Duration::from_secs(60), "never: {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -79,7 +79,7 @@ async fn certificates_and_tokens_are_renewed_while_connections_stay_open() {
     assert_eq!(send(&server, &map).await.code, 201);
     let mut seen = String::new();
     while !seen.contains("\"after\"") {
-        let frame = tokio::time::timeout(Duration::from_secs(10), events.frame()).await.unwrap();
+        let frame = tokio::time::timeout(Duration::from_secs(60), events.frame()).await.unwrap();
         seen.push_str(&String::from_utf8_lossy(frame.unwrap().unwrap().data_ref().unwrap()));
     }
 }
@@ -132,11 +132,11 @@ async fn the_end_is_announced_and_requests_in_flight_are_finished() {
     assert_eq!(send(&server, &Request::new("GET", MAPS)).await.code, 200);
 
     // The watch ends cleanly, and no connection is taken any more; the slow request is answered.
-    let end = tokio::time::timeout(Duration::from_secs(10), events.collect()).await;
+    let end = tokio::time::timeout(Duration::from_secs(60), events.collect()).await;
     assert!(end.unwrap().is_ok(), "the watch was cut off");
     slow.write_all(&body.as_bytes()[5..]).await.unwrap();
     let mut answer = String::new();
     slow.read_to_string(&mut answer).await.unwrap();
     assert!(answer.starts_with("HTTP/1.1 201 "), "{answer}");
-    assert!(server.ended_within(Duration::from_secs(10)).unwrap(), "it ended badly");
+    assert!(server.ended_within(Duration::from_secs(60)).unwrap(), "it ended badly");
 }

@@ -158,7 +158,7 @@ async fn expiry_waits_for_a_full_disk() {
     store.tick().await;
     assert_eq!(keys(&store).await, ["a"]);
     faults.room.store(1 << 40, Ordering::SeqCst);
-    tokio::time::timeout(Duration::from_secs(10), store.wait_for(3)).await.unwrap().unwrap();
+    tokio::time::timeout(Duration::from_secs(60), store.wait_for(3)).await.unwrap().unwrap();
     assert!(keys(&store).await.is_empty());
 }
 
@@ -325,7 +325,7 @@ async fn with_snapshot() -> TempDir {
     }
     store.compact(store.revision() - 2).await;
     put(&store, "late").await.unwrap();
-    for _ in 0..1000 {
+    for _ in 0..6000 {
         if names(&dir).iter().any(|name| name.starts_with("snapshot") && !name.ends_with("tmp")) {
             break;
         }

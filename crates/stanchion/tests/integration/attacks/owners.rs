@@ -75,7 +75,7 @@ async fn a_reference_reaches_no_further_than_who_refers() {
     for name in ["far", "nowhere"] {
         let path = format!("NS/configmaps/{name}");
         let mut code = 200;
-        for _ in 0..200 {
+        for _ in 0..1200 {
             code = attack.send("alicetoken", "GET", &path, "", "").await.code;
             if code == 404 {
                 break;

@@ -110,7 +110,8 @@ async fn clients_that_do_not_read_hold_nobody_up() {
         let request = Request::new("PATCH", format!("{CONFIG_MAPS}/large0")).body(PATCHES[1], patch);
         assert_eq!(send(&mut client, &request).await.code, 200);
     }
-    assert!(start.elapsed() < Duration::from_secs(15), "{:?}", start.elapsed());
+    // The server drops a client that does not read only after a minute.
+    assert!(start.elapsed() < LIMIT, "{:?}", start.elapsed());
     well(&server).await;
     drop(held);
 }

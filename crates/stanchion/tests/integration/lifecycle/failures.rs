@@ -33,7 +33,7 @@ fn permits_expire_despite_a_deeply_nested_request() {
     let mut cluster = Cluster::start(&["--manager"]);
     let template =
         "{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalResourcePermitTemplate, metadata: {name: t}, spec: {
-        defaultDuration: 8s, approvals: {approvers: [{kind: User, name: approver}]},
+        defaultDuration: 20s, approvals: {approvers: [{kind: User, name: approver}]},
         resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: granted}}]}]}}";
     cluster.ok("POST", &format!("{CAPSULE}/globalresourcepermittemplates"), &to_json(template));
     let permit = "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: deep},

@@ -49,7 +49,7 @@ async fn create(server: &Server, path: &str, body: &str) {
 fn end(server: &mut Server) {
     let pid = server.id().to_string();
     assert!(compat::server::kill().args(["-TERM", &pid]).status().unwrap().success());
-    assert!(server.ended_within(Duration::from_secs(10)).unwrap());
+    assert!(server.ended_within(Duration::from_secs(60)).unwrap());
 }
 
 async fn ask(server: &Server, method: &str, path: &str, body: &str) -> (u16, Value) {

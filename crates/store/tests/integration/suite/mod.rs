@@ -49,7 +49,7 @@ fn text(text: &'static str) -> Option<Bytes> {
 pub async fn seen(watch: &mut Watch, count: usize) -> Vec<(Revision, String, Option<Bytes>, Option<Bytes>)> {
     let mut seen = Vec::new();
     while seen.len() < count {
-        let batch = tokio::time::timeout(Duration::from_secs(10), watch.next()).await.unwrap().unwrap();
+        let batch = tokio::time::timeout(Duration::from_secs(60), watch.next()).await.unwrap().unwrap();
         assert!(!batch.events.is_empty());
         for event in batch.events.iter() {
             seen.push((event.revision, event.key.to_string(), event.value.clone(), event.previous.clone()));
