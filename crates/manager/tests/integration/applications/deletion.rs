@@ -79,7 +79,7 @@ impl Hub {
         for client in clusters.values() {
             client.api(&NAMESPACES).create("", &Fixture::parse("{metadata: {name: other}}")).await.unwrap();
         }
-        let connection = Arc::new(Faulty { inner: f.noting().0, fault: Mutex::default() });
+        let connection = Arc::new(Faulty { inner: f.connect(), fault: Mutex::default() });
         let options = Options { connector: Some(Arc::new(Members(transports))), ..Options::default() };
         let mut hub = Hub { f, connection, clusters, options, rules };
         hub.restart();

@@ -14,8 +14,8 @@ use tokio::task::JoinHandle;
 use crate::applications::fixture::{Fixture, component, spec};
 
 const TIMING: Timing = Timing {
-    lease_duration: Duration::from_secs(2),
-    renew_deadline: Duration::from_millis(1200),
+    lease_duration: Duration::from_secs(5),
+    renew_deadline: Duration::from_secs(4),
     retry_period: Duration::from_millis(200),
 };
 

@@ -12,6 +12,7 @@ use controllers::InProcess;
 use manager::application::{Controller, Options, kinds};
 use object::{Value, json};
 use parking_lot::Mutex;
+use tokio::sync::RwLock;
 use tokio::task::JoinHandle;
 
 pub struct Fixture {
@@ -20,6 +21,7 @@ pub struct Fixture {
     pub namespace: String,
     server: Arc<Server>,
     sent: Arc<Mutex<Vec<String>>>,
+    in_flight: Arc<RwLock<()>>,
 }
 
 impl Drop for Fixture {
@@ -32,6 +34,8 @@ impl Drop for Fixture {
 pub struct Noting {
     inner: InProcess,
     sent: Arc<Mutex<Vec<String>>>,
+    /// Each request holds a read lock until it has a response.
+    in_flight: Arc<RwLock<()>>,
 }
 
 impl Transport for Noting {
@@ -40,7 +44,10 @@ impl Transport for Noting {
         if agent.is_some_and(|agent| agent.starts_with("kubevela")) && !request.uri().to_string().contains("watch=") {
             self.sent.lock().push(format!("{} {}", request.method(), request.uri()));
         }
-        self.inner.send(request)
+        Box::pin(async move {
+            let _in_flight = self.in_flight.read().await;
+            self.inner.send(request).await
+        })
     }
 }
 
@@ -64,12 +71,13 @@ impl Fixture {
     }
 
     async fn on(server: Arc<Server>, options: Options) -> Self {
-        let sent = Arc::new(Mutex::default());
+        let (sent, in_flight) = (Arc::default(), Arc::default());
         let inner = InProcess::controller_manager(server.clone());
-        let client = Client::new(Arc::new(Noting { inner, sent: Arc::clone(&sent) }));
+        let client =
+            Client::new(Arc::new(Noting { inner, sent: Arc::clone(&sent), in_flight: Arc::clone(&in_flight) }));
         kinds::install(&client).await.unwrap();
         let running = Self::run(&client, options);
-        Fixture { client, running, namespace: "default".to_owned(), server, sent }
+        Fixture { client, running, namespace: "default".to_owned(), server, sent, in_flight }
     }
 
     pub fn start(client: &Client) -> JoinHandle<()> {
@@ -85,12 +93,18 @@ impl Fixture {
         std::mem::take(&mut *self.sent.lock())
     }
 
-    /// Waits until the controller asks nothing for a while.
+    /// Waits until the controller has had no request in flight for 150 ms.
     pub async fn quiet(&self) {
         self.until("the controller is quiet", async |f: &Fixture| {
             f.sent();
-            tokio::time::sleep(Duration::from_millis(150)).await;
-            f.sent().is_empty().then_some(())
+            // A single sleep could elapse while the controller has no CPU time.
+            for _ in 0..15 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+                if f.in_flight.try_write().is_err() || !f.sent().is_empty() {
+                    return None;
+                }
+            }
+            Some(())
         })
         .await;
     }
@@ -101,13 +115,20 @@ impl Fixture {
         self.client.api(&NAMESPACES).create("", &object).await.unwrap();
         let running = tokio::spawn(async {});
         let (client, server) = (self.client.clone(), self.server.clone());
-        Fixture { client, running, namespace: namespace.to_owned(), server, sent: self.sent.clone() }
+        let (sent, in_flight) = (self.sent.clone(), self.in_flight.clone());
+        Fixture { client, running, namespace: namespace.to_owned(), server, sent, in_flight }
+    }
+
+    /// Returns another connection whose requests [`Fixture::sent`] and [`Fixture::quiet`] observe.
+    pub fn connect(&self) -> Noting {
+        let inner = InProcess::controller_manager(self.server.clone());
+        Noting { inner, sent: self.sent.clone(), in_flight: self.in_flight.clone() }
     }
 
     /// Another way to the server, and what controllers ask by it.
     pub fn noting(&self) -> (Noting, Arc<Mutex<Vec<String>>>) {
         let sent: Arc<Mutex<Vec<String>>> = Arc::default();
-        (Noting { inner: InProcess::controller_manager(self.server.clone()), sent: sent.clone() }, sent)
+        (Noting { sent: sent.clone(), ..self.connect() }, sent)
     }
 
     pub fn parse(text: &str) -> Value {
@@ -131,12 +152,15 @@ impl Fixture {
     }
 
     pub async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        let begin = std::time::Instant::now();
-        while begin.elapsed() < Duration::from_secs(60) {
+        let mut waited = Duration::ZERO;
+        while waited < Duration::from_secs(60) {
+            let begin = std::time::Instant::now();
             if let Some(value) = check(self).await {
                 return value;
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
+            // A longer round means that the controller is computing on this thread, or that the machine is busy.
+            waited += begin.elapsed().min(Duration::from_millis(250));
         }
         let all = self.client.api(&kinds::APPLICATIONS).list(&self.namespace, &ListParams::default()).await.unwrap();
         panic!("never: {what}; {}", json::to_string(&Value::Array(all.items)));

@@ -5,8 +5,10 @@ use crate::applications::script::Step::{Annotated, Edit, EditStatus, Gone, Has, 
 use crate::applications::script::{Row, play};
 use client::resources::CONFIG_MAPS;
 use jiff::{SignedDuration, Timestamp};
-use manager::application::kinds;
+use manager::application::{Options, kinds};
 use object::Value;
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 fn map(name: &str, data: &str, more: &str) -> String {
     format!(
@@ -80,11 +82,15 @@ fn begun(app: &Value) -> Option<Timestamp> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_run_begins_again_at_the_time_that_is_given() {
-    let f = Fixture::new().await;
+    let stopped_at: Arc<Mutex<Option<Timestamp>>> = Arc::default();
+    let shared = stopped_at.clone();
+    let clock = Arc::new(move || shared.lock().unwrap_or_else(Timestamp::now));
+    let f = Fixture::with(Options { clock, ..Options::default() }).await;
     f.apply("app", "{}", &with(&[map("a", "{k: '1'}", "")], "policies: []")).await;
     f.ready("app").await;
     f.quiet().await;
-    let time = Timestamp::now() + SignedDuration::from_millis(2500);
+    // The clock stops until the test has seen the scheduled time, which the restart removes from the status.
+    let time = *stopped_at.lock().insert(Timestamp::now()) + SignedDuration::from_millis(2500);
     let patch = format!("{{metadata: {{annotations: {{app.oam.dev/restart-workflow: '{time}'}}}}}}");
     f.edit(&kinds::APPLICATIONS, "app", &patch).await;
     f.until("the time is in the status, and only there", async |f: &Fixture| {
@@ -93,6 +99,7 @@ async fn a_run_begins_again_at_the_time_that_is_given() {
         (is_noted && app.annotation("app.oam.dev/restart-workflow").is_none()).then_some(())
     })
     .await;
+    *stopped_at.lock() = None;
     let app = f
         .until("it runs again, not before its time", async |f: &Fixture| {
             let app = f.get(&kinds::APPLICATIONS, "app").await?;

@@ -2,7 +2,8 @@
 
 use crate::applications::fixture::{Fixture, component, spec, with};
 use crate::applications::script::Step::{
-    As, Create, Delete, Edit, EditStatus, Gone, Has, Phase, Publish, Ready, Says, Stays, Trackers, Up,
+    As, Create, Delete, Edit, EditStatus, Gone, GoneAfterReconcile, Has, Phase, Publish, Ready, Says, Stays, Trackers,
+    Up,
 };
 use crate::applications::script::{Row, play};
 use manager::application::compression::Compression;
@@ -80,8 +81,7 @@ fn dispatch_and_keep() -> Vec<Row> {
                 Up(spec(&[map("a", "1"), map("b", "1")])),
                 Ready,
                 Edit("tracker/v1", "{spec: {managedResources: [{apiVersion: v1, kind: ConfigMap, name: a, namespace: keep-3, deleted: true}]}}".into()),
-                Edit("app/app", "{metadata: {labels: {wake: up}}}".into()),
-                Gone("map/a"),
+                GoneAfterReconcile("map/a"),
                 Has("tracker/v1", "{spec: {managedResources: []}}".into()),
                 Stays("map/b"),
             ],

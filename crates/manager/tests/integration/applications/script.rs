@@ -31,6 +31,8 @@ pub enum Step {
     /// The object has these members; a null says that there is none.
     Has(&'static str, String),
     Gone(&'static str),
+    /// The Application is relabeled until the object is gone. A reconciliation can precede the cache update that it needs.
+    GoneAfterReconcile(&'static str),
     /// The object stays as it is for a while.
     Stays(&'static str),
     /// The application is seen in this phase.
@@ -153,6 +155,16 @@ async fn scenario(f: &Fixture, what: &str, steps: Vec<Step>) {
             Step::Gone(object) => {
                 let (resource, name) = resource(object);
                 f.gone(&resource, &named(f, &resource, name)).await;
+            }
+            Step::GoneAfterReconcile(object) => {
+                let ((resource, name), mut round) = (resource(object), 0);
+                f.until(&format!("{title}: {object} is gone"), async |f: &Fixture| {
+                    round += 1;
+                    f.edit(&kinds::APPLICATIONS, app, &format!("{{metadata: {{labels: {{wake: '{round}'}}}}}}")).await;
+                    tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+                    f.get(&resource, name).await.is_none().then_some(())
+                })
+                .await;
             }
             Step::Stays(object) => {
                 let (resource, name) = resource(object);

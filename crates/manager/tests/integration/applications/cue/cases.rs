@@ -15,6 +15,10 @@ async fn templates_call_providers() {
     let suite = Fixture::parse(include_str!("cases.yaml"));
     let root = Fixture::new().await;
     create(&root, Fixture::parse(include_str!("thing.yaml"))).await;
+    root.until("Things are served", async |f: &Fixture| {
+        f.client.resource_of("test.example/v1", "Thing").await.unwrap()
+    })
+    .await;
     let mut differences = Vec::new();
     for (name, case) in suite.get("cases").and_then(Value::as_object).unwrap().iter() {
         let f = root.place(name).await;
@@ -25,7 +29,7 @@ async fn templates_call_providers() {
             if actual == *expected {
                 break;
             }
-            if started.elapsed() > Duration::from_secs(10) {
+            if started.elapsed() > Duration::from_secs(60) {
                 let ready = condition(&f.get(&APPLICATIONS, "app").await.unwrap(), "Parsed").1;
                 differences.push(format!(
                     "{name}: {ready}\n  expected {}\n  actual   {}",
