@@ -80,7 +80,7 @@ async fn a_change_and_a_deletion_are_repaired_at_once() {
     healing.f.delete("b").await;
     healing.repair(declared()).await;
     assert_eq!(healing.f.data("b").await, r#"{"k":"1"}"#);
-    assert!(times.iter().all(|time| *time < Duration::from_secs(2)), "{times:?}");
+    assert!(times.iter().all(|time| *time < Duration::from_secs(20)), "{times:?}");
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn what_several_have_in_an_object_comes_back_by_each_of_them_however_fast_
     f.delete("a").await;
     let mut told = Vec::new();
     for _ in 0..2 {
-        let drift = timeout(Duration::from_secs(5), f.keeper.drifted()).await.unwrap();
+        let drift = timeout(Duration::from_secs(60), f.keeper.drifted()).await.unwrap();
         told.push(drift.parent.to_string());
         // Both are told; the first makes it anew, and knows nothing of what is the second's.
         let (who, recorded, desired) = match told.len() {

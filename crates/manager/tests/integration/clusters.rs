@@ -177,7 +177,7 @@ impl Fixture {
     }
 
     async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        for _ in 0..3000 {
+        for _ in 0..6000 {
             if let Some(value) = check(self).await {
                 return value;
             }
@@ -186,6 +186,21 @@ impl Fixture {
         let trackers = self.hub.api(&kinds::TRACKERS).list("", &ListParams::default()).await.unwrap();
         let app = self.app().await.unwrap_or_default();
         panic!("never: {what}; {} {}", json::to_string(&app), json::to_string(&Value::Array(trackers.items)));
+    }
+
+    /// Waits until no member cluster has received a request for 300 ms.
+    async fn quiet(&self) {
+        self.until("the controller is quiet", async |f: &Fixture| {
+            // A single sleep could elapse while the controller has no CPU time.
+            for _ in 0..30 {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+                if f.members.values().any(|(_, line)| !line.asked().is_empty()) {
+                    return None;
+                }
+            }
+            Some(())
+        })
+        .await;
     }
 
     /// Waits until the data of a ConfigMap in a cluster are these; empty for none.
@@ -309,6 +324,8 @@ async fn components_go_to_named_clusters_and_leave_those_that_are_named_no_more(
 async fn selectors_follow_the_labels_of_clusters() {
     let f = Fixture::new().await;
     f.edit_secret("us", "{metadata: {labels: {tier: test}}}").await;
+    // Secrets and Applications reach the controller through different watches.
+    f.quiet().await;
     f.apply(&spec("a", "1", PROD)).await;
     f.ready().await;
     f.is("eu", "a", r#"{"k":"1"}"#).await;
@@ -474,8 +491,8 @@ async fn objects_in_other_clusters_are_watched_and_come_back_and_a_steady_one_is
     f.of("us").api(&CONFIG_MAPS).delete("default", "a", &DeleteParams::default()).await.unwrap();
     f.is("us", "a", r#"{"k":"1"}"#).await;
     // Each cluster has one watch, and nothing else is asked there however often the application is looked at.
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    f.line("eu").asked();
+    f.app_is("the repair is reported", |app| condition(app, "DriftCorrected").1.contains("recreated")).await;
+    f.quiet().await;
     for round in 0..5 {
         let patch = Patch::Merge(parse(&format!("{{metadata: {{labels: {{round: '{round}'}}}}}}")));
         f.hub.api(&kinds::APPLICATIONS).patch("default", "app", &patch, &PatchParams::default()).await.unwrap();
@@ -590,6 +607,8 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     f.ready().await;
     // Its Secret alone says nothing about what is there.
     f.delete_secret("us").await;
+    // Secrets and Applications reach the controller through different watches.
+    f.app_is("the cluster is unregistered", |app| !condition(app, "ClustersReachable").0.is_empty()).await;
     f.delete_app().await;
     let told = "cluster us is not registered: Secret vela-system/us not found";
     f.app_is("the cluster is told to be unknown", |app| condition(app, "Ready").1.contains(told)).await;

@@ -39,6 +39,8 @@ struct Model {
     violations: Mutex<Vec<String>>,
     /// The writes until the next crash. Negative once it has happened.
     writes_left: AtomicI64,
+    /// The number of the latest connection. Only that one can write, because aborted workers do not stop immediately.
+    incarnation: AtomicI64,
     delivers_last_write: AtomicBool,
     is_forbidden: AtomicBool,
     /// The entries of [`WATCHED`] whose events are held back.
@@ -46,11 +48,11 @@ struct Model {
     watches: Mutex<Vec<String>>,
 }
 
-struct Connection(Arc<Model>, Arc<dyn Transport>);
+struct Connection(Arc<Model>, Arc<dyn Transport>, i64);
 
 impl Transport for Connection {
     fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        let (Connection(model, inner), uri) = (self, request.uri().to_string());
+        let (Connection(model, inner, incarnation), uri) = (self, request.uri().to_string());
         Box::pin(async move {
             if model.is_forbidden.load(Ordering::SeqCst) && uri.contains("/resourcepool") {
                 return Err(object::Status::forbidden(
@@ -74,7 +76,8 @@ impl Transport for Connection {
                 return inner.send(request).await;
             }
             let turn = model.turn.lock().await;
-            let left = model.writes_left.fetch_sub(1, Ordering::SeqCst);
+            let is_current = *incarnation == model.incarnation.load(Ordering::SeqCst);
+            let left = if is_current { model.writes_left.fetch_sub(1, Ordering::SeqCst) } else { -1 };
             if left > 0 || left == 0 && model.delivers_last_write.load(Ordering::SeqCst) {
                 let response = inner.send(request).await;
                 model.check(&uri).await;
@@ -139,6 +142,7 @@ impl Model {
             turn: Default::default(),
             violations: Mutex::default(),
             writes_left: i64::MAX.into(),
+            incarnation: 0.into(),
             delivers_last_write: false.into(),
             is_forbidden: false.into(),
             paused: watch::Sender::new([false; 4]),
@@ -153,7 +157,8 @@ impl Model {
     }
 
     fn connect(self: &Arc<Self>) -> Client {
-        self.manager.wrap_transport(|inner| Arc::new(Connection(self.clone(), inner)))
+        let incarnation = self.incarnation.fetch_add(1, Ordering::SeqCst) + 1;
+        self.manager.wrap_transport(|inner| Arc::new(Connection(self.clone(), inner, incarnation)))
     }
 
     async fn start(self: &Arc<Self>) -> JoinHandle<()> {
@@ -308,8 +313,8 @@ async fn no_edit_stale_read_or_crash_overdraws_a_pool() {
             model.consume(&namespace, resource, 0).await;
         }
     }
-    drop(turn);
     let controller = model.start().await;
+    drop(turn);
     until("every claim that fits is granted", async || model.has_converged().await).await;
     model.user.api(&POOLS).delete("", "p", &DeleteParams::default()).await.unwrap();
     until("the pool is gone", async || model.pool().await.is_null()).await;
@@ -323,7 +328,9 @@ async fn a_share_that_is_in_use_outlasts_its_claim() {
     let model = Model::new().await;
     let claim = async |namespace: &str| {
         let fields = format!("metadata: {{namespace: {namespace}, name: c}}, spec: {{claim: {{pods: 6}}}}");
-        apply(&model.user, &CLAIMS, &fields).await.unwrap()
+        // Admission chooses the pool from its cache of namespaces.
+        let is_assigned = async || apply(&model.user, &CLAIMS, &fields).await.unwrap().sub("spec").text("pool") == "p";
+        until("the claim has a pool", is_assigned).await;
     };
     model.offer([10, 0], false).await.unwrap();
     claim("n0").await;

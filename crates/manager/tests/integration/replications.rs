@@ -18,12 +18,12 @@ async fn tenants_say_which_namespaces_they_have_and_owners_get_their_roles() {
         .resource(&object::yaml::parse(b"{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding}").unwrap())
         .await;
     let mut all = Vec::new();
-    for _ in 0..100 {
+    for _ in 0..PATIENCE {
         all = f.client.api(&bindings).list("solar-b", &client::ListParams::default()).await.unwrap().items;
         if all.len() == 2 {
             break;
         }
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
     }
     let mut roles: Vec<_> = all.iter().map(|b| b.str_at(&["roleRef", "name"]).unwrap()).collect();
     roles.sort_unstable();

@@ -131,8 +131,10 @@ impl Fixture {
                 fixture.namespace(namespace, tenant).await;
             }
         }
-        let is_counted = |t: &Value| t.at(&["status", "size"]) == Some(&Value::Int(2));
-        fixture.until("capsule.clastix.io/v1beta2/Tenant", "", "solar", |t| t.is_some_and(is_counted)).await;
+        for (tenant, size) in [("solar", 2), ("wind", 1)] {
+            let is_counted = |t: &Value| t.at(&["status", "size"]) == Some(&Value::Int(size));
+            fixture.until("capsule.clastix.io/v1beta2/Tenant", "", tenant, |t| t.is_some_and(is_counted)).await;
+        }
         fixture
     }
 
