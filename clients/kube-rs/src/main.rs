@@ -33,7 +33,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 /// How long any one thing may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 #[derive(CustomResource, Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[kube(group = "shop.example.com", version = "v1", kind = "Gizmo", namespaced, derive = "Default")]

@@ -1,6 +1,6 @@
 //! An etcd for a test: on free ports of loopback, with its data in a folder of its own, ended with the test.
 
-use std::net::TcpListener;
+use crate::ports::free_port;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
@@ -38,7 +38,7 @@ impl Etcd {
     pub fn start_with(scheme: &str, flags: &[&str]) -> Option<Self> {
         let program = find().expect("etcd must be on PATH (Debian package: etcd-server)");
         let folder = tempfile::tempdir().ok()?;
-        let (endpoint, peer) = (free()?, format!("http://{}", free()?));
+        let (endpoint, peer) = (format!("127.0.0.1:{}", free_port()), format!("http://127.0.0.1:{}", free_port()));
         let client = format!("{scheme}://{endpoint}");
         let data = folder.path().join("data").display().to_string();
         let cluster = format!("test={peer}");
@@ -89,11 +89,6 @@ impl Drop for Etcd {
 fn find() -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     std::env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
-}
-
-/// An address whose port nobody has.
-fn free() -> Option<String> {
-    TcpListener::bind("127.0.0.1:0").ok()?.local_addr().ok().map(|address| address.to_string())
 }
 
 fn spawn(program: &PathBuf, flags: &[String]) -> Option<Child> {

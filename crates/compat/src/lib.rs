@@ -10,6 +10,8 @@ pub mod etcd;
 pub mod expectations;
 pub mod hooks;
 pub mod normalise;
+#[doc(hidden)]
+pub mod ports;
 pub mod record;
 pub mod retry;
 pub mod run;

@@ -25,7 +25,6 @@ mod operations;
 mod ownership;
 mod packaging;
 mod permit;
-mod ports;
 mod reference;
 mod repositories;
 mod scenarios;

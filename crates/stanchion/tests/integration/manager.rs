@@ -3,8 +3,8 @@
 mod kinds;
 mod rollout;
 
-use crate::ports::free_port;
 use compat::client::{Client, Request};
+use compat::ports::free_port;
 use compat::server::{Manager, Server};
 use object::{Value, json, yaml};
 use std::path::Path;

@@ -8,8 +8,8 @@ mod list;
 mod logging;
 mod scenarios;
 
-use crate::ports::free_port;
 use compat::client::{Client, Request, Target};
+use compat::ports::free_port;
 use rcgen::{BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::io::{Read, Write};

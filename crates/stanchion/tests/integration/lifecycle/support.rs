@@ -1,7 +1,7 @@
 //! A server, and a standalone manager whose log and probes can be read.
 
-use crate::ports::free_port;
 use compat::client::{Client, Request};
+use compat::ports::free_port;
 use compat::server::Server;
 use object::{Value, json, yaml};
 use std::io::{Read, Write};
