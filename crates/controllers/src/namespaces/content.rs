@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use apiserver::catalogue;
+use client::resources::NAMESPACES;
 use client::{Api, DeleteParams, ListParams, Resource, Result};
 use futures_util::{StreamExt, stream};
 use object::Value;
@@ -58,16 +59,21 @@ impl Kind {
         !matches!(context.server().store().count(&range).await, Ok(0))
     }
 
-    /// Deletes all of it in a namespace; gives what is left.
+    /// Deletes the objects of this kind in a namespace, and returns those that remain.
     pub(super) async fn remove(&self, context: &Context, namespace: &Value) -> Result<Remaining> {
         let api = context.api(&self.resource);
         let name = namespace.name();
         let list = ListParams { metadata_only: !self.is_pods(), ..ListParams::default() };
         let objects = api.list(name, &list).await?.items;
         let grace = if self.is_pods() { graceful(&objects, namespace, context.now()) } else { 0 };
-        let names: Vec<String> = objects.iter().filter(|o| needs_deletion(o)).map(|o| o.name().to_owned()).collect();
+        let identity = |object: &Value| (object.name().to_owned(), object.meta_str("uid").to_owned());
+        let targets: Vec<_> = objects.iter().filter(|object| needs_deletion(object)).map(identity).collect();
         drop(objects);
-        let deletions = stream::iter(names).map(|object| delete(api.clone(), name.to_owned(), object));
+        // A user may have finalized the namespace and created it again, so that the list shows the new contents.
+        if !targets.is_empty() && reread(&context.api(&NAMESPACES), namespace).await?.is_none() {
+            return Ok(Remaining::default());
+        }
+        let deletions = stream::iter(targets).map(|(object, uid)| delete(api.clone(), name.to_owned(), object, uid));
         // Stopping at the first error would take many passes, and each lengthens the backoff.
         let results: Vec<Result<()>> = deletions.buffer_unordered(AT_ONCE).collect().await;
         results.into_iter().collect::<Result<()>>()?;
@@ -104,9 +110,15 @@ fn needs_deletion(object: &Value) -> bool {
     !going || grace != Some(0) || waits()
 }
 
-async fn delete(api: Api, namespace: String, name: String) -> Result<()> {
-    match api.delete(&namespace, &name, &DeleteParams::background()).await {
-        Err(error) if !error.is_not_found() => Err(error),
+/// Returns the current state of a namespace, unless it is gone or another one has its name.
+pub(super) async fn reread(api: &Api, namespace: &Value) -> Result<Option<Value>> {
+    let current = api.find("", namespace.name()).await?;
+    Ok(current.filter(|current| current.meta_str("uid") == namespace.meta_str("uid")))
+}
+
+async fn delete(api: Api, namespace: String, name: String, uid: String) -> Result<()> {
+    match api.delete(&namespace, &name, &DeleteParams::background().with_uid(&uid)).await {
+        Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
         _ => Ok(()),
     }
 }

@@ -11,9 +11,10 @@ use crate::controller::{Controller, Wiring};
 use crate::runner::Running;
 use crate::writes;
 use client::resources::NAMESPACES;
-use client::{Api, Cache, Queue, Result, WriteParams};
+use client::{Api, Cache, Change, Queue, Result, WriteParams};
 use conditions::Content;
 use content::{Kind, Remaining};
+use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
@@ -45,7 +46,11 @@ impl Controller for Namespaces {
 
     fn new(wiring: &mut Wiring) -> Self {
         let namespaces = wiring.cache(&NAMESPACES);
-        wiring.on_those(&namespaces, |n| !n.meta_str("deletionTimestamp").is_empty());
+        wiring.on(&namespaces, |change, queue| {
+            if needs_pass(change) {
+                queue.add(change.key());
+            }
+        });
         let context = wiring.context().clone();
         Namespaces {
             api: context.api(&NAMESPACES),
@@ -75,7 +80,7 @@ impl Namespaces {
             return Ok(None);
         }
         if namespace.str_at(&["status", "phase"]) != Some("Terminating") {
-            self.write(name, "status", |namespace| {
+            write(&self.api, &namespace, "status", |namespace| {
                 let mut new = namespace.clone();
                 new.set_at(&["status", "phase"], "Terminating".into());
                 (new != *namespace).then_some(new)
@@ -88,14 +93,14 @@ impl Namespaces {
         let estimate = self.remove_all(name, &namespace, &mut content).await;
         let now = self.context.now();
         self.unexplained_since.lock().extend(content.escalate(since, now).map(|since| (name.to_owned(), since)));
-        self.write(name, "status", |namespace| content.tell(namespace, now)).await?;
+        write(&self.api, &namespace, "status", |namespace| content.tell(namespace, now)).await?;
         if let Some(error) = content.into_error() {
             return Err(error);
         }
         if estimate > 0 {
             return Ok(Some(Duration::from_secs(estimate / 2 + 1)));
         }
-        self.write(name, "finalize", |namespace| {
+        write(&self.api, &namespace, "finalize", |namespace| {
             let held = finalizers(namespace);
             let rest: Vec<&str> = held.iter().copied().filter(|f| *f != FINALIZER).collect();
             let mut new = namespace.clone();
@@ -134,21 +139,6 @@ impl Namespaces {
         estimate
     }
 
-    /// Changes a namespace, as often as it takes; `change` gives nothing to leave it as it is.
-    async fn write(&self, name: &str, part: &str, change: impl Fn(&Value) -> Option<Value>) -> Result<()> {
-        let mut outcome = Ok(());
-        for _ in 0..TRIES {
-            let Some(namespace) = self.api.find("", name).await? else { return Ok(()) };
-            let Some(new) = change(&namespace) else { return Ok(()) };
-            outcome = match self.api.update_with(&new, part, &WriteParams::default()).await {
-                Err(error) if error.is_conflict() => Err(error),
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => return Ok(()),
-            };
-        }
-        outcome
-    }
-
     /// Begins to follow what is written in a namespace, or ends it. The store is followed only while some namespace
     /// waits.
     fn follow(&self, name: &str, waits: bool) {
@@ -175,8 +165,96 @@ impl Namespaces {
     }
 }
 
+/// Returns whether a change concerns a terminating namespace. A new message in the controller's own report does not count: an
+/// error whose text varies would otherwise be retried without backoff.
+fn needs_pass(change: &Change) -> bool {
+    let is_deleted = |namespace: &&Value| !namespace.meta_str("deletionTimestamp").is_empty();
+    let Some(new) = change.new.as_deref().filter(is_deleted) else { return false };
+    let Some(old) = change.old.as_deref().filter(is_deleted) else { return true };
+    let [old_conditions, new_conditions] = [old, new].map(|namespace| namespace.sub("status").list("conditions"));
+    let statuses = |conditions: &[Value]| Vec::from_iter(conditions.iter().map(|it| it.get("status").cloned()));
+    let is_reworded = old_conditions != new_conditions && statuses(old_conditions) == statuses(new_conditions);
+    !is_reworded || old.meta_str("uid") != new.meta_str("uid")
+}
+
+/// Updates a subresource of a namespace, and retries on conflicts. `change` returns `None` to leave it unchanged.
+async fn write(
+    api: &Api,
+    namespace: &Value,
+    subresource: &str,
+    change: impl Fn(&Value) -> Option<Value>,
+) -> Result<()> {
+    let mut outcome = Ok(());
+    for _ in 0..TRIES {
+        let Some(current) = content::reread(api, namespace).await? else { return Ok(()) };
+        let Some(new) = change(&current) else { return Ok(()) };
+        outcome = match api.update_with(&new, subresource, &WriteParams::default()).await {
+            Err(error) if error.is_conflict() => Err(error),
+            Err(error) if !error.is_not_found() => return Err(error),
+            _ => return Ok(()),
+        };
+    }
+    outcome
+}
+
 /// The finalizers in a namespace's spec.
 fn finalizers(namespace: &Value) -> Vec<&str> {
     let list = namespace.at(&["spec", "finalizers"]).and_then(Value::as_array).unwrap_or_default();
     list.iter().filter_map(Value::as_str).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use client::resources::CONFIG_MAPS;
+    use object::map;
+
+    #[tokio::test]
+    async fn a_pass_leaves_a_later_namespace_of_the_same_name() {
+        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
+        let context = Context::new(server, crate::Settings::default());
+        let (namespaces, maps) = (context.client().api(&NAMESPACES), context.client().api(&CONFIG_MAPS));
+        let named = Value::from(map! { "metadata" => map! { "name" => "a" } });
+        let later = namespaces.create("", &named).await.unwrap();
+        maps.create("a", &named).await.unwrap();
+        let mut earlier = later.clone();
+        earlier.set_at(&["metadata", "uid"], "earlier".into());
+
+        for (namespace, is_left) in [(&earlier, true), (&later, false)] {
+            for kind in Kind::all(&context) {
+                kind.remove(&context, namespace).await.unwrap();
+            }
+            let finalize = |current: &Value| {
+                let mut new = current.clone();
+                new.remove_at(&["spec", "finalizers"]).map(|_| new)
+            };
+            write(&namespaces, namespace, "finalize", finalize).await.unwrap();
+            assert_eq!(maps.find("a", "a").await.unwrap().is_some(), is_left);
+            assert_eq!(finalizers(&namespaces.get("", "a").await.unwrap()) == [FINALIZER], is_left);
+        }
+    }
+
+    #[test]
+    fn a_reworded_report_does_not_start_another_pass() {
+        let namespace = |uid: &str, deleted: &str, message: &str| {
+            let metadata = map! { "uid" => uid, "deletionTimestamp" => deleted };
+            let condition =
+                map! { "status" => if message.is_empty() { "False" } else { "True" }, "message" => message };
+            let status = map! { "conditions" => vec![condition] };
+            Some(Arc::new(Value::from(map! { "metadata" => metadata, "status" => status })))
+        };
+        for (old, new, expected) in [
+            (None, namespace("1", "", "a"), false),
+            (None, namespace("1", "now", "a"), true),
+            (namespace("1", "", "a"), namespace("1", "now", "b"), true),
+            (namespace("1", "now", "a"), namespace("1", "now", "a"), true),
+            (namespace("1", "now", "a"), namespace("1", "now", "b"), false),
+            (namespace("1", "now", "a"), namespace("1", "now", ""), true),
+            (namespace("1", "now", "a"), namespace("2", "now", "b"), true),
+        ] {
+            let change = Change { old, new };
+            assert_eq!(needs_pass(&change), expected, "{change:?}");
+        }
+    }
 }
