@@ -85,12 +85,15 @@ impl Controller for EndpointsController {
 }
 
 impl EndpointsController {
-    /// The Service is gone: so are its endpoints.
+    /// Deletes the Endpoints that the controller wrote for a deleted Service. The API server deletes any others together with
+    /// the Service, so those that exist now were written for its successor.
     async fn remove(&self, key: &str) -> Result<Option<Duration>> {
-        let Some(endpoints) = self.endpoints.get_key(key) else { return Ok(None) };
+        let is_managed = |endpoints: &Arc<Value>| endpoints.label(MANAGED_BY) == Some("endpoint-controller");
+        let Some(endpoints) = self.endpoints.get_key(key).filter(is_managed) else { return Ok(None) };
+        let params = DeleteParams::default().with_uid(endpoints.meta_str("uid"));
         let api = self.context.api(&ENDPOINTS);
-        match api.delete(endpoints.namespace(), endpoints.name(), &DeleteParams::default()).await {
-            Err(error) if !error.is_not_found() => Err(error),
+        match api.delete(endpoints.namespace(), endpoints.name(), &params).await {
+            Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
             _ => Ok(None),
         }
     }
@@ -148,4 +151,30 @@ fn wanted(current: Option<&Value>, service: &Value, subsets: Vec<Value>) -> Valu
         new.set_at(&["subsets"], subsets.into());
     }
     new
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_managed_endpoints_are_deleted_for_a_missing_service() {
+        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
+        let context = Context::new(server, crate::Settings::default());
+        let api = context.client().api(&ENDPOINTS);
+        let cases =
+            [("manual", Map::default(), true), ("managed", map! { MANAGED_BY => "endpoint-controller" }, false)];
+        for (name, labels, _) in cases.clone() {
+            api.create("default", &map! { "metadata" => map! { "name" => name, "labels" => labels } }.into())
+                .await
+                .unwrap();
+        }
+        let controller = EndpointsController::new(&mut Wiring::new(&context, client::Queue::default()));
+        controller.endpoints.synced().await;
+        for (name, _, is_kept) in cases {
+            controller.sync(&format!("default/{name}")).await.unwrap();
+            assert_eq!(api.find("default", name).await.unwrap().is_some(), is_kept, "{name}");
+        }
+    }
 }
