@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use client::Error;
 use client::events::EventType;
-use client::{Error, Patch, PatchParams};
 use object::{Value, map};
 
 use super::Controller;
@@ -48,10 +48,9 @@ impl Controller {
             }
             let served = |tracker: &&Tracker| tracker.is_archived() && tracker.label(names::APP_REVISION) == name;
             for tracker in dispatcher.trackers.history.iter().filter(served) {
-                let free = Patch::Merge(map! { "metadata" => map! { "finalizers" => Value::Null } }.into());
                 let api = self.client.api(&TRACKERS);
-                _ = api.patch("", tracker.name(), &free, &PatchParams::default()).await;
-                _ = api.delete("", tracker.name(), &client::DeleteParams::default()).await;
+                _ = tracker.release(&api).await;
+                _ = tracker.delete(&api).await;
             }
         }
         Ok(())
@@ -99,7 +98,9 @@ impl Controller {
                     .into_iter()
                     .filter(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer))
                     .collect();
-                self.patch(application, map! { "metadata" => map! { "finalizers" => kept } }.into()).await?;
+                let metadata =
+                    map! { "finalizers" => kept, "resourceVersion" => application.meta_str("resourceVersion") };
+                self.patch(application, map! { "metadata" => metadata }.into()).await?;
                 Ok(None)
             }
             Ok(Some(waiting)) => {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
-use client::{Api, DeleteParams, Patch, PatchParams};
+use client::Api;
 use compact_str::CompactString;
 use futures_util::FutureExt;
 use keeper::internal::prune::{Cause, Guard, Verdict};
@@ -60,7 +60,7 @@ impl Dispatcher<'_> {
         let api = self.api();
         for (tracker, fate) in &garbage.trackers {
             if *fate == GcDecision::Collected && tracker.is_stored() && !tracker.is_deleting() {
-                ignore_not_found(api.delete("", tracker.name(), &DeleteParams::default()).await)?;
+                tracker.delete(&api).await.map_err(|error| error.to_string())?;
             }
         }
         let mut rest = Rest::default();
@@ -178,8 +178,7 @@ impl Dispatcher<'_> {
             GcDecision::Archived => map! { "annotations" => map! { names::ARCHIVED => "true" } },
             _ => map! { "finalizers" => Value::Null },
         };
-        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
-        let patched = ignore_not_found(api.patch("", tracker.name(), &patch, &PatchParams::default()).await)?;
+        let patched = tracker.patch_metadata(api, metadata).await.map_err(|error| error.to_string())?;
         let archived = patched.filter(|_| fate == GcDecision::Archived).and_then(|it| it.get("metadata").cloned());
         self.trackers.history.retain_mut(|old| {
             old.name() != tracker.name() || archived.as_ref().map(|metadata| old.metadata = metadata.clone()).is_some()
@@ -258,13 +257,6 @@ fn describe(entry: &Entry) -> String {
     let cluster = if entry.cluster.is_empty() { "local" } else { &entry.cluster };
     let (kind, id) = (&entry.identity.kind.kind, &entry.identity);
     format!("{kind} {} (Cluster: {cluster}, Namespace: {})", id.name, id.namespace)
-}
-
-fn ignore_not_found(outcome: client::Result<Value>) -> Result<Option<Value>, String> {
-    match outcome {
-        Err(error) if !error.is_not_found() => Err(error.to_string()),
-        outcome => Ok(outcome.ok()),
-    }
 }
 
 #[cfg(test)]

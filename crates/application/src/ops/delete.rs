@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use client::{Client, DeleteParams, Patch, PatchParams};
+use keeper::internal::prune::Guard;
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -12,6 +13,7 @@ use crate::api::names;
 use crate::api::revision::Revision;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, named};
+use crate::gc::garbage::Garbage;
 use crate::gc::{Occasion, leaves_objects};
 use crate::multicluster::Fleet;
 use crate::policy::Policies;
@@ -23,7 +25,15 @@ use crate::tracker::parts;
 ///
 /// If the Application is not found, or a request fails.
 pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) -> Result<(), Error> {
+    request(client, namespace, name, None, orphan).await
+}
+
+/// Requests the deletion. With a `uid`, another Application of the same name is left unchanged.
+async fn request(client: &Client, namespace: &str, name: &str, uid: Option<&str>, orphan: bool) -> Result<(), Error> {
     update(client, namespace, name, async |application| {
+        if uid.is_some_and(|uid| uid != application.meta_str("uid")) {
+            return Ok(());
+        }
         let finalizers = application.meta_list("finalizers");
         if orphan && !finalizers.contains(&names::ORPHAN_FINALIZER) {
             if is_deleted(&application) {
@@ -49,12 +59,12 @@ pub async fn delete(client: &Client, namespace: &str, name: &str, orphan: bool) 
 ///
 /// If the trackers or the garbage collection policies cannot be read, or a request to the control plane fails.
 pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: bool) -> Result<Vec<String>, Error> {
-    let (namespace, name) = (application.namespace(), application.name());
+    let (namespace, name, uid) = (application.namespace(), application.name(), application.meta_str("uid"));
     let orphans = orphan || leaves_objects(application, &Revision::list(client, application).await?);
     let unreadable = |why| Error::Rejected(format!("{why}; correct the policy or add --orphan"));
     let policies =
         if orphans { Policies::default() } else { Policies::for_deletion(application).map_err(unreadable)? };
-    delete(client, namespace, name, orphans && !is_deleted(application)).await?;
+    request(client, namespace, name, Some(uid), orphans && !is_deleted(application)).await?;
     let owner = client::cache::key(application);
     let writer = Writer { fleet, owner: &owner, policies: &policies, orphans, actor: None };
     let trackers = resources::trackers(client, application).await?;
@@ -66,8 +76,17 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         }
         return Ok(vec!["the manager completes the deletion, because you cannot remove ResourceTrackers".to_owned()]);
     }
+    let garbage = Garbage::find(writer, &trackers, Occasion::Deleting).await;
+    // If the manager has finished and the Application was created again, the trackers and objects may be the new one's.
+    if client.api(&APPLICATIONS).find(namespace, name).await?.is_some_and(|current| current.meta_str("uid") != uid) {
+        return Ok(Vec::new());
+    }
     let mut dispatcher = Dispatcher { writer, client, trackers, is_complete: true };
-    let mut left = Vec::from_iter(dispatcher.collect(Occasion::Deleting, &HashMap::new()).await.err());
+    let swept = match garbage {
+        Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&Guard::default()), &HashMap::new()).await,
+        Err(why) => Err(why),
+    };
+    let mut left = Vec::from_iter(swept.err());
     for entry in resources::entries(&dispatcher.trackers) {
         match writer.owned(entry).await {
             Ok(None) => {}
@@ -75,15 +94,14 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
             Err(why) => left.push(format!("{} may still exist: {why}", named(entry))),
         }
     }
-    let (api, release) =
-        (client.api(&TRACKERS), Patch::Merge(map! { "metadata" => map! { "finalizers" => Value::Null } }.into()));
+    let api = client.api(&TRACKERS);
     for tracker in dispatcher.trackers.iter() {
-        ignore_not_found(api.delete("", tracker.name(), &DeleteParams::default()).await)?;
-        ignore_not_found(api.patch("", tracker.name(), &release, &PatchParams::default()).await)?;
+        tracker.delete(&api).await?;
+        tracker.release(&api).await?;
         parts::delete(&api, parts::listed(&tracker.metadata).collect()).await?;
     }
     let released = update(client, namespace, name, async |current| {
-        if current.meta_str("uid") != application.meta_str("uid") {
+        if current.meta_str("uid") != uid {
             return Ok(());
         }
         let mut finalizers = current.meta_list("finalizers");

@@ -4,6 +4,7 @@ mod annotations;
 pub(crate) mod held;
 pub(crate) mod load;
 pub(crate) mod parts;
+mod removal;
 
 pub use crate::api::compression;
 

@@ -15,6 +15,7 @@ mod placement;
 mod policy_definitions;
 mod referring;
 mod rendering;
+mod replacement;
 mod reported;
 mod running;
 mod safety;
