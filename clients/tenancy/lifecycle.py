@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import (
+    MANAGER,
     MERGE,
     TENANT,
     Cluster,
@@ -105,6 +106,13 @@ def test_a_tenant_is_deleted_after_its_namespaces(c: Cluster) -> None:
     assert response.ok, response
     eventually(lambda: c.get("Tenant", "ending"), {})
     assert not c.get("Namespace", "ending-1")
+
+
+def test_owners_keep_their_bindings_while_the_namespace_cache_lags(_: Cluster) -> None:
+    with Cluster() as c:
+        (c.directory / "faults.yaml").write_text(f"rules: [{{fault: late-watch, users: ['{MANAGER}'], resources: [namespaces], delay: 100ms}}]")
+        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        test_a_tenant_is_deleted_after_its_namespaces(c)
 
 
 def test_an_orphaning_delete_keeps_the_namespaces(c: Cluster) -> None:

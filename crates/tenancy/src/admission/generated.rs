@@ -42,6 +42,15 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         .to_owned())
 }
 
+/// Returns whether a request may be the namespace controller's deletion of a Tenant's RoleBinding. That controller acts on
+/// a namespace's state before the manager's cache shows it.
+pub(super) fn needs_current_namespace(request: &Request<'_>, object: Option<&Value>) -> bool {
+    object.is_none()
+        && request.resource == "rolebindings"
+        && is_part_of_the_cluster(request.user)
+        && request.old.is_some_and(|old| old.label(ROLE_BINDING).is_some())
+}
+
 /// Returns whether a terminating tenant namespace may still hold objects with finalizers. The namespace controller sets
 /// the condition after its first pass, and retries the deletions that were rejected.
 fn needs_owners(shared: &Shared, namespace: &Value) -> bool {

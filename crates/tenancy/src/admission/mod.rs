@@ -223,7 +223,8 @@ impl Admission {
         }
         let shared = self.shared.get().ok_or(STARTING)?;
         let tenancy = &shared.tenancy;
-        if !request.namespace.is_empty() && tenancy.namespace(request.namespace).is_none() {
+        let is_unknown = !request.namespace.is_empty() && tenancy.namespace(request.namespace).is_none();
+        if is_unknown || generated::needs_current_namespace(request, object) {
             Box::pin(catch_up(shared, &tenancy.namespaces, &NAMESPACES, request.namespace)).await?;
         }
         let namespace = tenancy.namespace(request.namespace);
@@ -236,7 +237,7 @@ impl Admission {
     }
 }
 
-/// Waits until a cache holds a cluster-scoped object, if the object exists.
+/// Waits until a cache holds the current version of a cluster-scoped object or a later one, if the object exists.
 async fn catch_up(shared: &Shared, cache: &Cache, resource: &Resource, name: &str) -> Result<(), String> {
     if !object::names::dns1123_subdomain(name).is_empty() {
         return Ok(());
@@ -247,7 +248,9 @@ async fn catch_up(shared: &Shared, cache: &Cache, resource: &Resource, name: &st
         .find("", name)
         .await
         .map_err(|error| format!("failed to get {} {name}: {error}", resource.kind))?;
-    match live.is_none() || wait_until(|| cache.get("", name).is_some()).await {
+    let Some(live) = live else { return Ok(()) };
+    let version = |object: &Value| object.meta_str("resourceVersion").parse::<u64>().ok();
+    match wait_until(|| cache.get("", name).is_some_and(|cached| version(&cached) >= version(&live))).await {
         true => Ok(()),
         false => Err(format!("the manager has not observed {} {name} yet; try again", resource.kind)),
     }
