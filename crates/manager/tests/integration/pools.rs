@@ -419,3 +419,17 @@ async fn a_manager_without_permissions_for_pools_runs_and_picks_them_up_later() 
     until("the pool is reconciled", async || model.has_converged().await).await;
     manager.abort();
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deleted_pool_removes_a_resource_quota_whose_cached_copy_is_stale() {
+    let model = Model::new().await;
+    model.offer([10, 0], false).await.unwrap();
+    let controller = model.start().await;
+    until("the pool is reconciled", async || model.has_converged().await).await;
+    model.paused.send_replace([false, false, true, false]);
+    model.consume("n0", "pods", DEFAULT).await;
+    model.user.api(&POOLS).delete("", "p", &DeleteParams::default()).await.unwrap();
+    until("the pool is gone", async || model.pool().await.is_null()).await;
+    assert_eq!(model.list(&RESOURCE_QUOTAS).await, []);
+    controller.abort();
+}

@@ -11,6 +11,7 @@ use crate::quota::Budget;
 use crate::quota::usage::Amounts;
 use crate::shared::Shared;
 use crate::status::ready_status;
+use crate::tenant::queue_own;
 use client::cache::Selection;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
 use client::{Cache, Error, ListParams, Patch, PatchParams, Queue};
@@ -107,10 +108,12 @@ impl Reconciler for Pools {
 impl Pools {
     fn subscribe(&self) {
         let queue = self.queue.clone();
-        self.pools.subscribe(move |change| queue.add(change.key()));
+        self.pools.subscribe(move |change| queue_own(&queue, change.key(), change));
         let queue = self.queue.clone();
         self.claims.subscribe(move |change| {
-            [&change.old, &change.new].into_iter().flatten().for_each(|claim| queue.add(pool_of(claim).to_owned()));
+            for claim in [&change.old, &change.new].into_iter().flatten() {
+                queue_own(&queue, pool_of(claim).to_owned(), change);
+            }
         });
         let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
         self.shared.tenancy.namespaces.subscribe(move |change| {
@@ -142,7 +145,7 @@ impl Pools {
         let failures = self.write_quotas(&object, allocation).await;
         let mut errors = Vec::new();
         for quota in &plan.obsolete {
-            errors.extend(delete_unchanged(&self.shared.client.api(&RESOURCE_QUOTAS), quota).await.err());
+            errors.extend(self.delete_quota(&object, quota).await.err());
         }
         errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
         errors.extend(failures.into_values());
@@ -152,6 +155,16 @@ impl Pools {
         }
         self.report(object, pool, &plan, &errors).await?;
         errors.into_iter().next().map_or(Ok((!allocation.shrinking.is_empty()).then_some(RECHECK)), Err)
+    }
+
+    /// Deletes an obsolete ResourceQuota. A deleted pool is not reconciled again, so it also deletes one that has changed.
+    async fn delete_quota(&self, pool: &Value, quota: &Value) -> Result<(), Error> {
+        let api = self.shared.client.api(&RESOURCE_QUOTAS);
+        if !is_deleted(pool) {
+            return delete_unchanged(&api, quota).await;
+        }
+        let params = client::DeleteParams::background().with_uid(quota.meta_str("uid"));
+        ignore_gone(api.delete(quota.namespace(), quota.name(), &params).await)
     }
 
     /// Writes the whole status of a pool.

@@ -254,7 +254,7 @@ fn namespace_conditions(namespace: &Value, result: &Result<(), Error>) -> [Condi
 fn subscribe(shared: &Arc<Shared>, queue: &Queue) {
     // Status changes count too: the controller reads from the cache, and may have compared with an outdated status.
     let own = queue.clone();
-    shared.tenancy.tenants.subscribe(move |change| own.add(change.key()));
+    shared.tenancy.tenants.subscribe(move |change| super::queue_own(&own, change.key(), change));
     let on = |cache: &Cache, affected: fn(&Shared, &Value) -> Vec<String>| {
         let (shared, queue) = (Arc::downgrade(shared), queue.clone());
         cache.subscribe(move |change| {
