@@ -260,6 +260,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     pki.ensure(&names(&args))?;
     let (store, is_encrypted) = args.storage.open(&folder.path, args.in_memory, args.scratch_store.as_deref()).await?;
     let files = tls_files(&args, &pki);
+    let loaded = reload::Digests::read(&pki, &files, args.token_auth_file.as_ref());
     let tls = Arc::new(Tls::new(server_config(&files)?));
     let webhooks = Arc::new(WebhookClient::new(store.clone()));
     let tokens = Tokens { oidc: args.oidc.open(&webhooks)?, ..tokens(&args, &store, &pki)? };
@@ -327,7 +328,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         tokens,
         kubeconfig: (kubeconfig.clone(), url.clone()),
     };
-    let reloading = tokio::spawn(reload.run(hangup));
+    let reloading = tokio::spawn(reload.run(loaded, hangup));
     announce(&url, &kubeconfig, started.elapsed(), args.in_memory && args.scratch_store.is_none());
 
     ending.signalled().await;

@@ -34,66 +34,67 @@ pub struct Reload {
     pub kubeconfig: (PathBuf, String),
 }
 
-/// What files had in them when they were last of use.
-#[derive(PartialEq, Eq)]
-struct Seen {
+/// Digests of the files that are in use.
+pub(super) struct Digests {
     tls: u64,
     tokens: u64,
     administrator: u64,
 }
 
+impl Digests {
+    /// Reads the files. Call it before they are loaded, so that a change in between causes a reload.
+    pub fn read(pki: &Pki, files: &TlsFiles, token_file: Option<&PathBuf>) -> Self {
+        let tls = [&files.certificate, &files.key].into_iter().chain(&files.client_authorities);
+        Digests {
+            tls: digest(tls),
+            tokens: digest(token_file),
+            administrator: digest([&pki.file("admin.crt"), &files.certificate]),
+        }
+    }
+}
+
 impl Reload {
-    /// Looks at the files again and again, and whenever a signal comes.
-    pub async fn run(self, mut hangup: Signal) {
-        let mut seen = self.look();
+    /// Reloads the files that differ from `loaded`, periodically and on SIGHUP.
+    pub(super) async fn run(self, mut loaded: Digests, mut hangup: Signal) {
         loop {
             tokio::select! {
                 _ = hangup.recv() => tracing::info!("reloading certificates and tokens"),
                 () = tokio::time::sleep(INTERVAL) => {}
             }
-            self.renew(&mut seen);
+            self.renew(&mut loaded);
         }
     }
 
-    fn look(&self) -> Seen {
-        let tls = [&self.files.certificate, &self.files.key].into_iter().chain(&self.files.client_authorities);
-        Seen {
-            tls: digest(tls),
-            tokens: digest(&self.token_file),
-            administrator: digest([&self.pki.file("admin.crt"), &self.files.certificate]),
-        }
-    }
-
-    /// Takes what changed. What is of no use leaves everything as it was, and is tried again the next time.
-    fn renew(&self, seen: &mut Seen) {
+    /// Loads the changed files. An invalid one leaves the previous version in use, and is read again the next time.
+    fn renew(&self, loaded: &mut Digests) {
         if let Err(error) = self.pki.renew(&self.names) {
             kept("the server's own certificates", &error);
         }
-        let now = self.look();
-        if now.tls != seen.tls {
+        let now = Digests::read(&self.pki, &self.files, self.token_file.as_ref());
+        if now.tls != loaded.tls {
             match server_config(&self.files) {
                 Ok(config) => {
                     self.tls.replace(config);
-                    seen.tls = now.tls;
+                    loaded.tls = now.tls;
                     tracing::info!("reloaded the TLS certificates");
                 }
                 Err(error) => kept("the certificates", &error),
             }
         }
-        if let Some(file) = self.token_file.as_ref().filter(|_| now.tokens != seen.tokens) {
+        if let Some(file) = self.token_file.as_ref().filter(|_| now.tokens != loaded.tokens) {
             match static_tokens(file) {
                 Ok(tokens) => {
                     self.tokens.fixed.replace(tokens);
-                    seen.tokens = now.tokens;
+                    loaded.tokens = now.tokens;
                     tracing::info!("reloaded the token file");
                 }
                 Err(error) => kept("the tokens", &error),
             }
         }
-        if now.administrator != seen.administrator {
+        if now.administrator != loaded.administrator {
             let (file, url) = &self.kubeconfig;
             match kubeconfig::write_admin(file, url, &self.pki, &self.files.certificate) {
-                Ok(()) => seen.administrator = now.administrator,
+                Ok(()) => loaded.administrator = now.administrator,
                 Err(error) => kept("the administrator's kubeconfig", &error),
             }
         }
