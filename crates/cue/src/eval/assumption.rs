@@ -45,33 +45,55 @@ impl<'a> Evaluator<'a> {
         if details.is_verifying.replace(true) {
             return;
         }
-        for (task, decision) in details.assumptions.iter() {
-            if node.fatal_fault().is_some()
-                || is_discarded(task.node)
-                || (decision == Decision::Incomplete && !matches!(task.status.get(), Status::Failed(..)))
-            {
-                continue;
+        // Verifying one assumption can finish the task that an earlier one waits for, so the open ones are repeated.
+        let (mut open, mut seen) = (Vec::new(), 0);
+        loop {
+            let before = (open.len(), seen);
+            open.retain(|&(task, decision)| !self.conclude(node, task, decision));
+            while let Some((task, decision)) = details.assumptions.get(seen) {
+                seen += 1;
+                if !self.conclude(node, task, decision) {
+                    open.push((task, decision));
+                }
             }
-            let (result, ignored) = self.within(task, || self.verify(task, decision));
-            match result {
-                Err(fault) if fault.is_fatal() => {
-                    for failed in [task.node, node] {
-                        failed.fail(fault);
-                        self.details(failed).disjuncts.set(&[]);
-                        reopen(failed);
-                    }
-                }
-                // The outcome is still open, so the nodes that finish later verify it again.
-                _ if ignored.is_some() || result.is_err_and(|fault| fault.is_transient()) => {
-                    for pending in ignored.into_iter().chain(self.scheduler.current.get()) {
-                        self.assume(pending.node, task, decision);
-                    }
-                }
-                _ => {}
+            self.expand(node);
+            if before == (open.len(), details.assumptions.len()) {
+                break;
             }
         }
-        self.expand(node);
         details.is_verifying.set(false);
+    }
+
+    /// Verifies one assumption of `node`, and fails the node if it was wrong. Returns `false` if the outcome is still open.
+    fn conclude(&self, node: &'a Node<'a>, task: &'a Task<'a>, decision: Decision<'a>) -> bool {
+        if node.fatal_fault().is_some()
+            || is_discarded(task.node)
+            || (decision == Decision::Incomplete && !matches!(task.status.get(), Status::Failed(..)))
+        {
+            return true;
+        }
+        let (result, ignored) = self.within(task, || self.verify(task, decision));
+        match result {
+            Err(fault) if fault.is_fatal() => {
+                if matches!(fault.message, Message::Refuted) && branches(task.node).next().is_none() {
+                    self.scheduler.refuted.set(self.scheduler.refuted.get().or(Some(fault)));
+                }
+                for failed in [task.node, node] {
+                    failed.fail(fault);
+                    self.details(failed).disjuncts.set(&[]);
+                    reopen(failed);
+                }
+                true
+            }
+            // The nodes that finish later verify it again.
+            _ if ignored.is_some() || result.is_err_and(|fault| fault.is_transient()) => {
+                for pending in ignored.into_iter().chain(self.scheduler.current.get()) {
+                    self.assume(pending.node, task, decision);
+                }
+                false
+            }
+            _ => true,
+        }
     }
 
     fn assume(&self, node: &'a Node<'a>, task: &'a Task<'a>, decision: Decision<'a>) {
@@ -117,9 +139,14 @@ impl<'a> Evaluator<'a> {
     }
 }
 
+/// Returns the branches of disjunctions that a node is part of.
+fn branches<'a>(node: &'a Node<'a>) -> impl Iterator<Item = &'a Node<'a>> {
+    std::iter::successors(Some(node), |node| node.parent).filter(|node| node.choice.is_some())
+}
+
 /// Returns whether a node is part of a branch that its disjunction no longer uses.
 fn is_discarded<'a>(node: &'a Node<'a>) -> bool {
-    std::iter::successors(Some(node), |node| node.parent).filter(|node| node.choice.is_some()).any(|branch| {
+    branches(node).any(|branch| {
         let base = branch.base();
         let mut used = base.disjuncts().iter().map(|disjunct| disjunct.node).chain(base.branch.get());
         base.state.get() != State::Expanding && !used.any(|used| ptr::eq(used, branch))

@@ -23,6 +23,9 @@ pub struct Scheduler<'a> {
     pub current: Cell<Option<&'a Task<'a>>>,
     /// An unfinished task that the current one depends on, but could not wait for.
     pub ignored: Cell<Option<&'a Task<'a>>>,
+    /// The first refuted assumption outside the branches of disjunctions. It fails every later export, because other nodes
+    /// may have used the wrong value.
+    pub refuted: Cell<Option<&'a Fault<'a>>>,
     /// Advances whenever stalled nodes are worth another attempt.
     epoch: Cell<u32>,
 }

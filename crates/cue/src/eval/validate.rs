@@ -59,7 +59,8 @@ impl<'a> Evaluator<'a> {
             self.check_supplied(node)?;
         }
         self.validate(node)?;
-        self.validated_data(node)
+        let data = self.validated_data(node)?;
+        self.scheduler.refuted.get().map_or(Ok(data), Err)
     }
 
     fn validated_data(&self, node: &'a Node<'a>) -> Outcome<'a, Term<'a>> {

@@ -98,3 +98,24 @@ fn a_guard_that_changes_its_own_condition_is_an_error() {
         assert!(error.message.starts_with("cycle: a field changed"), "{source}: {error}");
     }
 }
+
+#[test]
+fn a_wrong_assumption_is_never_exported() {
+    for (source, expected) in [
+        // The refuted struct is read through references, and a copy of it is exported.
+        (
+            "p: s: {}, q: s: {}, q: {if h0 == _|_ {[{a: 2}][0]}}, h0: p.z
+            p: {if h2 == _|_ {[{s: c: 2}][0]}}, p: {if q.a != _|_ {[{b: 2}][0]}}, h2: p.b",
+            "p: {s: {}, b: 2}, q: {s: {}, a: 2}",
+        ),
+        // The first guard's input arrives while a later assumption is verified.
+        (
+            r#"q: s: {}, p: s: {}, let h2 = p, {if h2.b != _|_ for k, v in {p: s: c: 2} {(k): v}}
+            {if h1.a == 2 {[{p: b: 2}][0]}}, let h1 = p, p: s: c: *1 | int, p: {if p["z"] == _|_ {[{a: 2}][0]}}"#,
+            "p: {s: c: 2, a: 2, b: 2}, q: s: {}",
+        ),
+    ] {
+        let actual = outcome(source);
+        assert!([Ok(outcome(expected).unwrap()), Err(ErrorKind::Conflict)].contains(&actual), "{source}: {actual:?}");
+    }
+}
