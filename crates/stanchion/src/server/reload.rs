@@ -8,6 +8,7 @@ use apiserver::auth::{StaticTokens, Tokens};
 use apiserver::http::{Tls, TlsFiles, server_config};
 use std::fmt::Display;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -113,11 +114,27 @@ pub fn static_tokens(file: &Path) -> Result<StaticTokens, String> {
     StaticTokens::parse(&text, &name).map_err(|e| e.to_string())
 }
 
-/// A digest of what files hold; one that cannot be read is as good as an empty one.
+/// Returns a digest of files. An unreadable file counts as empty. A pipe is skipped, because reading would drain it.
 fn digest<'f>(files: impl IntoIterator<Item = &'f PathBuf>) -> u64 {
     let mut hasher = DefaultHasher::new();
-    for file in files {
+    for file in files.into_iter().filter(|file| !file.metadata().is_ok_and(|it| it.file_type().is_fifo())) {
         std::fs::read(file).unwrap_or_default().hash(&mut hasher);
     }
     hasher.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write;
+    use std::os::fd::AsRawFd;
+
+    #[test]
+    fn a_digest_leaves_a_pipe_unread() {
+        let (reader, mut writer) = std::io::pipe().unwrap();
+        writer.write_all(b"token").unwrap();
+        drop(writer);
+        digest([&PathBuf::from(format!("/dev/fd/{}", reader.as_raw_fd()))]);
+        assert_eq!(std::io::read_to_string(reader).unwrap(), "token");
+    }
 }
