@@ -147,3 +147,12 @@ pub(crate) fn resource(served: &apiserver::catalogue::Resource) -> Resource {
         namespaced: served.namespaced,
     }
 }
+
+#[cfg(test)]
+impl Context {
+    /// Returns the context of a new server on an empty store.
+    pub(crate) async fn in_memory() -> Self {
+        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        Context::new(Server::new(store, apiserver::Options::default()).await.unwrap(), Settings::default())
+    }
+}

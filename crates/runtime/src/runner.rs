@@ -17,7 +17,8 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 /// After this many consecutive failures, an error is considered persistent.
-const PERSISTENT_AFTER: u32 = 5;
+#[doc(hidden)]
+pub const PERSISTENT_AFTER: u32 = 5;
 
 /// The logic of a controller.
 pub trait Reconciler: Send + Sync + 'static {

@@ -211,9 +211,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_pass_leaves_a_later_namespace_of_the_same_name() {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-        let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
-        let context = Context::new(server, crate::Settings::default());
+        let context = Context::in_memory().await;
         let (namespaces, maps) = (context.client().api(&NAMESPACES), context.client().api(&CONFIG_MAPS));
         let named = Value::from(map! { "metadata" => map! { "name" => "a" } });
         let later = namespaces.create("", &named).await.unwrap();

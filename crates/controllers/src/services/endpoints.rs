@@ -16,6 +16,8 @@ use std::time::Duration;
 
 const HEADLESS: &str = "service.kubernetes.io/headless";
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
+/// The value of that label on the Endpoints that this controller writes.
+const MANAGER: &str = "endpoint-controller";
 
 /// Keeps Endpoints objects.
 pub struct EndpointsController {
@@ -88,7 +90,7 @@ impl EndpointsController {
     /// Deletes the Endpoints that the controller wrote for a deleted Service. The API server deletes any others together with
     /// the Service, so those that exist now were written for its successor.
     async fn remove(&self, key: &str) -> Result<Option<Duration>> {
-        let is_managed = |endpoints: &Arc<Value>| endpoints.label(MANAGED_BY) == Some("endpoint-controller");
+        let is_managed = |endpoints: &Arc<Value>| endpoints.label(MANAGED_BY) == Some(MANAGER);
         let Some(endpoints) = self.endpoints.get_key(key).filter(is_managed) else { return Ok(None) };
         let params = DeleteParams::default().with_uid(endpoints.meta_str("uid"));
         let api = self.context.api(&ENDPOINTS);
@@ -139,7 +141,7 @@ fn wanted(current: Option<&Value>, service: &Value, subsets: Vec<Value>) -> Valu
     if !address::has_cluster_address(service) {
         labels.insert(HEADLESS, "");
     }
-    labels.insert(MANAGED_BY, "endpoint-controller");
+    labels.insert(MANAGED_BY, MANAGER);
     let mut new = current.cloned().unwrap_or_else(|| {
         let meta = map! { "name" => service.name(), "namespace" => service.namespace() };
         map! { "apiVersion" => "v1", "kind" => "Endpoints", "metadata" => meta }.into()
@@ -159,9 +161,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_managed_endpoints_are_deleted_for_a_missing_service() {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-        let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
-        let context = Context::new(server, crate::Settings::default());
+        let context = Context::in_memory().await;
         let api = context.client().api(&ENDPOINTS);
         let cases =
             [("manual", Map::default(), true), ("managed", map! { MANAGED_BY => "endpoint-controller" }, false)];

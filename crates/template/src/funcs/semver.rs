@@ -176,7 +176,6 @@ impl Constraint {
     }
 }
 
-/// The tests of one alternative: `>= 1.2, < 2`, `1.2 - 1.4`, `^1 ~1.2`.
 /// Returns the highest of the versions in a range, in the syntax of Helm and Sprig. Invalid versions are in no range.
 pub fn highest_in_range<'a>(versions: &[&'a str], range: &str) -> Option<&'a str> {
     let range = Constraint::parse(range).ok()?;
@@ -185,6 +184,7 @@ pub fn highest_in_range<'a>(versions: &[&'a str], range: &str) -> Option<&'a str
     allowed.max_by(|(_, a), (_, b)| a.order(b)).map(|(text, _)| text)
 }
 
+/// The tests of one alternative: `>= 1.2, < 2`, `1.2 - 1.4`, `^1 ~1.2`.
 fn alternative_tests(text: &str) -> Option<Vec<Test>> {
     if let Some((from, to)) = text.split_once(" - ") {
         return Some(vec![test(Op::GreaterOrEqual, from.trim())?, test(Op::LessOrEqual, to.trim())?]);

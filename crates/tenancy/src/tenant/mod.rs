@@ -16,8 +16,7 @@ pub(crate) mod volumes;
 /// Queues a key after a change of an object whose status its controller writes. While the key keeps failing, a change of
 /// the status alone is delayed: an error whose text varies would otherwise be retried without a pause.
 pub(crate) fn queue_own(queue: &client::Queue, key: String, change: &client::Change) {
-    const PERSISTENT_AFTER: u32 = 5;
-    if is_declared_anew(change) || queue.failures(&key) < PERSISTENT_AFTER {
+    if is_declared_anew(change) || queue.failures(&key) < runtime::runner::PERSISTENT_AFTER {
         queue.add(key);
     } else {
         queue.after(key, std::time::Duration::from_secs(1));
