@@ -167,9 +167,9 @@ class Cluster(contextlib.ExitStack):
         self.spawn("manager", stanchion(), "manager", "--leader-elect=false", f"--webhook-listen={address}", f"--webhook-url=https://{address}", *flags)
         probe = new("Namespace", "stanchion-admission-probe")
         eventually(lambda: "reserved" in self.create(probe, dry_run=True).message, seconds=300)
-        # The mutating webhooks are registered last, and may still name the previous manager.
-        mutating = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations/stanchion-manager"
-        eventually(lambda: address in str(self.send("GET", mutating).body))
+        # The mutating webhooks are registered separately. An API server uses them only some time after they can be read.
+        tenant = new("Tenant", "admission-probe", spec={"owners": [user("nobody")]})
+        eventually(lambda: self.create(tenant, dry_run=True).body["metadata"]["labels"]["kubernetes.io/metadata.name"], "admission-probe")
 
     def start(self, mode: str) -> Self:
         """Starts Stanchion `embedded`, through `webhooks` on kube-apiserver, or `capsule` there with the command in $CAPSULE."""
