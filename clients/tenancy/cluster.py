@@ -38,6 +38,8 @@ VERSIONS = {
 }
 MERGE, APPLY = "application/merge-patch+json", "application/apply-patch+yaml"
 TIMEOUT = float(os.environ.get("TENANCY_TIMEOUT", "90"))
+# The seconds after which a connection is not reused. Servers close idle connections, and http.client does not notice.
+MAX_IDLE = 10
 
 
 class Response(NamedTuple):
@@ -191,7 +193,7 @@ class Cluster(contextlib.ExitStack):
             if actor != "operator" and not actor.startswith("system:"):
                 headers["Impersonate-Group"] = "projectcapsule.dev"
         connection = self.connections.__dict__.pop("idle", None)
-        if not connection:
+        if not connection or time.monotonic() - self.connections.used > MAX_IDLE:
             tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
             connection = http.client.HTTPSConnection("127.0.0.1", self.port, context=tls, timeout=90)
@@ -199,7 +201,7 @@ class Cluster(contextlib.ExitStack):
         connection.request(method, target, None if body is None else json.dumps(body), headers)
         response = connection.getresponse()
         text = response.read()
-        self.connections.idle = connection
+        self.connections.idle, self.connections.used = connection, time.monotonic()
         return Response(response.status, json.loads(text) if text.startswith(b"{") else {"text": text.decode(errors="replace")}, response.getheader("Warning", ""))
 
     def get(self, kind: str, key: str = "") -> Json:
