@@ -118,8 +118,8 @@ def test_a_members_source_confines_an_administrators_application(c: Cluster) -> 
         deploy(c, app, expected="system:stanchion:tenant:source")
         assert not c.get("ConfigMap", "default/source"), source
     c.apply(binding("source-1/all", "cluster-admin", user("source")))
-    revision = c.get("ApplicationRevision", "source-1/definition-v1")
-    eventually(lambda: "controller only" in c.send("PUT", path(revision) + "?dryRun=All", revision, "source").message)
+    url = path(new("ApplicationRevision", "source-1/definition-v1"))
+    eventually(lambda: "controller only" in c.send("PUT", f"{url}?dryRun=All", c.send("GET", url).body, "source").message)
 
 
 def test_an_application_belongs_to_the_tenant_and_is_always_cleaned_up(c: Cluster) -> None:
@@ -200,6 +200,9 @@ def test_the_shipped_role_covers_every_command(c: Cluster) -> None:
     changes = run("diff -f 2.json")
     assert "cli-1/c would be updated" in changes and "cli-1/old would be deleted" in changes, changes
     assert c.patch("Application", "cli-1/a", {"metadata": {"labels": {"controller.core.oam.dev/pause": "true"}}}, "cli").ok
+    # A manager that has reconciled a later Application has seen the pause, and leaves the drift in place.
+    assert c.create(application("cli-1/gate", workflow=step("suspend")), "cli").ok
+    eventually(lambda: c.get("Application", "cli-1/gate")["status"]["status"], "workflowSuspending")
     assert c.patch("ConfigMap", "cli-1/c", {"data": {"v": "drift"}}, "cli").ok
     assert "drift" in run("diff a")
     assert c.patch("Application", "cli-1/a", {"metadata": {"labels": {"controller.core.oam.dev/pause": None}}}, "cli").ok
@@ -209,8 +212,6 @@ def test_the_shipped_role_covers_every_command(c: Cluster) -> None:
     run("rollback a --wait")
     assert c.get("ConfigMap", "cli-1/old")
     run("restart a")
-    assert c.create(application("cli-1/gate", workflow=step("suspend")), "cli").ok
-    eventually(lambda: c.get("Application", "cli-1/gate")["status"]["status"], "workflowSuspending")
     run("resume gate")
     assert c.create(new("ConfigMap", "cli-1/legacy"), "cli").ok
     run("adopt configmap/legacy --mode take-over --apply --wait")

@@ -1,6 +1,7 @@
 """CustomQuotas and GlobalCustomQuotas."""
 
 import re
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import MANAGER, MERGE, Cluster, Json, Response, binding, eventually, new, path, pod, user
@@ -36,6 +37,11 @@ def used(c: Cluster, key: str) -> str:
 
 def quota_webhooks(c: Cluster) -> list[Json]:
     return [hook for hook in c.get(WEBHOOKS, "stanchion-manager")["webhooks"] if hook["name"].startswith("custom-quotas-")]
+
+
+def await_rejection(c: Cluster, obj: Json) -> None:
+    """Waits until a quota rejects an object. Outside tenants, the API server first has to load the quota's webhook."""
+    eventually(lambda: "exceeds limit" in c.create(obj, dry_run=True).message)
 
 
 def create_in_parallel(c: Cluster, objects: list[Json], actor: str = "") -> int:
@@ -93,7 +99,9 @@ def test_a_ledger_that_capsule_left_is_replaced(c: Cluster) -> None:
 def test_updates_are_charged_for_their_increase(c: Cluster) -> None:
     team(c, "growing")
     credits = {"kind": "ConfigMap", "op": "sub", "path": ".data.credit", "selectors": [{"fieldSelectors": [".data.credit"]}]}
-    c.apply(quota("growing-1/q", 6, SIZES, credits), sized("growing-1/a", "5"))
+    c.apply(quota("growing-1/q", 6, SIZES, credits))
+    await_rejection(c, sized("growing-1/a", "7"))
+    c.apply(sized("growing-1/a", "5"))
     assert "updating resource exceeds limit" in c.patch("ConfigMap", "growing-1/a", {"data": {"size": "8"}}).message
     assert "negative or not a quantity" in c.create(sized("growing-1/b", "-5")).message
     c.apply(new("ConfigMap", "growing-1/unlabelled", data={"size": "2"}))
@@ -125,7 +133,7 @@ def test_a_kind_is_limited_once_it_is_served_and_also_through_scale(c: Cluster) 
     names = {"kind": "Flock", "plural": "flocks"}
     c.apply(new(CRD, "flocks.example.com", spec={"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}))
     flock = new("Flock", "herd-1/f", spec={"size": 4}) | {"apiVersion": "example.com/v1"}
-    eventually(lambda: "exceeds limit" in c.create(flock, dry_run=True).message)
+    await_rejection(c, flock)
     c.apply(flock | {"spec": {"size": 1}})
     assert [c.send("PATCH", f"{path(flock)}/scale", {"spec": {"replicas": n}}, media=MERGE).code for n in (4, 3)] == [403, 200]
     eventually(lambda: used(c, "herd-1/q"), "3")
@@ -144,6 +152,7 @@ def test_an_object_without_the_value_blocks_nothing_else(c: Cluster) -> None:
     c.apply(sized("flawed-1/old", ""), quota("flawed-1/q", 2, SIZES))
     problem = 'ConfigMap flawed-1/old: path ".data.size" did not resolve to any value'
     eventually(lambda: c.condition("CustomQuota", "flawed-1/q"), problem)
+    await_rejection(c, sized("flawed-1/new", "3"))
     assert "did not resolve to any value" in c.create(sized("flawed-1/new", "")).message
     assert [c.create(sized(f"flawed-1/c{i}", "2")).code for i in range(2)] == [201, 403]
     assert c.patch("ConfigMap", "flawed-1/old", {"data": {"other": "x"}}).ok
@@ -290,11 +299,20 @@ def watches(c: Cluster) -> dict[str, int]:
     return {f"{resource}/{scope}": int(count) for resource, scope, count in re.findall(pattern, c.send("GET", "/metrics").body["text"])}
 
 
+def settled_watches(c: Cluster) -> dict[str, int]:
+    """Returns the watches once they have not changed for a second. Controllers open theirs after admission is ready."""
+    previous = None
+    while (current := watches(c)) != previous:
+        previous = current
+        time.sleep(1)
+    return current
+
+
 def test_without_quotas_only_their_two_kinds_are_watched(_: Cluster) -> None:
     with Cluster() as c:
         c.start("embedded").tenant("idle")
         c.apply(new("Secret", "idle-1/s"))
-        idle = watches(c)
+        idle = settled_watches(c)
         assert [idle[f"{plural}/cluster"] for plural in ("customquotas", "globalcustomquotas")] == [1, 1]
         assert "quantityledgers/cluster" not in idle
         assert 'name="customquotas"' not in c.send("GET", "/metrics").body["text"]

@@ -190,6 +190,7 @@ def test_no_route_gives_an_owner_more_than_direct_requests(c: Cluster) -> None:
         {"quota": [{"name": "q", "hard": {"services": "0"}}]},
     ]
     tenant(c, "route", 3, "routes", rules=rules, namespaceOptions={"quota": 3})
+    eventually(lambda: c.condition("GlobalResourceQuota", "route-q"), "reconciled")
     c.tenant("routed")
     c.reconcile(replication("route", "route", {"rawItems": [new("ConfigMap", "route-1/locked", data={"by": "admin"})]}, scope="None"))
     c.apply(new("ConfigMap", "route-3/locked", data={"by": "member"}), new("ConfigMap", "route-3/reference", data={"by": "member"}))
@@ -218,10 +219,11 @@ def test_no_route_gives_an_owner_more_than_direct_requests(c: Cluster) -> None:
         live = c.send("GET", path(target))
         return live.ok and live.body.get("data") == target.get("data")
 
+    # A first attempt can fail before the API server honors the new RoleBindings of the tenant's user.
+    eventually(lambda: [route for route in routes if not is_written(cases[route, "own"])], [])
     written = {case for case, target in cases.items() if is_written(target)}
     assert {goal for route, goal in written if route == "direct"} == {"own", "sibling"}
     assert {goal for _, goal in written} == {"own", "sibling"}, sorted(written)
-    assert {route for route, goal in written if goal == "own"} == set(routes), sorted(written)
     read = {case for case, obj in readers.items() if obj in parents and outcome(c, obj) == "succeeded"}
     assert {place for _, place in read} == {"route-2"} and len(read) >= 2, sorted(read)
     copies = json.dumps([c.get(kind, "route-1/") for kind in ("ConfigMap", "Application", "ApplicationRevision")])
@@ -275,6 +277,7 @@ def test_a_permit_cannot_be_edited_after_its_snapshot(c: Cluster) -> None:
 def test_a_tenant_resource_cannot_merge_into_an_administrators_object(c: Cluster) -> None:
     c.tenant("merge")
     c.apply(binding("merge-1/default", "admin", {"kind": "ServiceAccount", "name": "default", "namespace": "merge-1"}))
+    eventually(lambda: c.can("system:serviceaccount:merge-1:default", "delete", "networkpolicies.networking.k8s.io", "merge-1"))
     closed = {"podSelector": {}, "policyTypes": ["Ingress"]}
     c.reconcile(replication("merge", "merge", {"rawItems": [new("NetworkPolicy", "closed", spec=closed)]}))
     opened = [new("NetworkPolicy", "closed", spec={"ingress": [{}]})]

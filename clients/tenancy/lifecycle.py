@@ -125,6 +125,8 @@ def test_an_orphaning_delete_keeps_the_namespaces(c: Cluster) -> None:
 def test_a_namespace_terminates_after_the_execution_account_lost_its_permissions(c: Cluster) -> None:
     c.tenant("brief")
     c.apply(binding("brief-1/runner", "edit", {"kind": "ServiceAccount", "name": "default", "namespace": "brief-1"}))
+    # A permit whose dry run is forbidden fails for good.
+    eventually(lambda: c.can("system:serviceaccount:brief-1:default", "create", "configmaps", "brief-1"))
     account = {"name": "default"}
     template = {"impersonation": account, "approvals": {"auto": True}, "resources": [{"targets": [new("ConfigMap", "a")]}]}
     c.reconcile(new("ResourcePermitTemplate", "brief-1/note", spec=template))

@@ -26,6 +26,8 @@ def lists(c: Cluster, *resources: str) -> int:
 
 def test_a_write_that_a_resource_quota_rejects_reserves_nothing(c: Cluster) -> None:
     limited(c, "careless", {"pods": "3", "requests.cpu": "3"})
+    # Until admission's own cache has the ResourceQuota, this write does make a reservation, which then expires.
+    eventually(lambda: (c.create(pod("careless-1/probe"), "careless").ok, reservations(c, "careless")), (False, []))
     for i in range(4):
         assert "must specify requests.cpu" in c.create(pod(f"careless-1/p{i}"), "careless").message
     assert reservations(c, "careless") == []
