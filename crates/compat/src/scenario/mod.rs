@@ -27,6 +27,10 @@ use tokio::sync::Semaphore;
 const LONG: f64 = 60.0;
 /// How long a scenario may take beyond the waits it lists.
 const PATIENCE: Duration = Duration::from_secs(600);
+/// How long a new namespace may lack its default ServiceAccount. One worker creates those of all scenarios.
+const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How many more quiet periods a state has to become as recorded. Together they are shorter than a Job's first backoff.
+const EXTRA_SETTLES: usize = 3;
 
 /// A file of scenarios.
 #[derive(Clone, Debug)]
@@ -163,8 +167,11 @@ async fn run(target: &Target, scenario: &Scenario) -> Result<Vec<String>, String
     };
     player.send("POST", "/api/v1/namespaces", Some(&("application/json", body.into()))).await?;
     let account = player.path("serviceaccounts/default")?;
-    let end = Instant::now() + Duration::from_secs(10);
-    while Instant::now() < end && player.send("GET", &account, None).await?.0 != 200 {
+    let end = Instant::now() + ACCOUNT_TIMEOUT;
+    while player.send("GET", &account, None).await?.0 != 200 {
+        if Instant::now() > end {
+            return Err(format!("{account} does not exist after {ACCOUNT_TIMEOUT:?}"));
+        }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     let outcome = replay_steps(&mut player, scenario).await;
@@ -174,16 +181,18 @@ async fn run(target: &Target, scenario: &Scenario) -> Result<Vec<String>, String
 
 async fn replay_steps(player: &mut Player, scenario: &Scenario) -> Result<Vec<String>, String> {
     let mut differences = Vec::new();
+    // The last `settle`, if only snapshots and Events have been read since.
+    let mut settle = None;
     for (number, step) in scenario.steps.iter().enumerate() {
-        let got = steps::run(player, step).await?;
-        let (Some(got), Some(want)) = (got, step.get("expect").filter(|_| !view::flag(step, "loose"))) else {
-            continue;
-        };
-        let mut lines = Vec::new();
-        if step.get("watch").is_some() && step.str_at(&["order"]) == Some("each") {
-            difference("", &by_object(want), &by_object(&got), &mut lines);
-        } else {
-            difference("", want, &got, &mut lines);
+        let mut lines = compare(player, step).await?;
+        if step.get("snapshot").is_none() && step.get("events").is_none() {
+            settle = step.get("settle").map(|_| step);
+        }
+        // A controller that has not been scheduled is as quiet as one that has finished.
+        for _ in 0..EXTRA_SETTLES {
+            let Some(settle) = settle.filter(|_| !lines.is_empty()) else { break };
+            steps::run(player, settle).await?;
+            lines = compare(player, step).await?;
         }
         if !lines.is_empty() {
             lines.truncate(12);
@@ -195,6 +204,21 @@ async fn replay_steps(player: &mut Player, scenario: &Scenario) -> Result<Vec<St
         }
     }
     Ok(differences)
+}
+
+/// Runs a step and returns its differences from the recording.
+async fn compare(player: &mut Player, step: &Value) -> Result<Vec<String>, String> {
+    let got = steps::run(player, step).await?;
+    let mut lines = Vec::new();
+    let (Some(got), Some(want)) = (got, step.get("expect").filter(|_| !view::flag(step, "loose"))) else {
+        return Ok(lines);
+    };
+    if step.get("watch").is_some() && step.str_at(&["order"]) == Some("each") {
+        difference("", &by_object(want), &by_object(&got), &mut lines);
+    } else {
+        difference("", want, &got, &mut lines);
+    }
+    Ok(lines)
 }
 
 /// A step in short, for people.

@@ -149,10 +149,29 @@ async fn aside(player: &mut Player, step: &Value) -> Result<(), String> {
     Ok(())
 }
 
+/// Returns whether an object is a Deployment that still has pods of an earlier revision.
+fn is_rolling_out(object: &Value) -> bool {
+    let count = |field| object.at(&["status", field]).and_then(Value::as_int).unwrap_or_default();
+    object.str_at(&["kind"]) == Some("Deployment") && count("updatedReplicas") < count("replicas")
+}
+
+/// Like [`aside`], but stops after the first pod. Returns whether a pod was changed.
+async fn play_one_pod(player: &mut Player, step: &Value) -> Result<bool, String> {
+    for mut step in meanwhile(step).iter().filter(|step| step.get("play").is_some()).cloned() {
+        step.set_at(&["limit"], Value::Int(1));
+        if play(player, &step).await? > 0 {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn wait(player: &mut Player, step: &Value) -> Result<Value, String> {
     let path = step.str_at(&["wait"]).unwrap_or_default();
     let end = Instant::now() + Duration::from_secs_f64(seconds(step, "timeout", 30.0));
     let predicates = step.get("until").and_then(Value::as_array).unwrap_or_default();
+    // The resourceVersion that the object had before the last pod of a rollout was changed.
+    let mut played_at = String::new();
     loop {
         let (code, answer) = player.get(path).await?;
         let met = if flag(step, "gone") {
@@ -175,7 +194,14 @@ async fn wait(player: &mut Player, step: &Value) -> Result<Value, String> {
         if Instant::now() > end {
             return Ok(map! { "met" => false, "last" => last(player, predicates, &answer, code) }.into());
         }
-        aside(player, step).await?;
+        // The Deployment controller scales down by as many pods as have become ready since its last reconciliation. The
+        // recorded Events have steps of one, so the next pod waits until the controller has reported the previous one.
+        let version = answer.meta_str("resourceVersion");
+        if !is_rolling_out(&answer) {
+            aside(player, step).await?;
+        } else if version != played_at && play_one_pod(player, step).await? {
+            played_at = version.to_owned();
+        }
         tokio::time::sleep(Duration::from_secs_f64(seconds(step, "every", LOOK))).await;
     }
 }
