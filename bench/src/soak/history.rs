@@ -134,6 +134,13 @@ impl History {
         state
     }
 
+    /// Returns whether a write or another watch has reported a version after the last recorded event.
+    pub fn is_behind(&self) -> bool {
+        let recorded = self.events.last().map_or(self.began, |(_, held)| held.version);
+        let watched = self.seen.iter().filter_map(|seen| seen.events.last()).map(|(version, _)| *version);
+        self.acknowledged.iter().map(|write| write.version).chain(watched).any(|version| version > recorded)
+    }
+
     /// Everything that does not agree.
     pub fn faults(&mut self) -> Vec<String> {
         let mut faults = Vec::new();

@@ -201,16 +201,22 @@ async fn sample(run: Arc<Run>, process: u32, verbose: bool) -> Samples {
     samples
 }
 
-/// Waits until the recorders saw what a last list shows.
+/// Waits until the recorders have seen every reported write, and the state of a last list.
 async fn catch_up(run: &Run) {
     for (number, kind) in KINDS.iter().enumerate() {
         let began = Instant::now();
         loop {
             let listed = watchers::list(run, number).await;
-            let told = set_digest(lock(&run.histories[number]).state().values());
+            let (told, is_behind) = {
+                let history = lock(&run.histories[number]);
+                (set_digest(history.state().values()), history.is_behind())
+            };
+            let has_time = began.elapsed() < CATCH_UP;
             match listed {
+                // The list does not show an object that was created and deleted since the last recorded event.
+                _ if is_behind && has_time => tokio::time::sleep(Duration::from_millis(100)).await,
                 Ok((_, items)) if set_digest(items.iter()) == told => break,
-                _ if began.elapsed() < CATCH_UP => tokio::time::sleep(Duration::from_millis(100)).await,
+                _ if has_time => tokio::time::sleep(Duration::from_millis(100)).await,
                 Ok(_) => {
                     run.fault(format!("{}: the last list differs from what the watch told", kind.plural));
                     break;
