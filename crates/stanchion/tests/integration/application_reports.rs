@@ -18,6 +18,9 @@ const LOGIN: &str = r#"{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinit
   output: {apiVersion: \"v1\", kind: \"Secret\", stringData: url: \"db://\\(parameter.key)\"}"}}}}"#;
 const FACTS: &str = "/api/v1/namespaces/default/configmaps/facts";
 const CONFIRM: &str = "prune.stanchion.dev/confirm: 'true'";
+const MARKER: &str =
+    "{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {name: marker}, spec: {components: []}}";
+const IDLE: &str = r#"workqueue_unfinished_work_seconds{name="application"} 0"#;
 
 struct Fixture {
     server: Server,
@@ -86,6 +89,24 @@ impl Fixture {
         let request = Request::new("DELETE", path.to_owned());
         let code = runtime.block_on(Client::new(self.server.target.clone()).send(&request)).unwrap().code;
         assert!(matches!(code, 200 | 202 | 404), "{code}");
+    }
+
+    /// Pauses the Application, and waits until the manager can no longer change its objects.
+    fn pause(&self) {
+        self.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: 'true'}}");
+        // One watch delivers all Applications in order, so the manager has seen the label when a later one is running.
+        self.cli.ok(&format!("app up -n kube-public -f {} --wait", self.file(MARKER)));
+        // A reconciliation that began before the label arrived may still be in progress.
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let mut client = Client::new(self.server.target.clone());
+        for _ in 0..1200 {
+            let metrics = runtime.block_on(client.send(&Request::new("GET", "/metrics"))).unwrap().body;
+            if String::from_utf8_lossy(&metrics).lines().any(|line| line == IDLE) {
+                return;
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        panic!("the metrics never have the line {IDLE}");
     }
 
     /// Changes the resourceVersion, as any status update does.
@@ -165,16 +186,9 @@ fn drift_is_data_without_the_values_of_secrets() {
     f.patch(FACTS, "data: {k: b}");
     f.expect(status, "corrections.object/apiVersion,object/name,fields,managers", "v1 facts data.k intruder");
 
-    f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: 'true'}}");
-    // The manager may correct a change before it has seen the label.
-    for _ in 0..100 {
-        f.patch(FACTS, "data: {k: c}");
-        f.patch("/api/v1/namespaces/default/secrets/key", "stringData: {k: swordfish}");
-        std::thread::sleep(Duration::from_millis(300));
-        if pick(&f.json(status), "drift.object/name") == "facts key" {
-            break;
-        }
-    }
+    f.pause();
+    f.patch(FACTS, "data: {k: c}");
+    f.patch("/api/v1/namespaces/default/secrets/key", "stringData: {k: swordfish}");
     let expected = "facts data.k a c intruder key data.k *** (after) *** (before) intruder";
     f.expect(status, "drift.object/name,field,desired,live,manager", expected);
     assert!(pick(&f.json(status), "drift.time").starts_with("20"));
@@ -230,15 +244,9 @@ fn the_summary_reflects_what_the_manager_has_not_seen() {
     let f = Fixture::new();
     f.deploy("", &[&config("facts", "a"), &config("other", "a")]);
     let (status, summary) = ("app status app --full", "summary.health,healthyComponents,message");
-    f.patch(APP, "metadata: {labels: {controller.core.oam.dev/pause: 'true'}}");
-    // The manager may recreate the object before it has seen the label.
-    for _ in 0..100 {
-        f.delete(FACTS);
-        std::thread::sleep(Duration::from_millis(300));
-        if pick(&f.json(status), "clusters.components.objects.health") == "missing healthy" {
-            break;
-        }
-    }
+    f.pause();
+    f.delete(FACTS);
+    f.expect(status, "clusters.components.objects.health", "missing healthy");
     f.expect(status, "clusters.components.name,health", "facts unhealthy other healthy");
     f.expect(status, "clusters.health", "unhealthy");
     f.expect(status, summary, "unhealthy 1 ConfigMap default/facts is missing");
