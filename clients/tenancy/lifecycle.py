@@ -115,6 +115,28 @@ def test_owners_keep_their_bindings_while_the_namespace_cache_lags(_: Cluster) -
         test_a_tenant_is_deleted_after_its_namespaces(c)
 
 
+def check_withdrawn_metadata_is_removed(fault: str) -> None:
+    rule = {"enforce": {"metadata": [{"kinds": ["Namespace"], "labels": {"ruled": {"managed": "1"}}}]}}
+    declared = {"cordoned": True, "namespaceOptions": {"additionalMetadata": {"labels": {"added": "1"}}}, "rules": [rule]}
+    with Cluster() as c:
+        (c.directory / "faults.yaml").write_text(f"rules: [{{{fault}, users: ['{MANAGER}']}}]")
+        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        c.tenant("brief")
+        before = c.get("Namespace", "brief-1")["metadata"]["labels"]
+        c.apply(new("Tenant", "brief", spec={"owners": [user("brief")], **declared}))
+        eventually(lambda: c.get("Namespace", "brief-1")["metadata"]["labels"]["ruled"], "1")
+        c.reconcile(new("Tenant", "brief", spec={"owners": [user("brief")]}))
+        eventually(lambda: c.get("Namespace", "brief-1")["metadata"]["labels"], before)
+
+
+def test_withdrawn_metadata_is_removed_while_the_namespace_cache_lags(_: Cluster) -> None:
+    check_withdrawn_metadata_is_removed("fault: late-watch, resources: [namespaces], delay: 1s")
+
+
+def test_withdrawn_metadata_is_removed_if_conflicts_kept_it_out_of_the_status(_: Cluster) -> None:
+    check_withdrawn_metadata_is_removed("fault: conflict, resources: [rulestatuses.capsule.clastix.io]")
+
+
 def test_an_orphaning_delete_keeps_the_namespaces(c: Cluster) -> None:
     c.tenant("left")
     assert c.send("DELETE", path(new("Tenant", "left")) + "?propagationPolicy=Orphan").ok

@@ -1,5 +1,6 @@
 //! The Tenant controller.
 
+use super::applied::Applied;
 use super::{bindings, is_declared_anew, metadata, owners, rule_status};
 use crate::api::labels::FINALIZER;
 use crate::api::{GLOBAL_QUOTAS, RULE_STATUSES, TENANTS, discovery, labels, unenforced};
@@ -31,6 +32,7 @@ pub(crate) struct Tenants {
     resource_quotas: Generated,
     global_quotas: Generated,
     rule_statuses: Generated,
+    applied: Applied,
 }
 
 impl Reconciler for Tenants {
@@ -42,8 +44,12 @@ impl Reconciler for Tenants {
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let shared = &self.shared;
-        let Some(tenant) = shared.tenancy.tenants.get("", key) else { return Ok(None) };
+        let Some(tenant) = shared.tenancy.tenants.get("", key) else {
+            self.applied.retain(key, &[]);
+            return Ok(None);
+        };
         let namespaces = shared.tenancy.all_namespaces(key);
+        self.applied.retain(key, &namespaces);
         let (owners, promotions) = (owners::owners(shared, &tenant), owners::promotions(shared, &tenant));
         let (mut errors, mut spaces, mut again) = (Vec::new(), Vec::new(), None);
         for namespace in &namespaces {
@@ -110,6 +116,7 @@ impl Tenants {
             resource_quotas: open(&RESOURCE_QUOTAS, labels::RESOURCE_QUOTA),
             global_quotas: open(&GLOBAL_QUOTAS, labels::RULE_QUOTA),
             rule_statuses: open(&RULE_STATUSES, labels::RULE_STATUS),
+            applied: Applied::default(),
             shared,
         }
     }
@@ -125,17 +132,22 @@ impl Tenants {
         let declared = metadata::of_namespace(tenant, namespace).map_err(Error::Content)?;
         let rules = rules::render(tenant, namespace).map_err(Error::Content)?;
         self.rule_statuses.cache.synced().await;
-        let applied = self.rule_statuses.cache.get(namespace.name(), rule_status::NAME).unwrap_or_default();
+        let published = self.rule_statuses.cache.get(namespace.name(), rule_status::NAME).unwrap_or_default();
         let managed = |rules: &[Value]| metadata::of_rules(&rule_status::bodies(rules), metadata::NAMESPACE, "managed");
+        let applied = self.applied.get(tenant.name(), namespace);
+        let old =
+            metadata::union(&[previous.sub("metadata"), &managed(published.sub("status").list("rules")), &applied]);
+        let new = metadata::union(&[&declared, &managed(&rules)]);
         let mut desired = namespace.clone();
-        metadata::remove(&mut desired, previous.sub("metadata"));
-        metadata::remove(&mut desired, &managed(applied.sub("status").list("rules")));
-        metadata::apply_to_namespace(tenant, &rule_status::bodies(&rules), &declared, &mut desired);
-        metadata::set(&mut desired, &managed(&rules));
+        metadata::remove(&mut desired, &old);
+        metadata::apply_to_namespace(tenant, &rule_status::bodies(&rules), &new, &mut desired);
         desired.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
-        if let Some(patch) = metadata::patch(namespace, &desired) {
+        // A dropped key is forgotten after this, so its absence from the cached namespace must not be due to a lag.
+        let confirmation = || metadata::drops_keys(&old, &new).then(|| metadata::precondition(namespace));
+        if let Some(patch) = metadata::patch(namespace, &desired).or_else(confirmation) {
             self.shared.client.api(&NAMESPACES).patch("", namespace.name(), &patch, &PatchParams::default()).await?;
         }
+        self.applied.set(tenant.name(), namespace, new);
         space.insert("metadata", declared);
         let is_stale = previous.is_null() || !status::is_observed(tenant) || !status::is_ready(tenant);
         rule_status::reconcile(&self.shared, &self.rule_statuses, tenant, namespace.name(), rules, is_stale).await

@@ -151,6 +151,26 @@ pub fn remove(object: &mut Value, metadata: &Value) {
     entries(metadata).for_each(|(field, key, _)| _ = object.remove_at(&["metadata", field, key]));
 }
 
+/// Combines sets of metadata. A later set takes precedence.
+pub fn union(sets: &[&Value]) -> Value {
+    let mut union = Value::from(Map::new());
+    for (field, key, value) in sets.iter().flat_map(|set| entries(set)) {
+        union.set_at(&[field, key], value.clone());
+    }
+    union
+}
+
+/// Returns whether `old` has a key that `new` lacks.
+pub fn drops_keys(old: &Value, new: &Value) -> bool {
+    entries(old).any(|(field, key, _)| new.at(&[field, key]).is_none())
+}
+
+/// Returns a patch that changes nothing, and fails with a conflict if the object has changed.
+pub fn precondition(object: &Value) -> client::Patch {
+    let metadata = map! { "resourceVersion" => object.meta_str("resourceVersion") };
+    client::Patch::Merge(map! { "metadata" => metadata }.into())
+}
+
 /// Returns the merge patch that turns the labels and annotations of `live` into those of `desired`, if they differ.
 pub fn patch(live: &Value, desired: &Value) -> Option<client::Patch> {
     let (old, new) = (live.sub("metadata"), desired.sub("metadata"));

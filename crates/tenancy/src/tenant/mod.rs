@@ -1,5 +1,6 @@
 //! Tenants: their owners, namespaces, rules and generated objects.
 
+mod applied;
 mod bindings;
 pub(crate) mod controller;
 pub(crate) mod fairness;
