@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
+from cluster import MANAGER, MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
 
 POOL, CLAIM = "ResourcePool", "ResourcePoolClaim"
 
@@ -143,11 +143,20 @@ def test_a_recreated_pool_serves_claims_in_use_first_and_reports_other_usage(c: 
 
     delete_pool()
     assert c.delete(CLAIM, "reborn-2/b").ok
-    # Claims and pools have separate watches. A manager that reports a later change of a claim has seen the deletion.
-    assert c.patch(CLAIM, "reborn-1/a", {"spec": {"claim": {"secrets": 1}}}).ok
-    eventually(lambda: c.condition(CLAIM, "reborn-1/a") != "outdated")
     c.reconcile(pool("reborn", {"secrets": 2}))
     eventually(lambda: "reborn-2 uses secrets=1, above its limit of 0" in c.condition(POOL, "reborn", "Enforced"))
+
+
+def test_a_deleted_claim_is_not_granted_while_the_claim_cache_lags(_: Cluster) -> None:
+    with Cluster() as c:
+        (c.directory / "faults.yaml").write_text(f"rules: [{{fault: late-watch, users: ['{MANAGER}'], resources: [resourcepoolclaims.capsule.clastix.io], delay: 1s}}]")
+        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        c.tenant("late")
+        c.apply(new("Secret", "late-1/s"), claim("late-1/a", 1, pool="late"))
+        eventually(lambda: c.condition(CLAIM, "late-1/a") != "outdated")
+        assert c.delete(CLAIM, "late-1/a").ok
+        c.reconcile(pool("late", {"secrets": 2}))
+        eventually(lambda: "late-1 uses secrets=1, above its limit of 0" in c.condition(POOL, "late", "Enforced"))
 
 
 def test_a_pool_without_defaults_is_reported(c: Cluster) -> None:

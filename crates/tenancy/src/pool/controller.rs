@@ -80,6 +80,15 @@ struct Plan {
     allocation: Allocation,
 }
 
+impl Plan {
+    /// Returns the namespace of each new grant. A namespace keeps a grant that it uses, even if the claim was already deleted.
+    fn gaining(&self) -> impl Iterator<Item = String> {
+        let known: BTreeSet<_> = self.state.grants.iter().map(|grant| &grant.uid).collect();
+        let grants = self.allocation.grants.iter();
+        grants.filter(move |grant| !known.contains(&grant.uid)).map(|grant| grant.id.namespace.clone())
+    }
+}
+
 impl Reconciler for Pools {
     const NAME: &'static str = "resourcepools";
 
@@ -183,7 +192,7 @@ impl Pools {
         self.store(object, status).await.map(drop)
     }
 
-    /// Allocates from the caches, but reads a namespace from the server before taking anything from it.
+    /// Allocates from the caches, but reads a namespace from the server before it gains a grant or loses capacity.
     async fn plan(&self, object: &Value, pool: &Pool) -> Result<Plan, Error> {
         let (mut snapshot, mut current) = (self.snapshot(object.name(), pool).await, BTreeSet::new());
         if status::grants(object).is_empty() {
@@ -194,7 +203,8 @@ impl Pools {
             let leaving =
                 plan.obsolete.iter().filter(|_| !is_deleted(object)).map(|quota| quota.namespace().to_owned());
             let losing = plan.allocation.shrinking.iter().cloned().chain(leaving);
-            let unconfirmed: BTreeSet<String> = losing.filter(|it| !current.contains(it)).collect();
+            let unconfirmed: BTreeSet<String> =
+                losing.chain(plan.gaining()).filter(|it| !current.contains(it)).collect();
             if unconfirmed.is_empty() {
                 return Ok(plan);
             }
