@@ -50,9 +50,9 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
-/// How long controllers may take to end.
-const END: Duration = Duration::from_secs(1);
-/// How long requests that are in flight may take when the server ends.
+/// How long releasing the Lease and sending the buffered audit events may each take at shutdown.
+const END: Duration = Duration::from_secs(5);
+/// How long requests in flight may take at shutdown.
 const DRAIN: Duration = Duration::from_secs(10);
 
 /// The flags of `stanchion server`.
