@@ -47,15 +47,17 @@ def await_rejection(c: Cluster, obj: Json) -> None:
 def create_in_parallel(c: Cluster, objects: list[Json], actor: str = "") -> int:
     """Returns how many creates succeed. Like a client, retries those that the server could not process."""
 
-    def create(obj: Json) -> Response:
-        response = c.create(obj, actor)
+    def retry(obj: Json, response: Response) -> Response:
         for _ in range(30):
             if response.code >= 429:
                 response = c.create(obj, actor)
         return response
 
     with ThreadPoolExecutor(len(objects)) as pool:
-        responses = list(pool.map(create, objects))
+        responses = list(pool.map(lambda obj: c.create(obj, actor), objects))
+    # A machine that is too busy to review them all within the webhook's timeout would be too busy again.
+    with ThreadPoolExecutor(8) as pool:
+        responses = list(pool.map(retry, objects, responses))
     assert all(it.ok or "exceeds limit" in it.message for it in responses), {it.message for it in responses}
     return sum(response.ok for response in responses)
 
