@@ -20,12 +20,14 @@ const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const STUCK: usize = 20;
 // Who writes, how often, and how much: together more than the history keeps (64 MiB).
 const WRITERS: usize = 6;
-const WRITES: usize = 100;
+const WRITES: usize = 130;
 const BYTES: usize = 150_000;
 /// What the server may need beyond what it had: its history, and as much again for what is on its way.
 const MOST: u64 = 256 << 20;
 /// How many writes the quick client may be behind: it is not to be one of the slow ones where the machine is busy.
 const AHEAD: usize = 100;
+/// The slow client reads one event for this many, because the server closes a connection that stalls for a minute.
+const SLOWER: usize = 10;
 /// How long anything may take on the slowest machine.
 const PATIENCE: Duration = Duration::from_secs(240);
 
@@ -85,13 +87,14 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
     for _ in 0..STUCK {
         stuck.push(watch(&server, start).await);
     }
-    let mut quick = watch(&server, start).await;
+    let (mut quick, mut slow) = (watch(&server, start).await, watch(&server, start).await);
     let before = memory(&server);
 
     let turns = Arc::new(Semaphore::new(AHEAD));
     let seen_one = turns.clone();
     let reading = tokio::spawn(async move {
         let (mut seen, mut rest, mut last) = (BTreeMap::new(), Vec::new(), start);
+        let (mut slow_rest, mut slow_events) = (Vec::new(), Vec::new());
         while seen.len() < WRITERS || seen.values().any(|number| *number < WRITES) {
             for event in events(&mut quick, &mut rest).await.expect("the quick watch ends") {
                 let object = event.get("object").unwrap();
@@ -104,7 +107,11 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
                 assert!(version(object) > last);
                 last = version(object);
             }
+            if slow_events.len() < seen.values().sum::<usize>() / SLOWER {
+                slow_events.extend(events(&mut slow, &mut slow_rest).await.expect("the slow watch ends early"));
+            }
         }
+        (slow, slow_rest, slow_events)
     });
     let writing: Vec<_> = (0..WRITERS)
         .map(|writer| {
@@ -120,27 +127,20 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
     for one in writing {
         one.await.unwrap();
     }
-    reading.await.unwrap();
+    let (mut slow, mut rest, mut received) = reading.await.unwrap();
     let grown = memory(&server).saturating_sub(before);
     assert!(grown < MOST, "the server grew by {} MB", grown >> 20);
 
-    // One reads on: what comes is in order, and at the end it is told that something is missing.
-    let (mut slow, mut rest, mut last, mut ended) = (stuck.remove(0), Vec::new(), start, false);
+    // The slow client catches up: its events are in order, and the last one reports that it has missed some.
     while let Some(events) = events(&mut slow, &mut rest).await {
-        for event in events {
-            assert!(!ended, "something comes after the error");
-            let object = event.get("object").unwrap();
-            if event.str_at(&["type"]) == Some("ERROR") {
-                let reason = (object.get("code").and_then(Value::as_int), object.str_at(&["reason"]));
-                assert_eq!(reason, (Some(410), Some("Expired")));
-                ended = true;
-                continue;
-            }
-            assert!(version(object) > last);
-            last = version(object);
-        }
+        received.extend(events);
     }
-    assert!(ended, "nobody tells that something is missing");
+    let error = received.pop().unwrap();
+    assert_eq!(error.str_at(&["type"]), Some("ERROR"), "the watch ends without an error");
+    let reason = (error.at(&["object", "code"]).and_then(Value::as_int), error.str_at(&["object", "reason"]));
+    assert_eq!(reason, (Some(410), Some("Expired")));
+    let versions = received.iter().map(|event| version(event.get("object").unwrap()));
+    assert!([start].into_iter().chain(versions).is_sorted_by(|earlier, later| earlier < later));
 
     // After a list it knows all, and a watch from there has what comes.
     let list = ask(&mut client, "GET", MAPS, None).await;
