@@ -310,7 +310,7 @@ impl Work<'_> {
         if !leftovers.is_empty() {
             *writes += 1;
             if let Err(error) = self.patch_tracking(&item.identity, leftovers).await {
-                return self.request_failed(item, "applying managed metadata failed", &error);
+                return self.tracking_failed(item, "applying managed metadata failed", &error);
             }
         }
         item.state.ready = Some(true);
@@ -344,7 +344,7 @@ impl Work<'_> {
             if !operations.is_empty() {
                 *writes += 1;
                 if let Err(error) = self.patch_tracking(&item.identity, operations).await {
-                    return self.request_failed(item, "reconciling skipped target policy", &error);
+                    return self.tracking_failed(item, "reconciling skipped target policy", &error);
                 }
             }
             item.state.policy = Some(desired.policy);
@@ -408,9 +408,18 @@ impl Work<'_> {
 
     /// Marks an item as failed. After a transient error, the run is repeated before the next resync.
     pub(crate) fn request_failed(&self, item: Item, action: &str, error: &Error) -> Done {
-        let retry_after =
-            is_transient(error).then(|| self.keeper.shared.outages.lock().failed(&self.parent.key, &item.identity));
+        let retry_after = is_transient(error).then(|| self.retry_delay(&item));
         Done { retry_after, ..self.failed(item, &format!("{action}: {error}")) }
+    }
+
+    /// Marks an item as failed in [`Work::patch_tracking`], which the server rejects as Invalid after a concurrent write.
+    fn tracking_failed(&self, item: Item, action: &str, error: &Error) -> Done {
+        let retry_after = (error.is_invalid() || is_transient(error)).then(|| self.retry_delay(&item));
+        Done { retry_after, ..self.failed(item, &format!("{action}: {error}")) }
+    }
+
+    fn retry_delay(&self, item: &Item) -> Duration {
+        self.keeper.shared.outages.lock().failed(&self.parent.key, &item.identity)
     }
 
     fn failed(&self, mut item: Item, message: &str) -> Done {

@@ -162,3 +162,17 @@ async fn what_was_rendered_from_an_older_object_is_not_applied() {
     assert_eq!(recorded.state("a").2, "the object changed since it was read for the template");
     assert_eq!(f.data("a").await, r#"{"e":"1","k":"1"}"#);
 }
+
+#[tokio::test]
+async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
+    let f = Fixture::new().await;
+    let (p, recorded) = (parent("p"), Recorded::default());
+    f.run(&p, &recorded, wanted("{}", OWNER, None)).await;
+    let protected = || wanted("{}", PROTECT, Some(always(false)));
+    let edit = Box::pin(f.edit("a", r#"{"data":{"theirs":"1"}}"#));
+    let between = Between { client: &f.client, then: Mutex::new(Some(edit)) };
+    let outcome = run(&f.keeper, &between, &p, &recorded, protected(), Extent::Whole).await.unwrap();
+    assert_eq!((outcome.apply_failures, outcome.retry_after.is_some()), (1, true));
+    let outcome = f.run(&p, &recorded, protected()).await;
+    assert_eq!((outcome.apply_failures, outcome.retry_after), (0, None));
+}
