@@ -140,7 +140,7 @@ impl Look<'_> {
         let nodes = self.controller.nodes.list();
         let placement = Placement::new(self.set);
         let fits: Fits = nodes.iter().map(|n| (n.name(), placement.on(n))).collect();
-        let in_step = self.controller.expectations.satisfied(self.key);
+        let in_step = self.controller.expectations.satisfied(self.key, self.set.meta_str("uid"));
         let pods = self.controller.pods_of(self.set, self.selector).await?;
         let by_node = by_node(&pods);
         let worked = if in_step { self.work(&nodes, &fits, &pods, &by_node).await } else { Ok(None) };

@@ -88,7 +88,7 @@ impl Sets {
             return Ok(None);
         };
         let Some(selector) = (self.read_selector)(&set) else { return Ok(None) };
-        let in_step = self.expectations.satisfied(key);
+        let in_step = self.expectations.satisfied(key, meta::uid(&set));
         let mut active = owned::candidates(&self.pods, &set);
         active.retain(|pod| pods::is_active(pod));
         let claimer = Claimer::new(&set, self.context.api(&self.resource), self.context.api(&PODS));
