@@ -102,7 +102,10 @@ async fn a_leader_that_is_cut_off_stops_before_another_begins() {
     let began = leads(&b).await;
     let seconds = |from: Instant, to: Instant| to.duration_since(from).as_secs_f64();
     assert!((9.9..12.1).contains(&seconds(cut, stopped)), "{}", seconds(cut, stopped));
-    assert!(began > stopped && seconds(cut, began) < 20.0, "{}", seconds(cut, began));
+    // The follower polls at random intervals: one passes until it sees the last renewal, and one after the lease expires.
+    let Timing { lease_duration, retry_period, .. } = Timing::default();
+    let latest = lease_duration + 2 * retry_period.mul_f64(1.0 + JITTER) + Duration::from_millis(10);
+    assert!(began > stopped && began <= cut + latest, "{}", seconds(cut, began));
     assert_eq!((server.record().holder.as_str(), server.record().transitions), ("b", 1));
     *server.cut_off.lock() = None;
     state.wait_for(|state| *state == State::Following("b".to_owned())).await.unwrap();
