@@ -117,6 +117,7 @@ async fn permits_are_guarded_as_in_6_2_and_6_3() {
             Template("{impersonation: {name: NAME}, keepFor: 1h, approvals: {auto: true}, resources: [{targets: [{MAP}]}]}"),
             Ask(""),
             Permit("{status: {phase: Active}}"),
+            AwaitGuard("mallory", "ServiceAccount solar-a/NAME"),
             DeleteRefused("mallory", "ServiceAccount solar-a/NAME", "the service account is used by ResourcePermit solar-a/NAME"),
             Move("alice", "{phase: Expired}"),
             Permit("{status: {phase: Expired, size: 0}}"),

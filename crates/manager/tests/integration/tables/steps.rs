@@ -57,6 +57,8 @@ pub enum Step {
     DeleteBy(&'static str, &'static str),
     /// One that is turned away.
     DeleteRefused(&'static str, &'static str, &'static str),
+    /// Waits until admission's caches make a dry run of such a deletion fail.
+    AwaitGuard(&'static str, &'static str),
     /// A ResourcePermitTemplate `solar-a/NAME`.
     Template(&'static str),
     /// `bob` asks by it, with this specification beside the template.
@@ -170,6 +172,17 @@ impl Row<'_> {
                 self.soon(async || self.delete(&who, object).await).await;
             }
             DeleteRefused(user, object, why) => self.refused(self.delete(&self.by(user), object).await, why),
+            AwaitGuard(user, object) => {
+                let (resource, namespace, name) = self.reference(object).await;
+                let (api, params) =
+                    (self.by(user).api(&resource), DeleteParams { dry_run: true, ..DeleteParams::default() });
+                for _ in 0..PATIENCE {
+                    if api.delete(&namespace, &name, &params).await.is_err() {
+                        break;
+                    }
+                    tokio::time::sleep(Duration::from_millis(25)).await;
+                }
+            }
             Template(spec) => {
                 let head = "apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate";
                 let spec = self.text(spec);
