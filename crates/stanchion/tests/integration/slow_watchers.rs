@@ -94,7 +94,7 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
     let seen_one = turns.clone();
     let reading = tokio::spawn(async move {
         let (mut seen, mut rest, mut last) = (BTreeMap::new(), Vec::new(), start);
-        let (mut slow_rest, mut slow_events) = (Vec::new(), Vec::new());
+        let (mut slow_rest, mut slow_events) = (Vec::new(), Vec::<Value>::new());
         while seen.len() < WRITERS || seen.values().any(|number| *number < WRITES) {
             for event in events(&mut quick, &mut rest).await.expect("the quick watch ends") {
                 let object = event.get("object").unwrap();
@@ -107,8 +107,9 @@ async fn they_cost_nothing_delay_nobody_and_lose_nothing_after_a_list() {
                 assert!(version(object) > last);
                 last = version(object);
             }
-            if slow_events.len() < seen.values().sum::<usize>() / SLOWER {
-                slow_events.extend(events(&mut slow, &mut slow_rest).await.expect("the slow watch ends early"));
+            let has_expired = slow_events.last().is_some_and(|event| event.str_at(&["type"]) == Some("ERROR"));
+            if !has_expired && slow_events.len() < seen.values().sum::<usize>() / SLOWER {
+                slow_events.extend(events(&mut slow, &mut slow_rest).await.expect("the slow watch ends silently"));
             }
         }
         (slow, slow_rest, slow_events)
