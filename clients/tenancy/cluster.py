@@ -173,6 +173,11 @@ class Cluster(contextlib.ExitStack):
         tenant = new("Tenant", "admission-probe", spec={"owners": [user("nobody")]})
         eventually(lambda: self.create(tenant, dry_run=True).body["metadata"]["labels"]["kubernetes.io/metadata.name"], "admission-probe")
 
+    def start_with_fault(self, fault: str) -> None:
+        """Starts a server and a separate manager whose requests get a fault. `fault` has the fields of a rule, in YAML's flow style."""
+        (self.directory / "faults.yaml").write_text(f"rules: [{{{fault}, users: ['{MANAGER}']}}]")
+        self.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+
     def start(self, mode: str) -> Self:
         """Starts Stanchion `embedded`, through `webhooks` on kube-apiserver, or `capsule` there with the command in $CAPSULE."""
         if mode == "embedded":

@@ -3,7 +3,6 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import (
-    MANAGER,
     MERGE,
     TENANT,
     Cluster,
@@ -110,8 +109,7 @@ def test_a_tenant_is_deleted_after_its_namespaces(c: Cluster) -> None:
 
 def test_owners_keep_their_bindings_while_the_namespace_cache_lags(_: Cluster) -> None:
     with Cluster() as c:
-        (c.directory / "faults.yaml").write_text(f"rules: [{{fault: late-watch, users: ['{MANAGER}'], resources: [namespaces], delay: 100ms}}]")
-        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        c.start_with_fault("fault: late-watch, resources: [namespaces], delay: 100ms")
         test_a_tenant_is_deleted_after_its_namespaces(c)
 
 
@@ -119,8 +117,7 @@ def check_withdrawn_metadata_is_removed(fault: str) -> None:
     rule = {"enforce": {"metadata": [{"kinds": ["Namespace"], "labels": {"ruled": {"managed": "1"}}}]}}
     declared = {"cordoned": True, "namespaceOptions": {"additionalMetadata": {"labels": {"added": "1"}}}, "rules": [rule]}
     with Cluster() as c:
-        (c.directory / "faults.yaml").write_text(f"rules: [{{{fault}, users: ['{MANAGER}']}}]")
-        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        c.start_with_fault(fault)
         c.tenant("brief")
         before = c.get("Namespace", "brief-1")["metadata"]["labels"]
         c.apply(new("Tenant", "brief", spec={"owners": [user("brief")], **declared}))

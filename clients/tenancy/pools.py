@@ -3,7 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from cluster import MANAGER, MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
+from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, replication, user
 
 POOL, CLAIM = "ResourcePool", "ResourcePoolClaim"
 
@@ -149,8 +149,7 @@ def test_a_recreated_pool_serves_claims_in_use_first_and_reports_other_usage(c: 
 
 def test_a_deleted_claim_is_not_granted_while_the_claim_cache_lags(_: Cluster) -> None:
     with Cluster() as c:
-        (c.directory / "faults.yaml").write_text(f"rules: [{{fault: late-watch, users: ['{MANAGER}'], resources: [resourcepoolclaims.capsule.clastix.io], delay: 1s}}]")
-        c.start_server("--in-memory", "--faults=faults.yaml").start_manager()
+        c.start_with_fault("fault: late-watch, resources: [resourcepoolclaims.capsule.clastix.io], delay: 1s")
         c.tenant("late")
         c.apply(new("Secret", "late-1/s"), claim("late-1/a", 1, pool="late"))
         eventually(lambda: c.condition(CLAIM, "late-1/a") != "outdated")
