@@ -1,7 +1,7 @@
 //! Where the store gets the time from: expiry and the age of history hang on it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The present time.
 pub trait Clock: Send + Sync + 'static {
@@ -41,6 +41,11 @@ impl Clock for ManualClock {
     fn now(&self) -> SystemTime {
         UNIX_EPOCH + Duration::from_millis(self.millis.load(Ordering::SeqCst))
     }
+}
+
+/// Returns the monotonic time, which follows Tokio's clock where a runtime has paused it.
+pub(crate) fn monotonic_now() -> Instant {
+    tokio::time::Instant::now().into_std()
 }
 
 /// Milliseconds since 1970; 0 for times before.

@@ -17,13 +17,13 @@ mod writer;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{SendError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use self::disk::{Disk, OsDisk, UnsyncedDisk};
 pub use self::inspect::{Doubt, Finding, Inspection, Severity, inspect};
@@ -85,6 +85,8 @@ pub struct Embedded {
     shared: Arc<Shared>,
     sender: Sender<Message>,
     thread: Mutex<Option<JoinHandle<()>>>,
+    /// Wakes the writer, if it is a task.
+    task: Option<Arc<Notify>>,
 }
 
 /// What the writer thread and the readers share.
@@ -155,6 +157,14 @@ impl Embedded {
         Self::start(options, None, Keyspace::empty(), false)
     }
 
+    /// Like [`Embedded::in_memory`], but the writer is a task of the current runtime, so that a paused clock waits for it.
+    #[doc(hidden)]
+    pub fn in_memory_on_runtime(options: Options) -> Self {
+        let (mut store, writer) = Self::with_writer(options, None, Keyspace::empty());
+        tokio::spawn(writer.run_as_task(store.task.insert(Arc::default()).clone()));
+        store
+    }
+
     fn open_on(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -166,7 +176,14 @@ impl Embedded {
         Ok(Self::start(options, Some(journal), space, stale))
     }
 
-    fn start(mut options: Options, journal: Option<Journal>, space: Keyspace, stale: bool) -> Self {
+    fn start(options: Options, journal: Option<Journal>, space: Keyspace, stale: bool) -> Self {
+        let (store, mut writer) = Self::with_writer(options, journal, space);
+        writer.prepare(stale);
+        *store.thread.lock() = Some(thread::spawn(move || writer.run()));
+        store
+    }
+
+    fn with_writer(mut options: Options, journal: Option<Journal>, space: Keyspace) -> (Self, Writer) {
         options.max_value = options.max_value.min(LARGEST_VALUE);
         let (sender, receiver) = channel();
         let shared = Arc::new(Shared {
@@ -177,16 +194,20 @@ impl Embedded {
             sync: Mutex::default(),
             out_of_space: Mutex::default(),
         });
-        let mut writer = Writer::new(shared.clone(), journal, sender.clone(), receiver);
-        writer.prepare(stale);
-        let thread = thread::spawn(move || writer.run());
-        Self { shared, sender, thread: Mutex::new(Some(thread)) }
+        let writer = Writer::new(shared.clone(), journal, sender.clone(), receiver);
+        (Self { shared, sender, thread: Mutex::default(), task: None }, writer)
+    }
+
+    fn send(&self, message: Message) -> Result<(), SendError<Message>> {
+        self.sender.send(message)?;
+        self.task.iter().for_each(|task| task.notify_one());
+        Ok(())
     }
 
     /// Forgets the history up to `revision`: it becomes the oldest that can be read.
     pub async fn compact(&self, revision: Revision) {
         let (reply, done) = oneshot::channel();
-        if self.sender.send(Message::Compact(revision, reply)).is_ok() {
+        if self.send(Message::Compact(revision, reply)).is_ok() {
             let _ = done.await;
         }
     }
@@ -195,7 +216,7 @@ impl Embedded {
     /// that moved its clock does not have to wait for it.
     pub async fn tick(&self) {
         let (reply, done) = oneshot::channel();
-        if self.sender.send(Message::Tick(reply)).is_ok() {
+        if self.send(Message::Tick(reply)).is_ok() {
             let _ = done.await;
         }
     }
@@ -216,7 +237,7 @@ impl Embedded {
     }
 
     fn shut(&self) {
-        let _ = self.sender.send(Message::Close);
+        let _ = self.send(Message::Close);
         if let Some(thread) = self.thread.lock().take() {
             let _ = thread.join();
         }
@@ -241,7 +262,7 @@ impl Store for Embedded {
             return ready(Err(error));
         }
         let (reply, answer) = oneshot::channel();
-        if self.sender.send(Message::Write(write, reply)).is_err() {
+        if self.send(Message::Write(write, reply)).is_err() {
             return ready(Err(WriteError::Closed));
         }
         Box::pin(async { answer.await.unwrap_or(Err(WriteError::Closed)) })
@@ -255,7 +276,7 @@ impl Store for Embedded {
             .map(|group| {
                 let (reply, answer) = oneshot::channel();
                 let count = group.len();
-                let _ = self.sender.send(Message::WriteAll(group, reply));
+                let _ = self.send(Message::WriteAll(group, reply));
                 (count, answer)
             })
             .collect();
@@ -307,12 +328,12 @@ impl Store for Embedded {
 
     fn reencode(&self) -> BoxFuture<'_, Result<(), WriteError>> {
         let (reply, result) = oneshot::channel();
-        let _ = self.sender.send(Message::Checkpoint(reply));
+        let _ = self.send(Message::Checkpoint(reply));
         Box::pin(async { result.await.unwrap_or(Err(WriteError::Closed)) })
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        let _ = self.sender.send(Message::Close);
+        let _ = self.send(Message::Close);
         let thread = self.thread.lock().take();
         Box::pin(async move {
             if let Some(thread) = thread {

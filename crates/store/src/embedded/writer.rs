@@ -7,19 +7,20 @@ mod space;
 
 use std::collections::HashMap;
 use std::io;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use super::Shared;
 use super::journal::{Journal, Snapshot};
 use super::reserve::Reserve;
 use super::snapshot;
-use crate::clock::to_millis;
+use crate::clock::{monotonic_now, to_millis};
 use crate::durable::is_full;
 use crate::replica::{Record, Version};
 use crate::{Change, Expect, Key, Revision, Write, WriteError};
@@ -130,63 +131,85 @@ impl Writer {
         self.probe_space();
     }
 
-    /// Works until the store is closed.
+    /// Works on the calling thread until the store is closed.
     pub fn run(mut self) {
         self.upkeep();
         loop {
-            let mut message = match self.receiver.recv_timeout(self.sleep()) {
+            let message = match self.receiver.recv_timeout(self.sleep()) {
                 Ok(message) => Some(message),
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => break,
             };
-            let mut group = Group::default();
-            let mut asides = Vec::new();
-            let mut closing = false;
-            while let Some(next) = message {
-                match next {
-                    Message::Write(write, reply) => {
-                        group.bytes += size(&write);
-                        group.writes.push((write, group.waiting.len()));
-                        group.waiting.push(Waiting::One(reply, Err(WriteError::Closed)));
-                    }
-                    Message::WriteAll(writes, reply) => {
-                        group.bytes += writes.iter().map(size).sum::<usize>();
-                        let index = group.waiting.len();
-                        group.waiting.push(Waiting::Many(reply, Vec::with_capacity(writes.len())));
-                        group.writes.extend(writes.into_iter().map(|write| (write, index)));
-                    }
-                    Message::Close => closing = true,
-                    Message::Compact(to, reply) => {
-                        self.compact_to = self.compact_to.max(to);
-                        asides.push(reply);
-                    }
-                    Message::Tick(reply) => asides.push(reply),
-                    Message::Checkpoint(reply) => drop(reply.send(self.checkpoint())),
-                    Message::SnapshotDone => self.end_snapshot(),
-                }
-                if closing || group.writes.len() >= GROUP_WRITES || group.bytes >= GROUP_BYTES {
-                    break;
-                }
-                message = self.receiver.try_recv().ok();
-            }
-            let (is_shared, began) = (group.waiting.len() > 1, Instant::now());
-            self.commit(group);
-            let pause = began.elapsed().min(LONGEST_PAUSE);
-            self.upkeep();
-            while !asides.is_empty() && self.unfinished {
-                self.upkeep();
-            }
-            for reply in asides {
-                let _ = reply.send(());
-            }
-            if closing {
-                break;
-            }
-            if is_shared && pause >= SHORTEST_PAUSE {
-                thread::sleep(pause);
+            match self.turn(message) {
+                ControlFlow::Break(()) => break,
+                ControlFlow::Continue(Some(pause)) => thread::sleep(pause),
+                ControlFlow::Continue(None) => {}
             }
         }
         self.close();
+    }
+
+    /// Works as a task until the store is closed. It must have no journal, because it would block on the disk.
+    pub async fn run_as_task(mut self, sent: Arc<Notify>) {
+        loop {
+            let message = self.receiver.try_recv().ok();
+            let is_idle = message.is_none();
+            if self.turn(message).is_break() {
+                break;
+            }
+            if is_idle {
+                let _ = tokio::time::timeout(self.sleep(), sent.notified()).await;
+            }
+        }
+        self.close();
+    }
+
+    /// Commits `message` together with those that wait, and does the upkeep. Returns how long to pause, unless the store closes.
+    fn turn(&mut self, mut message: Option<Message>) -> ControlFlow<(), Option<Duration>> {
+        let mut group = Group::default();
+        let mut asides = Vec::new();
+        let mut closing = false;
+        while let Some(next) = message {
+            match next {
+                Message::Write(write, reply) => {
+                    group.bytes += size(&write);
+                    group.writes.push((write, group.waiting.len()));
+                    group.waiting.push(Waiting::One(reply, Err(WriteError::Closed)));
+                }
+                Message::WriteAll(writes, reply) => {
+                    group.bytes += writes.iter().map(size).sum::<usize>();
+                    let index = group.waiting.len();
+                    group.waiting.push(Waiting::Many(reply, Vec::with_capacity(writes.len())));
+                    group.writes.extend(writes.into_iter().map(|write| (write, index)));
+                }
+                Message::Close => closing = true,
+                Message::Compact(to, reply) => {
+                    self.compact_to = self.compact_to.max(to);
+                    asides.push(reply);
+                }
+                Message::Tick(reply) => asides.push(reply),
+                Message::Checkpoint(reply) => drop(reply.send(self.checkpoint())),
+                Message::SnapshotDone => self.end_snapshot(),
+            }
+            if closing || group.writes.len() >= GROUP_WRITES || group.bytes >= GROUP_BYTES {
+                break;
+            }
+            message = self.receiver.try_recv().ok();
+        }
+        let (is_shared, began) = (group.waiting.len() > 1, Instant::now());
+        self.commit(group);
+        let pause = began.elapsed().min(LONGEST_PAUSE);
+        self.upkeep();
+        while !asides.is_empty() && self.unfinished {
+            self.upkeep();
+        }
+        for reply in asides {
+            let _ = reply.send(());
+        }
+        if closing {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue((is_shared && pause >= SHORTEST_PAUSE).then_some(pause))
     }
 
     /// How long there is nothing to do without a message.
@@ -201,9 +224,9 @@ impl Writer {
         let history = space.oldest_time().map(|time| time.saturating_add(millis(*age + slack)));
         let now = to_millis(self.shared.options.clock.now());
         let until = |due: Option<u64>| due.map_or(LONGEST_SLEEP, |due| Duration::from_millis(due.saturating_sub(now)));
-        let pause = self.expiry_after.map_or(Duration::ZERO, |after| after.saturating_duration_since(Instant::now()));
+        let pause = self.expiry_after.map_or(Duration::ZERO, |after| after.saturating_duration_since(monotonic_now()));
         let sleep = until(space.next_expiry()).max(pause).min(until(history));
-        let wake = self.shared.replica.next_wake().map(|due| due.saturating_duration_since(Instant::now()));
+        let wake = self.shared.replica.next_wake().map(|due| due.saturating_duration_since(monotonic_now()));
         let longest = if self.is_full() { SPACE_PROBE } else { LONGEST_SLEEP };
         // Never nothing at all: the clock may be coarser than a millisecond.
         sleep.max(Duration::from_millis(1)).min(wake.unwrap_or(LONGEST_SLEEP)).min(longest)
@@ -299,7 +322,7 @@ impl Writer {
         if passed(self.expiry_after) && expired(self) {
             self.commit(Group::default());
             // With a full disk, or after very many at once, the rest stays a little longer.
-            self.expiry_after = expired(self).then(|| Instant::now() + EXPIRY_RETRY);
+            self.expiry_after = expired(self).then(|| monotonic_now() + EXPIRY_RETRY);
         }
         self.compact(now);
         if self.is_full() { self.probe_space() } else { self.start_snapshot() }
@@ -360,7 +383,7 @@ impl Writer {
     }
 
     fn snapshot_failed(&mut self, error: &io::Error) {
-        self.snapshot_after = Some(Instant::now() + SNAPSHOT_RETRY);
+        self.snapshot_after = Some(monotonic_now() + SNAPSHOT_RETRY);
         if error.kind() == io::ErrorKind::Interrupted {
             tracing::debug!("a snapshot was aborted");
         } else if is_full(error) {
@@ -456,7 +479,7 @@ fn size(write: &Write) -> usize {
 }
 
 fn passed(after: Option<Instant>) -> bool {
-    after.is_none_or(|after| after <= Instant::now())
+    after.is_none_or(|after| after <= monotonic_now())
 }
 
 fn millis(duration: Duration) -> u64 {

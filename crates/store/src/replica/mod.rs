@@ -16,7 +16,7 @@ use tokio::sync::watch;
 pub(crate) use self::keyspace::{Keyspace, Record, Version};
 pub use self::position::Position;
 use self::topics::{Topic, Topics};
-use crate::clock::to_millis;
+use crate::clock::{monotonic_now, to_millis};
 use crate::{BoxFuture, Entry, Key, ListOptions, Page, Range, ReadError, Revision, Stats, Watch, WatchError};
 
 /// So many changes are made, or events forgotten, under one lock: readers are never held up for long.
@@ -224,7 +224,7 @@ impl Replica {
 
     /// Wakes the watches whose time has come.
     pub fn wake_due(&self) {
-        let now = Instant::now();
+        let now = monotonic_now();
         let mut sleepy = self.sleepy.lock();
         if sleepy.iter().any(|(due, _)| *due <= now) {
             for (due, topic) in std::mem::take(&mut *sleepy) {
@@ -249,7 +249,7 @@ impl std::fmt::Debug for Replica {
 
 /// Wakes the watches of a topic, or notes when to.
 fn wake(sleepy: &mut Vec<(Instant, Arc<Topic>)>, topic: Arc<Topic>) {
-    if let Some(due) = topic.wake(Instant::now()) {
+    if let Some(due) = topic.wake(monotonic_now()) {
         sleepy.push((due, topic));
     }
 }
