@@ -18,6 +18,7 @@
 //!
 //! The crate has eight layers, and each imports only those after it: `server`, `filters`, `endpoints`, `rest`,
 //! [`admission`], [`registry`], [`auth`] and `api`. The other public modules re-export items of these layers.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
 mod api;

@@ -14,6 +14,7 @@
 //! A module imports only those before it in this order: `cue_template`, `egress`, `api`, `merge`, `policy`, `tracker`,
 //! `multicluster`, `render`, `definition`, `dispatch`, `gc`, `helm`, `health`, `workflow`, `version`, `ops`, `admission`,
 //! `controller`.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
 pub mod api;

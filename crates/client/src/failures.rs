@@ -4,7 +4,8 @@ use crate::Error;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 const WINDOW: Duration = Duration::from_secs(60);
 const SUBJECTS_PER_WINDOW: usize = 100;

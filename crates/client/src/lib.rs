@@ -32,6 +32,7 @@
 //! ```
 //!
 //! The crate knows nothing of kinds, and of no server in particular.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod api;
 pub mod cache;

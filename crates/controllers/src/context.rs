@@ -29,7 +29,7 @@ impl Default for Settings {
     /// The system's time, and no authority.
     fn default() -> Self {
         Settings {
-            clock: Arc::new(jiff::Timestamp::now),
+            clock: Arc::new(clock::now),
             root_ca: String::new(),
             authority: None,
             simulated: Simulated::default(),

@@ -16,8 +16,9 @@ use object::{Map, Value};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use store::Range;
+use tokio::time::Instant;
 
 /// How long to wait for further deletions.
 const AFTER_DELETION: Duration = Duration::from_millis(20);

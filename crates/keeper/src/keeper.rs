@@ -113,7 +113,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Options { selector: tracking::SELECTOR.to_owned(), width: 16, clock: Arc::new(Timestamp::now) }
+        Options { selector: tracking::SELECTOR.to_owned(), width: 16, clock: Arc::new(clock::now) }
     }
 }
 

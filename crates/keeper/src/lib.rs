@@ -24,6 +24,7 @@
 //! labels alone prove nothing.
 //!
 //! The crate reads no parent objects and renders nothing.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod apply;
 mod cluster;

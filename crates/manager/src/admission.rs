@@ -3,6 +3,8 @@
 
 mod chain;
 mod explicit;
+#[doc(hidden)]
+pub mod in_server;
 pub mod registration;
 pub mod review;
 

@@ -23,7 +23,7 @@ pub async fn lead(
     metrics: &Metrics,
     stop: impl Future<Output = ()>,
 ) -> Result<(), Error> {
-    let clock: Clock = Arc::new(jiff::Timestamp::now);
+    let clock: Clock = Arc::new(clock::now);
     let election = Election::new(client.api(&LEASES), namespace, name, &identity(), timing)
         .with_recorder(Recorder::new(client, "stanchion-manager", clock));
     metrics.leads(name, false);

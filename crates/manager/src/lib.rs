@@ -5,6 +5,7 @@
 //! * [`webhook`], [`certificates`], [`probes`], [`election`]: the parts of a standalone manager.
 //!
 //! The other modules are re-exports that keep released paths working.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
 mod boundary;

@@ -36,7 +36,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Options {
-            clock: Arc::new(jiff::Timestamp::now),
+            clock: Arc::new(clock::now),
             install: true,
             user: USER.to_owned(),
             admission: Admission::default(),

@@ -1,4 +1,5 @@
 //! Building blocks for controllers: the runner, status conditions, metrics, admission requests and parameter schemas.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
 mod confinement;

@@ -23,7 +23,7 @@ pub(crate) async fn update(api: &Api, cached: &Value, error: Option<&Error>) -> 
         message if message.as_deref() == reported => return Ok(()),
         Some(message) => {
             let condition = Condition { kind: SYNCED, status: Some(false), reason: "ReconcileError", message };
-            status::with_conditions(old, &[condition], status::generation(&live), jiff::Timestamp::now())
+            status::with_conditions(old, &[condition], status::generation(&live), clock::now())
         }
         None => {
             let all = old.and_then(Value::as_array).unwrap_or_default().iter();

@@ -9,6 +9,7 @@
 //!
 //! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `shared`, `status`,
 //! `quota`, `pool`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
 pub mod api;

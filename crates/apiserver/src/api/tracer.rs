@@ -3,7 +3,7 @@
 use parking_lot::Mutex;
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::time::Instant;
+use tokio::time::Instant;
 use trace::record::Request;
 use trace::{Differ, Exposure, Writer};
 
@@ -96,5 +96,5 @@ pub(crate) fn amend(edit: impl FnOnce(&mut Request)) {
 
 /// Returns the time in microseconds since the Unix epoch.
 pub(crate) fn now() -> i64 {
-    jiff::Timestamp::now().as_microsecond()
+    clock::now().as_microsecond()
 }

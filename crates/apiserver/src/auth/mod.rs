@@ -179,7 +179,7 @@ impl Authenticator {
 fn log_rejection(reason: &str) {
     const WARNINGS_PER_SECOND: u64 = 10;
     static WINDOW: parking_lot::Mutex<(i64, u64)> = parking_lot::Mutex::new((0, 0));
-    let now = jiff::Timestamp::now().as_second();
+    let now = clock::now().as_second();
     let count = {
         let mut window = WINDOW.lock();
         *window = (now, if window.0 == now { window.1 + 1 } else { 1 });

@@ -92,6 +92,7 @@ pub struct Claims {
 impl ServiceAccounts {
     /// A new key, in PKCS #8 form.
     pub fn new_key() -> Result<Vec<u8>, KeyError> {
+        #[allow(clippy::disallowed_methods, reason = "ring accepts no other source, and a key decides no schedule")]
         let made = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &SystemRandom::new());
         made.map(|key| key.as_ref().to_vec()).map_err(|e| KeyError(e.to_string()))
     }

@@ -10,8 +10,9 @@ use crate::auth::{MASTERS, UserInfo};
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 /// How many requests of one user may wait (upstream's `queueLengthLimit`).
 const QUEUE: usize = 50;

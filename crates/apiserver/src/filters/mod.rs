@@ -24,7 +24,7 @@ use http::header::HeaderName;
 use http::request::Parts;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use tokio::time::Instant;
 
 /// What the pipeline needs from the server that runs it.
 pub(crate) trait Host: Dispatcher {

@@ -52,7 +52,7 @@ impl Default for Options {
         Options {
             authorizer: Arc::new(AlwaysAllow),
             tokens: Arc::default(),
-            clock: Arc::new(jiff::Timestamp::now),
+            clock: Arc::new(clock::now),
             admission: Arc::new(AdmitAll),
             // No controller creates the ServiceAccounts that pods would need.
             plugins: Plugins::default().switched(Plugin::ServiceAccount, false),

@@ -62,7 +62,7 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
         |old: &Value| old.get("spec") == object.get("spec") && old.annotation(names::DEFINITION_REVISION) == version;
     let Some(of) = kind_of(request).filter(|_| !request.old.is_some_and(is_same)) else { return Ok(()) };
     let definition = object.clone();
-    let compiled = tokio::task::spawn_blocking(move || {
+    let compiled = runtime::runner::offload(move || {
         validation::validate(&definition)?;
         if checks.resources_exist && !is_of_addon(&definition) {
             validation::output_kinds(&definition)

@@ -60,7 +60,7 @@ async fn check(
         return Ok(());
     }
     version.load_definitions(&catalogue, true).await?;
-    let validated = tokio::task::spawn_blocking(move || {
+    let validated = runtime::runner::offload(move || {
         if checks.required_parameters {
             meter::scope(|| version.check_required_parameters())?;
         }

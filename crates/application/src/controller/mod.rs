@@ -86,7 +86,7 @@ pub struct Options {
 impl Default for Options {
     fn default() -> Self {
         Options {
-            clock: Arc::new(Timestamp::now),
+            clock: Arc::new(clock::now),
             resync: Duration::from_secs(300),
             revision_limit: 10,
             definition_revision_limit: 20,

@@ -169,7 +169,7 @@ impl Operation<'_, '_, '_> {
     fn is_stale(&self, pending: &Record) -> bool {
         let created = pending.secret.meta_str("creationTimestamp").parse::<Timestamp>();
         created.is_ok_and(|created| {
-            Timestamp::now().duration_since(created).as_secs_f64() > self.settings.timeout.as_secs_f64()
+            clock::now().duration_since(created).as_secs_f64() > self.settings.timeout.as_secs_f64()
         })
     }
 

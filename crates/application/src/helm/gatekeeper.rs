@@ -113,7 +113,7 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     async fn prepare_create(&self, write: &mut Write) -> Result<()> {
         let object = &mut write.body;
         if object.name().is_empty() && !object.meta_str("generateName").is_empty() {
-            let unique = sha256(jiff::Timestamp::now().to_string().as_bytes());
+            let unique = sha256(clock::now().to_string().as_bytes());
             let name = format!("{:.58}{unique:.5}", object.meta_str("generateName"));
             object.set_at(&["metadata", "name"], name.into());
         }

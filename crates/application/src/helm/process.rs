@@ -82,7 +82,7 @@ impl Helm<'_> {
         if let Some(mut stdin) = running.0.stdin.take() {
             tokio::task::spawn_blocking(move || stdin.write_all(&input));
         }
-        let started = std::time::Instant::now();
+        let started = tokio::time::Instant::now();
         let status = loop {
             match running.0.try_wait()? {
                 Some(status) => break status,

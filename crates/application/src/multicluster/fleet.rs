@@ -106,7 +106,7 @@ pub struct Fleet {
     /// For each Application whose workflow runs: digests of the Helm releases that are known to be up to date.
     pub(crate) verified: Mutex<HashMap<String, BTreeSet<String>>>,
     /// The response of `/version` for each cluster, and when it was received.
-    pub(super) server_versions: Mutex<BTreeMap<CompactString, (std::time::Instant, Value)>>,
+    pub(super) server_versions: Mutex<BTreeMap<CompactString, (tokio::time::Instant, Value)>>,
 }
 
 /// What is to be followed from now on, and what no longer.

@@ -1,6 +1,7 @@
 //! The Kubernetes versions of clusters, for `context.clusterVersion`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use object::Value;
 

@@ -10,7 +10,8 @@ use futures_util::{StreamExt, stream};
 use object::{Value, map};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 const CONCURRENT_DELETES: usize = 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);

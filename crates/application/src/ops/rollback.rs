@@ -1,7 +1,6 @@
 //! The revision history, and rollbacks.
 
 use client::{Client, Patch, PatchParams, Resource, WriteParams};
-use jiff::Timestamp;
 use object::{Value, map};
 use runtime::status::is_deleted;
 
@@ -107,7 +106,7 @@ pub(super) async fn request(
         seen.map_or(Ok(()), |seen| seen.check(&application, Aspect::Inventory))?;
         let target = target(&application, &history(client, &application).await?, to)?;
         let record = Record {
-            time: format!("{:.0}", Timestamp::now()),
+            time: format!("{:.0}", clock::now()),
             user: user.to_owned(),
             reason: reason.to_owned(),
             from: history::current(&application).to_owned(),

@@ -4,7 +4,7 @@
 //! attempt starts from the first call again.
 
 use std::ops::ControlFlow::{self, Break, Continue};
-use std::time::Instant;
+use tokio::time::Instant;
 
 use jiff::Timestamp;
 use object::{Map, Value, map};

@@ -1,7 +1,8 @@
 //! Carrying out the steps of a workflow.
 
 use std::borrow::Cow;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use compact_str::CompactString;
 use futures_util::future::{BoxFuture, join_all};

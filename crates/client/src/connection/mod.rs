@@ -12,7 +12,8 @@ use http::{HeaderMap, Method, StatusCode, Uri, header};
 use parking_lot::Mutex;
 use pool::Pool;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 use tokio::time::{sleep, timeout};
 
 /// How long a response other than a watch can stall. An API server reports its own timeout after a minute.

@@ -98,7 +98,7 @@ impl Election {
             name: name.to_owned(),
             identity: identity.to_owned(),
             timing,
-            clock: Arc::new(jiff::Timestamp::now),
+            clock: Arc::new(clock::now),
             recorder: None,
             state: watch::channel(State::Following(String::new())).0,
         }

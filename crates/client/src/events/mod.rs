@@ -75,7 +75,7 @@ impl Recorder {
 
     /// A recorder that records nothing: for tests.
     pub fn silent() -> Self {
-        Recorder { sender: mpsc::channel(1).0, component: "".into(), clock: Arc::new(jiff::Timestamp::now) }
+        Recorder { sender: mpsc::channel(1).0, component: "".into(), clock: Arc::new(clock::now) }
     }
 
     /// Tells an event of an object, which has its `apiVersion`, `kind` and `metadata`.

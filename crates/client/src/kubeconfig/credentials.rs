@@ -56,7 +56,7 @@ impl Credentials {
         let Some(source) = &self.source else { return Ok(self.inline.clone()) };
         // The lock is held during the refresh so that concurrent requests run the plugin once.
         let mut cached = self.cached.lock().await;
-        if let Some(valid) = cached.as_ref().filter(|cached| cached.expires.is_none_or(|end| Timestamp::now() < end)) {
+        if let Some(valid) = cached.as_ref().filter(|cached| cached.expires.is_none_or(|end| clock::now() < end)) {
             return Ok(valid.credential.clone());
         }
         let previous = cached.as_ref().map_or(&self.inline, |cached| &cached.credential);
@@ -83,7 +83,7 @@ impl Source {
                     Err(error) if previous.authorization.is_none() => return Err(ConfigError::reading(path)(error)),
                     Err(error) => tracing::warn!(path = %path.display(), %error, "failed to reload the token file"),
                 }
-                (credential, Timestamp::now().checked_add(RELOAD).ok())
+                (credential, clock::now().checked_add(RELOAD).ok())
             }
             Source::Plugin { exec, cluster } => {
                 let (exec, cluster) = (exec.clone(), cluster.clone());

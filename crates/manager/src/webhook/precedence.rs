@@ -5,7 +5,8 @@
 //! stays, they take over again. That ends an aborted rollout, and needs neither synchronized clocks nor writes at other times.
 
 use object::Value;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The annotation that identifies the wanted webhooks. Replicas with the same version and flags have the same value.
 pub const VARIANT: &str = "stanchion.dev/webhooks-variant";

@@ -15,11 +15,12 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tenancy::api::MANAGER;
 use tenancy::internal::{QuotaWebhooks, SCOPE_DIGEST, scope_digest};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 const RESYNC: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_secs(5);
@@ -89,7 +90,7 @@ impl Registrar {
         let NamespacedName { namespace, name } = &self.config.secret;
         for _ in 0..TRIES {
             let found = api.find(namespace, name).await.map_err(Error::Secret)?;
-            let now = OffsetDateTime::now_utc();
+            let now = OffsetDateTime::from(clock::system_time());
             let known = found.as_ref().and_then(Bundle::read);
             let last = self.last.lock().clone();
             let next = match (&known, last) {

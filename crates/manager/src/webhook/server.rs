@@ -12,7 +12,6 @@ use apiserver::http::Handler;
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
-use jiff::Timestamp;
 use object::{Value, json};
 use parking_lot::RwLock;
 use rustls::ServerConfig;
@@ -20,7 +19,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The size limit of a review in bytes. A review holds two versions of an object.
 const MAX_REVIEW: usize = 8 * 1024 * 1024;
@@ -117,7 +117,7 @@ impl Reviewer {
     }
 
     async fn answer(&self, step: Step, request: &Value) -> Result<Value, String> {
-        let mut answer = review::respond(&self.admission, step, request, Timestamp::now()).await?;
+        let mut answer = review::respond(&self.admission, step, request, clock::now()).await?;
         if review::user(request).starts_with("system:serviceaccount:") {
             for _ in 0..RECHECKS {
                 // Only protection depends on a status that this replica may not have seen yet.
@@ -126,7 +126,7 @@ impl Reviewer {
                     break;
                 }
                 tokio::time::sleep(RECHECK_INTERVAL).await;
-                answer = review::respond(&self.admission, step, request, Timestamp::now()).await?;
+                answer = review::respond(&self.admission, step, request, clock::now()).await?;
             }
         }
         Ok(answer)

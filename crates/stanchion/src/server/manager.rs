@@ -2,54 +2,15 @@
 
 use ::controllers::InProcess;
 use ::manager::Manager;
+pub(super) use ::manager::admission::in_server::{Managed, Unmanaged};
 use ::manager::application;
 use apiserver::Server;
-use apiserver::admission::{Admission, Attributes, Phase, Step};
-use apiserver::answer::Failure;
 use apiserver::auth::UserInfo;
-use apiserver::catalogue::Resource;
 use client::Client;
-use object::{Status, Value};
 use std::sync::Arc;
 
 /// The user as whom the controllers work.
 const USER: &str = "system:serviceaccount:capsule-system:capsule";
-
-/// One phase of the manager's admission.
-pub(super) struct Managed(pub manager::Admission, pub Phase);
-
-/// The admission step of a server without `--manager`. It rejects the writes of tenants that nothing else checks.
-#[derive(Clone, Default)]
-pub(super) struct Unmanaged(Arc<tenancy::internal::Unmanaged>);
-
-impl Unmanaged {
-    /// Activates the step if the stored data need it.
-    pub(super) async fn open(&self, server: &Arc<Server>) {
-        self.0.open(Client::new(Arc::new(InProcess::controller_manager(server.clone())))).await;
-    }
-}
-
-impl Admission for Unmanaged {
-    fn validate<'a>(
-        &'a self,
-        _: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a Value>,
-        _: &'a mut Vec<String>,
-    ) -> Step<'a, ()> {
-        Box::pin(async move {
-            self.0.validate(&request(&attributes), object).await.map_err(|why| refused(&attributes, &why))
-        })
-    }
-
-    fn concerns(&self, _: &Resource) -> bool {
-        self.0.is_active()
-    }
-
-    fn mutates(&self, _: &Resource) -> bool {
-        false
-    }
-}
 
 /// Writes the definitions of the kinds, so that they are served when the server says that it is ready.
 pub(super) async fn install(server: &Arc<Server>) {
@@ -102,66 +63,7 @@ fn options(setup: Setup) -> manager::Options {
     manager::Options { user, admission, metrics, applications, install: false, ..manager::Options::default() }
 }
 
-fn request<'a>(attributes: &Attributes<'a>) -> manager::admission::Request<'a> {
-    manager::admission::Request {
-        operation: attributes.operation,
-        group: &attributes.resource.group,
-        resource: &attributes.resource.plural,
-        kind: &attributes.resource.kind,
-        subresource: attributes.subresource,
-        namespace: attributes.namespace,
-        name: attributes.name,
-        user: &attributes.user.name,
-        groups: &attributes.user.groups,
-        old: attributes.old,
-        now: attributes.now,
-    }
-}
-
-fn refused(attributes: &Attributes<'_>, why: &str) -> Failure {
-    Status::forbidden(attributes.resource.qualified(), attributes.name, why).into()
-}
-
-impl Admission for Managed {
-    fn mutate<'a>(
-        &'a self,
-        _: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a mut Value>,
-        _: &'a mut Vec<String>,
-    ) -> Step<'a, bool> {
-        Box::pin(async move {
-            let Some(object) = object.filter(|_| self.1 == Phase::Mutate) else { return Ok(false) };
-            self.0.mutate_request(&request(&attributes), object).await.map_err(|why| refused(&attributes, &why))
-        })
-    }
-
-    fn validate<'a>(
-        &'a self,
-        _: &'a Server,
-        attributes: Attributes<'a>,
-        object: Option<&'a Value>,
-        warnings: &'a mut Vec<String>,
-    ) -> Step<'a, ()> {
-        Box::pin(async move {
-            if self.1 != Phase::Validate {
-                return Ok(());
-            }
-            let mut context = manager::admission::Context { dry_run: attributes.dry_run, warnings };
-            let admitted = self.0.admit(&request(&attributes), object, &mut context).await;
-            let forbidden = |why: String| Status::forbidden(attributes.resource.qualified(), attributes.name, &why);
-            admitted.map_err(|rejection| rejection.into_status(forbidden).into())
-        })
-    }
-
-    fn concerns(&self, _: &Resource) -> bool {
-        // Objects of any kind may be protected.
-        true
-    }
-
-    fn mutates(&self, resource: &Resource) -> bool {
-        // Namespaces go to tenants, and what is in them is labelled.
-        self.1 == Phase::Mutate
-            && (resource.group == ::manager::kinds::GROUP || resource.namespaced || resource.plural == "namespaces")
-    }
+/// Activates the admission step of a server without `--manager`, if the stored data need it.
+pub(super) async fn open_unmanaged(unmanaged: &Unmanaged, server: &Arc<Server>) {
+    unmanaged.open(Client::new(Arc::new(InProcess::controller_manager(server.clone())))).await;
 }

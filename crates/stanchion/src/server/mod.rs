@@ -303,7 +303,7 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     if args.manager {
         manager::install(&server).await;
     } else {
-        unmanaged.open(&server).await;
+        manager::open_unmanaged(&unmanaged, &server).await;
     }
     testing.start(&server, is_encrypted).await?;
     let managed = args.manager.then(|| {

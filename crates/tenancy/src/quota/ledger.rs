@@ -20,8 +20,9 @@ use kinds::read::Read;
 use object::{Value, map};
 use runtime::status::{generation, rfc3339};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 /// The lifetime of a reservation whose object never appears. API servers abandon a write after 34 seconds.
 pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);

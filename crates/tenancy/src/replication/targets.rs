@@ -17,8 +17,9 @@ use object::{Map, Value};
 use runtime::runner::compute;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use template::Data;
+use tokio::time::Instant;
 
 /// The name that stands for the tenant of what is rendered once.
 const NO_TENANT: &str = "None";

@@ -11,8 +11,9 @@ use runtime::runner::compute;
 use runtime::status::generation;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// How long an admitted quota is expected to appear. API servers abandon a write after 34 seconds.
 const EXPECTED: Duration = Duration::from_secs(40);

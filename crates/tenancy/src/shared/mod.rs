@@ -29,7 +29,8 @@ use runtime::metrics::Metrics;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 use watches::Watches;
 
 /// The index of parents by the users that work for them.

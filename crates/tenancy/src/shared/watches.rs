@@ -9,7 +9,8 @@ use object::Value;
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long a deleted object is remembered. Its reservation has expired by then.
 const REMEMBERED: Duration = Duration::from_secs(60);

@@ -4,7 +4,8 @@
 
 use kinds::read::Read;
 use object::{Value, json};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The annotation of a webhook configuration that holds its [`scope_digest`].
 pub const SCOPE_DIGEST: &str = "stanchion.dev/scope-digest";

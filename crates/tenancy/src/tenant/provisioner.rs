@@ -18,7 +18,8 @@ use parking_lot::Mutex;
 use runtime::runner::Reconciler;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The name of the namespace in the probe.
 pub const PROBE: &str = "stanchion-admission-probe";

@@ -11,7 +11,8 @@ use crate::admission::{Attributes, Context, forbidden};
 use crate::api::annotations;
 use crate::api::response::Outcome;
 use object::{Status, Value, json, map};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The first reason to reject the request.
 struct Denial {

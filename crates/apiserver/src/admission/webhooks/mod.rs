@@ -21,7 +21,7 @@ use crate::registry;
 use crate::registry::catalogue::Resource;
 use object::{Status, Value};
 use std::sync::Arc;
-use std::time::Instant;
+use tokio::time::Instant;
 
 /// The resources for which webhooks are never called, so that a broken configuration can be repaired.
 const EXEMPT: [&str; 6] = [

@@ -11,7 +11,7 @@ use crate::api::response::Outcome;
 use crate::api::webhooks::WebhookClient;
 use object::{Status, Value, go, json};
 use patch::json_patch::JsonPatch;
-use std::time::Instant;
+use tokio::time::Instant;
 
 /// How webhooks are called.
 #[derive(Clone, Copy)]

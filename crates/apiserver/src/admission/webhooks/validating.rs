@@ -9,7 +9,7 @@ use crate::api::response::Outcome;
 use crate::api::webhooks::WebhookClient;
 use futures_util::future::join_all;
 use object::{Status, Value};
-use std::time::Instant;
+use tokio::time::Instant;
 
 /// Calls the webhooks that match a request.
 pub(super) async fn dispatch(

@@ -4,7 +4,8 @@ use super::family::{Counters, Histograms, NONE};
 use prometheus::proto::MetricFamily;
 use std::collections::HashMap;
 use std::future::Future;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Upper bounds in seconds for plugins, and for all of them together (upstream's).
 const PLUGIN_SECONDS: [f64; 6] = [0.005, 0.025, 0.1, 0.5, 1.0, 2.5];

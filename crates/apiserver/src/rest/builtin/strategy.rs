@@ -83,7 +83,7 @@ impl Builtin {
             ("clustertrustbundles", _) => errors.extend(limited(|| super::x509::trust_bundle(object, old))),
             ("podcertificaterequests", None) => errors.extend(super::x509::pod_key(object)),
             ("podcertificaterequests", Some(old)) if errors.is_empty() => {
-                errors.extend(super::x509::pod_certificate(object, old, jiff::Timestamp::now()));
+                errors.extend(super::x509::pod_certificate(object, old, clock::now()));
             }
             _ => {}
         }

@@ -16,7 +16,7 @@ use object::field::{FieldError, Path, Shown as ShownValue};
 use object::{Map, Status, Value, go, json, names};
 use std::borrow::Cow;
 use std::collections::HashSet;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use store::{Claim, Entry, Expect, Revision, WriteError};
 
 /// The phrase in a warning about a fault that was found after mutating admission.
@@ -541,7 +541,7 @@ pub(crate) fn put(request: &Request<'_>, key: store::Key, expect: Expect, stored
         seconds => {
             // A time to live of 0 keeps objects forever.
             let ttl = request.registry.event_ttl.unwrap_or(Duration::from_secs(seconds));
-            match SystemTime::now().checked_add(ttl).filter(|_| !ttl.is_zero()) {
+            match clock::system_time().checked_add(ttl).filter(|_| !ttl.is_zero()) {
                 Some(end) => write.expiring(end),
                 None => write,
             }

@@ -10,7 +10,8 @@ mod kube;
 pub(super) mod metrics;
 mod query;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use object::{Value, json, map};
 use tokio::sync::Mutex;

@@ -16,7 +16,7 @@ use runtime::status::condition;
 /// A template with a context is not checked, because the requester may be unable to read it.
 pub fn check_parameters(template: &Value, permit: &Value) -> Option<String> {
     let template = PermitTemplate::read(template).ok().filter(|template| template.context.is_empty())?;
-    let snapshot = render(&template, permit, &Map::new(), &Moment::at(jiff::Timestamp::now()));
+    let snapshot = render(&template, permit, &Map::new(), &Moment::at(clock::now()));
     snapshot.problems.into_iter().find(|problem| missing_parameter(problem).is_some())
 }
 
