@@ -1,9 +1,10 @@
 """The life of a release: installation, upgrades, healing, hooks, adoption and deletion."""
 
 import json
+import os
 import pathlib
 
-from cluster import Json, eventually, new
+from cluster import Cluster, Json, eventually, new
 from fixture import Environment, Release, annotated, helm, hook
 
 CLAIM = new("PersistentVolumeClaim", "data", spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
@@ -23,6 +24,34 @@ def test_a_release_is_installed_upgraded_and_uninstalled(e: Environment) -> None
     assert [(it["chart"], it["status"]) for it in release.helm("history")] == [("life-1.0.0", "superseded"), ("life-1.1.0", "deployed")]
     release.delete()
     assert release.names() == {"values"}
+
+
+def test_values_of_any_size_and_content_reach_the_chart(e: Environment) -> None:
+    release = Release(e.cluster, "sizes", e.allowed.publish("sizes", "1.0.0"))
+    for size in (4095, 4096, 8192):
+        values: Json = {"color": f"red-{size}", "padding": ""}
+        values["padding"] = "x" * (size - len(json.dumps(values, separators=(",", ":"))))
+        release.deploy(values=values)
+        assert release.settings()["color"] == f"red-{size}"
+    text = "".join(map(chr, [*range(0xA1), 0x2028, 0x2029, 0xFEFF, 0xFFFD, 0xFFFE, 0xFFFF, 0x1F600]))
+    values = {"text": text, "<<": {"a": 1}, "yes": "no", "unset": None, "empty": [{}, [], ""], "numbers": [0, -1, 0.5, 1e-7, 1e21, 2**53]}
+    release.deploy(values=values)
+    assert release.helm("get", "values") == values
+    release.deploy(values={"color": "blue", "rounded": 2**53 + 1})
+
+
+def test_a_helm_that_loses_values_changes_nothing(e: Environment) -> None:
+    with Cluster() as cluster:
+        program, switch = cluster.directory / "lossy-helm", cluster.directory / "lose"
+        program.write_text(f'#!/bin/sh\n[ ! -e "{switch}" ] || exec </dev/null\nexec "{os.path.abspath(os.environ["HELM"])}" "$@"\n')
+        program.chmod(0o700)
+        cluster.start_server("--manager", f"--helm-binary={program}", *e.flags())
+        eventually(lambda: bool(cluster.get("Application")))
+        release = Release(cluster, "lossy", e.allowed.publish("lossy", "1.0.0"))
+        release.deploy(values={"color": "red"})
+        switch.touch()
+        release.deploy("did not read the values", values={"color": "blue"})
+        assert (release.settings()["color"], release.history()) == ("red", ["deployed"])
 
 
 def test_healing_retains_random_values(e: Environment) -> None:

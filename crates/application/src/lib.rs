@@ -64,7 +64,7 @@ pub mod internal {
 
     /// The settings for `helmchart` components.
     pub mod helm {
-        pub use crate::helm::{Settings, configure};
+        pub use crate::helm::{Settings, configure, loses_last_line};
     }
 
     pub use crate::admission::confinement::Author;

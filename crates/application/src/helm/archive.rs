@@ -7,7 +7,7 @@ use flate2::read::MultiGzDecoder;
 use object::{Value, json};
 
 use super::download::host;
-use super::{is_parsable, sha256};
+use super::{is_parsable, loses_last_line, sha256};
 use crate::api::spec::text;
 
 /// The largest size of a chart and its subcharts after decompression, in bytes.
@@ -27,6 +27,8 @@ pub(super) struct Chart {
     pub templates: BTreeMap<String, String>,
     /// Whether validating values would make Helm open a URL or a local file, which the egress rules cannot control.
     pub has_external_schema: bool,
+    /// The `values.yaml` files whose last line Helm 4 loses.
+    pub unterminated_values: Vec<String>,
 }
 
 impl Chart {
@@ -58,6 +60,8 @@ impl Chart {
                 (self.name, self.version) = (text(&metadata, "name"), text(&metadata, "version"));
             } else if depth == 0 && path.starts_with("templates/") {
                 self.templates.insert(path.to_owned(), sha256(content));
+            } else if name.ends_with("/values.yaml") && loses_last_line(content) {
+                self.unterminated_values.push(name);
             }
         }
         Ok(())

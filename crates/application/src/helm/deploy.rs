@@ -17,7 +17,7 @@ use super::record::Record;
 use super::request::Request;
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
-use super::{auth, download, process, sha256, values};
+use super::{auth, download, input, process, sha256, values};
 use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
@@ -189,6 +189,9 @@ impl Operation<'_, '_, '_> {
                 "the values are not validated, because a values.schema.json of the chart refers to other documents",
             );
         }
+        for file in &chart.unterminated_values {
+            self.warn(&format!("Helm 4 ignores the last line of {file}; end the file with a line break"));
+        }
         let policies = self.inventory.writer.policies.to_list();
         if action == Action::Upgrade && list(&policies, &[]).iter().any(|it| it.str_at(&["type"]) == Some("apply-once"))
         {
@@ -205,9 +208,10 @@ impl Operation<'_, '_, '_> {
             creates_namespace: options.create_namespace && namespace.is_err_and(|error| error.is_not_found()),
             skips_schema: chart.has_external_schema,
             archive: &chart.archive,
-            values: &json::to_vec(values),
+            values: &input::encode(values),
         });
-        process::run(&self.settings, &command, &Gatekeeper::new(&self.inventory, HashSet::new())).await
+        process::run(&self.settings, &command, &Gatekeeper::new(&self.inventory, HashSet::new()).expecting(values))
+            .await
     }
 
     fn warn(&self, message: &str) {

@@ -35,6 +35,8 @@ pub(super) struct Gatekeeper<'a, 'b, 'c> {
     /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
     spared: Mutex<HashSet<String>>,
     rollback: Mutex<Rollback>,
+    /// The values that Helm was given for an installation or an upgrade.
+    values: Option<&'a Value>,
 }
 
 /// A create, update or patch.
@@ -50,7 +52,12 @@ struct Write {
 impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
         let (hooks, spared, rollback) = Default::default();
-        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback }
+        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback, values: None }
+    }
+
+    /// Rejects a new revision that has other values. Helm stores a revision before it runs a hook or applies a template.
+    pub fn expecting(self, values: &'a Value) -> Self {
+        Gatekeeper { values: Some(values), ..self }
     }
 
     pub fn target(&self) -> &Target {
@@ -122,6 +129,10 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             self.inventory.mark(object);
         }
         if let Some(record) = (role == Role::Record).then(|| Record::read(object.clone())).flatten() {
+            let is_rollback = record.status() == "pending-rollback";
+            if !is_rollback && self.values.is_some_and(|values| !record.has_values(values)) {
+                return Err("Helm did not read the values as they were given, so the release was not changed".into());
+            }
             self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
             self.rollback.lock().note_revision(&record.objects()?);
             self.spared.lock().clear();

@@ -15,6 +15,7 @@ mod error;
 mod gatekeeper;
 mod gateway;
 mod index;
+mod input;
 mod inventory;
 mod oci;
 mod plan;
@@ -31,6 +32,7 @@ mod workspace;
 
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::is_busy;
+pub use input::loses_last_line;
 pub use settings::{Settings, configure};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::run_delete_hooks;

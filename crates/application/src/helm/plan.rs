@@ -54,7 +54,8 @@ pub(super) fn decide(history: &History, is_own: bool, chart: &Chart, values: &Va
         return Action::Install;
     };
     let is_current = match latest.description().starts_with(DESCRIPTION) {
-        true => latest.description() == description(chart, values),
+        // Helm 4 may have lost the values of a revision that release 0.3.0 deployed.
+        true => latest.description() == description(chart, values) && latest.has_values(values),
         // KubeVela deployed it. An upgrade would generate its random values again, and might restart Pods.
         false => is_own && latest.is_rendered_from(chart, values),
     };
@@ -93,6 +94,13 @@ mod tests {
         ] {
             assert_eq!(decide(&history(statuses, &same), true, &chart(digest), &values), expected, "{statuses:?}");
         }
+    }
+
+    #[test]
+    fn a_release_that_lost_its_values_is_upgraded() {
+        let (chart, values) = (chart("one"), yaml("{x: 1, y: 2}"));
+        let history = history(&["deployed"], &description(&chart, &values));
+        assert_eq!(decide(&history, true, &chart, &values), Action::Upgrade);
     }
 
     #[test]

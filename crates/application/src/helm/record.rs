@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json, map};
 
 use super::archive::Chart;
-use super::{is_parsable, sha256};
+use super::{input, is_parsable, sha256};
 use crate::api::names;
 use crate::api::secret::secret_data;
 use crate::api::spec::{list, text};
@@ -71,10 +71,15 @@ impl Record {
     pub fn is_rendered_from(&self, chart: &Chart, values: &Value) -> bool {
         let metadata = |key| self.content.str_at(&["chart", "metadata", key]).unwrap_or_default();
         let template = |it: &Value| (text(it, "name"), sha256(&STANDARD.decode(text(it, "data")).unwrap_or_default()));
-        let config = self.content.get("config").and_then(Value::as_object).cloned().unwrap_or_default();
         (metadata("name"), metadata("version")) == (&chart.name, &chart.version)
             && chart.templates == list(&self.content, &["chart", "templates"]).iter().map(template).collect()
-            && Some(&config) == values.as_object()
+            && self.has_values(values)
+    }
+
+    /// Returns whether these are the values that Helm received for the revision.
+    pub fn has_values(&self, values: &Value) -> bool {
+        let none = Value::from(Map::new());
+        input::is_same(values, self.content.get("config").filter(|config| !config.is_null()).unwrap_or(&none))
     }
 
     /// Returns the Secret with the status `failed`, after which Helm accepts another operation.

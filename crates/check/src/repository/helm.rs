@@ -8,6 +8,7 @@ use crate::input::origin::{Layers, Origin};
 use crate::input::place::{Place, Source};
 use crate::input::{Manifest, file, is_crd};
 use crate::parallel;
+use application::internal::helm::loses_last_line;
 use kinds::internal::other_versions;
 use object::internal::version::{self, Version};
 use object::{Value, yaml};
@@ -101,9 +102,11 @@ impl Release<'_> {
         };
         let mut build = Build::default();
         let staged = tempfile::Builder::new().prefix("stanchion-").tempdir().map_err(RunError::from);
+        let mut is_partial = false;
         let output = staged.and_then(|staged| {
             let missing = stage(&self.chart.path, metadata, staged.path())?;
-            if !missing.is_empty() {
+            is_partial = !missing.is_empty();
+            if is_partial {
                 let names = missing.join(", ");
                 let message =
                     format!("not checked: dependencies that are not in charts/ ({names}); run `helm dependency build`");
@@ -116,7 +119,7 @@ impl Release<'_> {
             Ok(Err(finding)) => {
                 build.findings.push(self.finding(Severity::Unreadable, format!("helm failed: {}", finding.message)))
             }
-            Err(error) => build.findings.push(self.failure(&error, !build.findings.is_empty())),
+            Err(error) => build.findings.push(self.failure(&error, is_partial)),
         }
         build
     }
@@ -127,9 +130,20 @@ impl Release<'_> {
         command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
         command.arg(format!("--namespace={}", namespace.as_ref().unwrap_or(&self.context.sources.namespace)));
         command.args(self.api_versions.iter().map(|entry| format!("--api-versions={entry}")));
-        for file in values {
+        let (copies, defaults) = (tempfile::Builder::new().prefix("stanchion-").tempdir()?, staged.join("values.yaml"));
+        if let Some(text) = self.terminated(&self.chart.path.join("values.yaml"), findings) {
+            // The staged file is a link to the user's.
+            std::fs::remove_file(&defaults)?;
+            std::fs::write(&defaults, text)?;
+        }
+        for (index, file) in values.iter().enumerate() {
             // Helm reads a relative name as a URL if it can, and splits the flag at commas.
-            let path = std::path::absolute(file)?.display().to_string();
+            let mut path = std::path::absolute(file)?;
+            if let Some(text) = self.terminated(file, findings) {
+                path = copies.path().join(format!("{index}-{}", files::name(file)));
+                std::fs::write(&path, text)?;
+            }
+            let path = path.display().to_string();
             command.arg(format!("--values=\"{}\"", path.replace('"', "\"\"")));
         }
         // As a flag's value, the name cannot be taken for another flag.
@@ -143,6 +157,17 @@ impl Release<'_> {
             }
             result => result,
         }
+    }
+
+    /// If Helm 4 would lose the last line of a values file, adds a warning and returns the text with a final line break.
+    fn terminated(&self, file: &Path, findings: &mut Vec<Finding>) -> Option<Vec<u8>> {
+        // Reading a pipe would consume it. Helm reports the files that cannot be read.
+        let mut text = file.is_file().then(|| std::fs::read(file).ok())?.filter(|text| loses_last_line(text))?;
+        let line = text.split(|byte| *byte == b'\n').count();
+        let message = "Helm 4 ignores this line, because its length is a multiple of 4,096 bytes and it has no line break; add one";
+        findings.push(Finding::in_file(Severity::Warning, &self.context.names.of(file), line, message));
+        text.push(b'\n');
+        Some(text)
     }
 
     /// Many charts need values, or a dependency's helpers. A chart states the former with `required`, `fail` or

@@ -500,6 +500,23 @@ fn a_default_without_post_build_is_a_warning() {
 
 #[test]
 #[ignore = "needs helm"]
+fn a_last_line_that_helm_4_would_lose_is_read_and_reported() {
+    let line = |size: usize| format!("{:size$}", "http: 80800");
+    let repository = Repository::new(&[CHART, SERVICE_TEMPLATE, ("shop/values.yaml", "http: 80")]);
+    let (port, ignored) = ("error: Service release: spec.ports[0].", "warning: Helm 4 ignores this line");
+    for size in [4096, 8192] {
+        repository.write("a.yaml", &format!("# Production\n{}", line(size)));
+        repository.expect("shop --values a.yaml", 1, &[&format!("a.yaml:2: {ignored}"), port, port]);
+    }
+    repository.write("shop/values.yaml", &line(4096));
+    // The second run shows that the user's file was not changed.
+    for _ in 0..2 {
+        repository.expect("shop", 1, &[ignored, port, port]);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn charts_are_rendered_for_each_version() {
     let only_if = |test: &str, name: &str| format!("{{{{ if {test} }}}}\n{}{{{{ end }}}}", config_map(name));
     let repository = Repository::new(&[
