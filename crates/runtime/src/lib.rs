@@ -8,6 +8,7 @@ pub mod expression;
 pub mod json_schema;
 pub mod metrics;
 pub mod runner;
+mod sealing;
 pub mod status;
 mod synced;
 mod worker;
@@ -18,6 +19,10 @@ pub mod internal {
     /// The record that a tenant member has written an object.
     pub mod confinement {
         pub use crate::confinement::{Author, CONFINED, UNCONFINE, is_confined, record, require, warning};
+    }
+    /// The key that seals copies of Secret values.
+    pub mod sealing {
+        pub use crate::sealing::{key, set_namespace};
     }
     pub use crate::worker::{release_worker, resync_after};
 }

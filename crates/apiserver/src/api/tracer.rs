@@ -60,12 +60,12 @@ impl Tracer {
         }
     }
 
-    /// Returns how much the trace may show of the objects under a storage prefix.
-    pub(crate) fn exposure(&self, prefix: &str) -> Exposure {
-        match prefix {
-            "/registry/secrets/" => Exposure::Secret,
+    /// Returns how much the trace may show of the objects of a resource, which are stored under `prefix`.
+    pub(crate) fn exposure(&self, group: &str, resource: &str, prefix: &str) -> Exposure {
+        match Exposure::of_resource(group, resource) {
+            Exposure::Secret => Exposure::Secret,
             _ if (self.is_encrypted)(prefix) => Exposure::Encrypted,
-            _ => Exposure::Visible,
+            exposure => exposure,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Adds the head and the result of a request to the trace. Bodies are never recorded.
 
 use super::{Head, Origin};
-use crate::api::request::Verb;
+use crate::api::request::{RequestInfo, Verb};
 use crate::api::response::Failure;
 use crate::api::tracer;
 use crate::auth::UserInfo;
@@ -56,7 +56,9 @@ pub(super) fn failure(registry: &Registry, head: Head<'_>, body: &[u8], failure:
         Failure::Text(_, text) => ("", text.trim_end(), None),
         Failure::Busy => ("TooManyRequests", "", None),
     };
-    let is_safe = !concerns_secrets(registry, head) && ![body, message.as_bytes()].into_iter().any(embeds_secret);
+    let may_quote = confidential::may_quote_object(!head.parts.method.is_safe(), failure.code());
+    let is_safe = !(may_quote && (carries_secrets(head.info, body) || is_encrypted(registry, head.info)))
+        && !confidential::mentions_secret(message.as_bytes());
     // A missing namespace is reported with its own name.
     let names_object = head.info.verb == Verb::Create && head.info.name.is_empty() && failure.code() != 404;
     tracer::amend(|record| {
@@ -66,17 +68,18 @@ pub(super) fn failure(registry: &Registry, head: Head<'_>, body: &[u8], failure:
     });
 }
 
-/// Returns whether a request may send or load confidential values, which an error could quote.
-fn concerns_secrets(registry: &Registry, Head { info, .. }: Head<'_>) -> bool {
-    let (Some(tracer), catalogue) = (registry.tracer.get(), registry.catalogue()) else { return false };
-    let is_masked = catalogue
-        .resource(&info.group, &info.version, &info.resource)
-        .is_some_and(|resource| tracer.exposure(&resource.storage.prefix) != Exposure::Visible);
-    is_masked || info.resource == "tokenreviews" || info.subresource == "token"
+/// Returns whether a request may send or load the value of a Secret, which an error could quote.
+pub(super) fn carries_secrets(info: &RequestInfo, body: &[u8]) -> bool {
+    confidential::carries_secrets(&info.group, &info.resource, &info.subresource)
+        || confidential::mentions_secret(body)
+        // A body that does not parse can have the field without a colon after it.
+        || memchr::memmem::find(body, b"stringData").is_some()
 }
 
-fn embeds_secret(text: &[u8]) -> bool {
-    trace::mentions_secret(text) || memchr::memmem::find(text, b"stringData").is_some()
+fn is_encrypted(registry: &Registry, info: &RequestInfo) -> bool {
+    let (Some(tracer), catalogue) = (registry.tracer.get(), registry.catalogue()) else { return false };
+    let resource = catalogue.resource(&info.group, &info.version, &info.resource);
+    resource.is_some_and(|it| tracer.exposure(&info.group, &info.resource, &it.storage.prefix) == Exposure::Encrypted)
 }
 
 fn patch_type(content_type: &str) -> Option<PatchType> {

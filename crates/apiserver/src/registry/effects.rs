@@ -54,7 +54,7 @@ fn is_stored_at(resource: &Resource, key: &str) -> bool {
 }
 
 fn effect(tracer: &Tracer, resource: &Resource, written: Written<'_>, after: Revision) -> Effect {
-    let exposure = || tracer.exposure(&resource.storage.prefix);
+    let exposure = || tracer.exposure(&resource.storage.group, &resource.plural, &resource.storage.prefix);
     let diff = |old: Previous<'_>, new| tracer.differ.updated(&stored_form(resource, old), new, exposure());
     let (action, object, old, changes) = match written {
         Written::Created(new) => (Action::Created, new, None, tracer.differ.created(new, exposure())),

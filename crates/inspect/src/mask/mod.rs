@@ -3,6 +3,7 @@
 mod parameters;
 pub(crate) mod properties;
 
+use confidential::{contains_secret, is_secret_field};
 use kinds::read::Read;
 use object::Value;
 
@@ -37,18 +38,13 @@ struct Masker<'a> {
 impl Masker<'_> {
     /// Visits the value of the field `field`, or an item of its list.
     fn walk(&mut self, value: &mut Value, other: Option<&Value>, field: &str) {
-        let kind = value.text("kind");
-        let is_permit = kind == "ResourcePermit";
-        // The `storage` trait declares Secrets under `secret`, and a ResourceTracker can pack its manifests.
-        let has_secret_data = kind == "Secret" || matches!(field, "secret" | "compression");
+        let kind = value.text("kind").to_owned();
         let first_hidden = self.hidden.len();
         match value {
             Value::Object(fields) => {
                 for (key, member) in fields.iter_mut() {
                     let other = other.and_then(|other| other.get(key));
-                    let is_secret = key == "stringData"
-                        || key == "data" && has_secret_data
-                        || field == "annotations" && key.ends_with("/last-applied-configuration");
+                    let is_secret = is_secret_field(&kind, field, key);
                     if is_secret { self.hide_values(member, other) } else { self.walk(member, other, key) }
                 }
             }
@@ -60,7 +56,7 @@ impl Masker<'_> {
             Value::String(text) if contains_secret(text) => self.hide(value, other, MASKED_TEXT),
             _ => {}
         }
-        if is_permit {
+        if kind == "ResourcePermit" {
             parameters::mask(value, self.hidden.get(first_hidden..).unwrap_or_default());
         }
     }
@@ -81,16 +77,6 @@ impl Masker<'_> {
         let masked = if differs { format!("{mask} ({})", self.mark) } else { mask.to_owned() };
         self.hidden.push(std::mem::replace(value, masked.into()));
     }
-}
-
-/// Returns whether a text has a Secret with data in it, as YAML, JSON or CUE with any quoting.
-fn contains_secret(text: &str) -> bool {
-    if !text.contains("Secret") && !text.contains("stringData") {
-        return false;
-    }
-    let bare: String = text.chars().filter(|c| !matches!(c, '"' | '\'' | '\\' | ' ' | '\t')).collect();
-    let has_kind = bare.split("kind:Secret").skip(1).any(|rest| !rest.starts_with(|c: char| c.is_ascii_alphanumeric()));
-    bare.contains("stringData:") || has_kind && bare.replace("metadata:", "").contains("data:")
 }
 
 #[cfg(test)]

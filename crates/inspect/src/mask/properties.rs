@@ -6,8 +6,6 @@ use object::Value;
 
 /// The kinds of `core.oam.dev` that have properties.
 const KINDS: [&str; 5] = ["Application", "ApplicationRevision", "Policy", "Workflow", "WorkflowRun"];
-/// The fields that are masked. The context of a workflow has the outputs of its steps.
-const FIELDS: [&str; 2] = ["properties", "workflowContext"];
 
 /// Masks every string and number among the properties of an object, and of the objects that it embeds.
 pub(crate) fn mask(object: &mut Value) {
@@ -20,7 +18,7 @@ fn walk(value: &mut Value, is_inside: bool) {
     match value {
         Value::Object(fields) => {
             for (key, member) in fields.iter_mut() {
-                if is_inside && FIELDS.contains(&key) {
+                if is_inside && confidential::is_free_form(key) {
                     mask_unless(member, &mut |_| false);
                 } else {
                     walk(member, is_inside);

@@ -137,7 +137,8 @@ impl Log {
         if info.is_resource {
             event.insert("objectRef", reference(info, object.as_ref()));
         }
-        let mut entry = Entry { log: self.clone(), extent, event, id, annotations: Arc::default() };
+        let carries_secrets = super::recording::carries_secrets(info, body);
+        let mut entry = Entry { log: self.clone(), extent, event, id, annotations: Arc::default(), carries_secrets };
         entry.write("RequestReceived", &now).await;
         if let Some(object) = object.filter(|_| entry.extent.level >= Level::Request && info.is_resource) {
             let object = entry.cleaned(object);
@@ -187,6 +188,8 @@ pub(crate) struct Entry {
     event: Map,
     id: String,
     annotations: Arc<Mutex<Map>>,
+    /// Whether the body or the stored object can contain the value of a Secret.
+    carries_secrets: bool,
 }
 
 impl Entry {
@@ -218,6 +221,10 @@ impl Entry {
                         status.insert(key, value.clone());
                     }
                 }
+                if self.extent.level < Level::RequestResponse && self.may_quote_secret(info, code, &object) {
+                    status.remove("message");
+                    status.get_mut("details").and_then(|details| details.remove_at(&["causes"]));
+                }
             }
             if self.extent.level == Level::RequestResponse && self.event.contains_key("objectRef") {
                 let object = self.cleaned(object);
@@ -242,6 +249,15 @@ impl Entry {
             let _owned = &streaming;
             frame
         }));
+    }
+
+    /// Returns whether the Status of a failed request can contain the value of a Secret.
+    fn may_quote_secret(&self, info: &RequestInfo, code: u16, status: &Value) -> bool {
+        // The authorizer does not see the object.
+        let is_unauthorized =
+            self.annotations.lock().get("authorization.k8s.io/decision").and_then(Value::as_str) == Some("forbid");
+        self.carries_secrets && !is_unauthorized && confidential::may_quote_object(!info.method.is_safe(), code)
+            || confidential::mentions_secret(status.str_at(&["message"]).unwrap_or_default().as_bytes())
     }
 
     async fn write(&mut self, stage: &str, now: &str) {

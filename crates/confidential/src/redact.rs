@@ -1,0 +1,142 @@
+//! Removes the values of Secrets from messages.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use object::{Value, json};
+
+use crate::fields::is_secret;
+use crate::mentions_secret;
+
+const MASK: &str = "***";
+/// The shortest value that is removed, in bytes. Shorter ones occur in messages by coincidence.
+const SHORTEST: usize = 6;
+/// The longest value that is split into its lines and fields, in bytes.
+const LONGEST_DOCUMENT: usize = 256 << 10;
+
+/// The confidential values that an operation has read.
+#[derive(Clone, Debug, Default)]
+pub struct Redactor {
+    values: BTreeSet<String>,
+    has_read_secret: bool,
+}
+
+impl Redactor {
+    /// Returns whether anything confidential was noted, even if it is too short to be removed from messages.
+    pub fn has_read_secret(&self) -> bool {
+        self.has_read_secret
+    }
+
+    /// Notes the data of a Secret, or of the Secrets that a list or another object contains.
+    pub fn note_secrets(&mut self, value: &Value) {
+        match value {
+            _ if is_secret(value) => {
+                ["data", "stringData"].into_iter().filter_map(|key| value.get(key)).for_each(|it| self.note_values(it));
+            }
+            Value::Object(fields) => fields.values().for_each(|field| self.note_secrets(field)),
+            Value::Array(items) => items.iter().for_each(|item| self.note_secrets(item)),
+            _ => {}
+        }
+    }
+
+    /// Notes every string in a value, with its decoded form and the parts of a document.
+    pub fn note_values(&mut self, value: &Value) {
+        self.has_read_secret = true;
+        for_each_text(value, &mut |text| {
+            let decoded = STANDARD.decode(text).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+            for text in [Some(text), decoded.as_deref()].into_iter().flatten() {
+                self.insert(text);
+                if text.len() <= LONGEST_DOCUMENT {
+                    text.lines().for_each(|line| self.insert(line.trim()));
+                    let document = object::yaml::parse(text.as_bytes()).unwrap_or_default();
+                    for_each_text(&document, &mut |field| self.insert(field));
+                }
+            }
+        });
+    }
+
+    fn insert(&mut self, text: &str) {
+        if text.len() >= SHORTEST {
+            self.values.insert(text.to_owned());
+        }
+    }
+
+    /// Returns the noted values that occur in the strings of a value.
+    pub fn found_in(&self, value: &Value) -> Vec<String> {
+        let mut found = BTreeSet::new();
+        for_each_text(value, &mut |text| found.extend(self.values.iter().filter(|it| text.contains(it.as_str()))));
+        found.into_iter().cloned().collect()
+    }
+
+    /// Returns a message without the noted values, and without the manifest of a Secret that it quotes.
+    pub fn redact(&self, message: &str) -> String {
+        let mut message = without_manifest(message);
+        let mut values: Vec<&String> = self.values.iter().filter(|value| value.len() <= message.len()).collect();
+        values.sort_by_key(|value| Reverse(value.len()));
+        for value in values {
+            let quoted = json::to_string(&value.as_str().into());
+            let escaped = &quoted[1..quoted.len() - 1];
+            // Go's `%q` and Rust's `{:?}` leave `<`, `>` and `&` as they are.
+            let printed = value.replace('\\', r"\\").replace('"', "\\\"");
+            for form in [escaped, &printed, value, &STANDARD.encode(value)] {
+                message = message.replace(form, MASK);
+            }
+        }
+        message
+    }
+}
+
+/// An API server quotes the whole object when it cannot decode a patched one, as JSON or as a Go map.
+fn without_manifest(message: &str) -> String {
+    let start = ["{", "map["].into_iter().filter_map(|open| message.find(open)).min();
+    match (start, message.rfind(['}', ']'])) {
+        (Some(start), Some(end)) if start < end && mentions_secret(&message.as_bytes()[start..end]) => {
+            format!("{}{MASK}{}", &message[..start], &message[end + 1..])
+        }
+        _ => message.to_owned(),
+    }
+}
+
+fn for_each_text(value: &Value, visit: &mut impl FnMut(&str)) {
+    match value {
+        Value::Object(fields) => fields.values().for_each(|field| for_each_text(field, visit)),
+        Value::Array(items) => items.iter().for_each(|item| for_each_text(item, visit)),
+        Value::String(text) => visit(text),
+        Value::Int(number) => visit(&number.to_string()),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_removed_in_the_forms_that_errors_quote() {
+        let list = r#"items: [{kind: ConfigMap, data: {a: public}}, {kind: Secret, data: {a: aHVudGVyMg==},
+            stringData: {user: app, file: "db: {password: swordfish}", odd: 'a"b<c\d'}}]"#;
+        let mut redactor = Redactor::default();
+        redactor.note_secrets(&object::yaml::parse(list.as_bytes()).unwrap());
+        for (message, expected) in [
+            (r#"Invalid value: "hunter2" or "aHVudGVyMg==""#, r#"Invalid value: "***" or "***""#),
+            ("failed to reach db://app:swordfish@host", "failed to reach db://app:***@host"),
+            (r#"a"b<c\d, a\"b<c\\d, a\"b\u003cc\\d"#, "***, ***, ***"),
+            ("app is public", "app is public"),
+        ] {
+            assert_eq!(redactor.redact(message), expected);
+        }
+    }
+
+    #[test]
+    fn a_quoted_secret_is_removed_even_if_it_was_never_read() {
+        for (message, expected) in [
+            (r#"patch: "{\"data\":{\"a\":\"eA==\"},\"kind\":\"Secret\"}": bad"#, r#"patch: "***": bad"#),
+            ("patch: map[data:map[a:eA==] kind:Secret type:Opaque]: bad", "patch: ***: bad"),
+            (r#"patch: {"kind":"Pod"}: bad"#, r#"patch: {"kind":"Pod"}: bad"#),
+        ] {
+            assert_eq!(Redactor::default().redact(message), expected);
+        }
+    }
+}
