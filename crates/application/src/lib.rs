@@ -40,6 +40,8 @@ pub use controller::{Controller, Options};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::admission::validation::validate_with_warnings;
+    pub use crate::api::semantics::Semantics;
     pub use crate::api::suggestion::did_you_mean;
 
     /// The operations that the command line and the console share.

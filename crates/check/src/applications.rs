@@ -47,7 +47,8 @@ fn portable(object: &Value) -> Value {
 /// Returns the diagnostics and the objects of a review.
 pub(crate) fn rendering(application: &Value, review: &Review) -> Rendering {
     let unknown = review.unknown.iter().map(|it| Diagnostic::new(Severity::Warning, &it.field, it.to_string()));
-    let mut rendering = Rendering { diagnostics: unknown.collect(), objects: Vec::new() };
+    let changed = review.changed_meanings.iter().map(|it| Diagnostic::new(Severity::Warning, "spec", it));
+    let mut rendering = Rendering { diagnostics: unknown.chain(changed).collect(), objects: Vec::new() };
     match &review.preview {
         Ok(preview) => {
             let notes = preview.omissions.iter().map(|part| Diagnostic::new(Severity::Note, "spec", &part.message));

@@ -3,7 +3,7 @@
 pub(crate) mod confinement;
 pub mod definitions;
 pub mod identity;
-mod validation;
+pub(crate) mod validation;
 
 pub use validation::validate;
 

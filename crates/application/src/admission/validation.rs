@@ -8,6 +8,7 @@ use runtime::status::is_deleted;
 use super::{Checks, is_application};
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::semantics::{self, Semantics};
 use crate::cue_template::meter;
 use crate::definition::catalog::{Catalogue, Known};
 use crate::version::{self, Version};
@@ -20,12 +21,32 @@ use crate::version::{self, Version};
 ///
 /// The reason for rejecting the write.
 pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), String> {
-    // An invalid Application can still be labelled, repaired step by step while it is terminating, and finalized.
-    if !is_application(request) || is_deleted(object) || request.old.is_some_and(|old| is_same_version(old, object)) {
-        return Ok(());
+    validate_with_warnings(client, request, object, checks).await.map(drop)
+}
+
+/// Runs [`validate`], and returns the warnings for the response.
+///
+/// # Errors
+///
+/// The reason for rejecting the write.
+pub async fn validate_with_warnings(
+    client: &Client,
+    request: &Request<'_>,
+    object: &Value,
+    checks: Checks,
+) -> Result<Vec<String>, String> {
+    if !is_application(request) || is_deleted(object) {
+        return Ok(Vec::new());
     }
     let mut application = object.clone();
     application.set_at(&["metadata", "namespace"], request.namespace.into());
+    // An invalid Application can still be labelled, repaired step by step while it is terminating, and finalized.
+    if let Some(old) = request.old.filter(|old| is_same_version(old, object)) {
+        if old.annotation(semantics::ANNOTATION) != object.annotation(semantics::ANNOTATION) {
+            Semantics::select(object).map_err(|error| format!("annotation {}: {error}", semantics::ANNOTATION))?;
+        }
+        return Ok(Vec::new());
+    }
     let mut pinned = None;
     if request.old.is_some() {
         let revisions = Revision::list(client, &application).await.map_err(unreadable)?;
@@ -38,7 +59,10 @@ pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, ch
     }
     // The edit has no effect before the next publish version, which is validated again. Until then, it may still refer
     // to what the revision recorded.
-    let Err(error) = check(client, &application, None, &[], checks).await else { return Ok(()) };
+    let error = match check(client, &application, None, &[], checks).await {
+        Err(error) => error,
+        warnings => return warnings,
+    };
     check(client, &application, None, &Known::read(&pinned.object).sources(), checks).await.map_err(|_| error)
 }
 
@@ -53,18 +77,18 @@ async fn check(
     recorded: Option<&Revision>,
     sources: &[Value],
     checks: Checks,
-) -> Result<(), String> {
+) -> Result<Vec<String>, String> {
     let catalogue = Catalogue::uncached(client, application.namespace(), sources).await.map_err(unreadable)?;
     let mut version = Version::resolve(&catalogue, application, recorded).await.map_err(|stopped| stopped.why)?;
     if version.is_recorded {
-        return Ok(());
+        return Ok(Vec::new());
     }
     version.load_definitions(&catalogue, true).await?;
     let validated = runtime::runner::offload(move || {
         if checks.required_parameters {
             meter::scope(|| version.check_required_parameters())?;
         }
-        version.validate()
+        version.validate().map(|()| version.meaning_warnings())
     });
     validated.await.map_err(|error| format!("failed to validate the Application: {error}"))?
 }

@@ -11,6 +11,7 @@ pub mod names;
 pub mod revision;
 pub(crate) mod roles;
 pub(crate) mod secret;
+pub(crate) mod semantics;
 pub mod spec;
 pub mod status;
 pub(crate) mod suggestion;

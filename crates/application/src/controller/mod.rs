@@ -16,6 +16,7 @@ mod reconcile;
 mod releases;
 mod resolve;
 mod restart;
+mod sealing;
 mod storage;
 mod triggers;
 mod verify;

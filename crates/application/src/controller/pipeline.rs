@@ -15,6 +15,7 @@ use super::resolve::Declared;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
+use crate::api::semantics::{self, Semantics};
 use crate::api::status::{AppPhase, Status};
 use crate::dispatch::{self, Dispatcher};
 use crate::gc::Occasion;
@@ -291,6 +292,10 @@ fn announce(declared: &Declared, status: &mut Status) {
     match declared.version.applied.as_slice() {
         [] => drop(status.fields.remove("appliedApplicationPolicies")),
         applied => drop(status.fields.insert("appliedApplicationPolicies", applied.to_vec())),
+    }
+    match Semantics::configured() {
+        Some(Semantics::V0_2) => drop(status.fields.insert(semantics::STATUS_FIELD, "0.2")),
+        _ => drop(status.fields.remove(semantics::STATUS_FIELD)),
     }
     status.done("Policy");
     status.done("Render");

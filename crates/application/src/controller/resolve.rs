@@ -57,6 +57,9 @@ impl Controller {
         for warning in version.placement_warnings() {
             self.record_event(application, EventType::Warning, "PlacementWarning", &warning);
         }
+        for warning in version.meaning_warnings() {
+            self.record_event(application, EventType::Warning, "ChangedMeaning", &warning);
+        }
         let revision = match known {
             Some(revision) => revision,
             None => self.create_revision(application, &version, &revisions).await.map_err(&unrevised)?,
@@ -73,6 +76,7 @@ impl Controller {
     ) -> Result<(), String> {
         version.load_definitions(&self.catalogue, is_new).await?;
         self.check_sources(application, version).await?;
+        self.unseal_referred(application, version).await.map_err(|error| error.to_string())?;
         // An Application must not reveal objects that its author may not read.
         let actor = self.fleet.actor_of(application);
         version
@@ -178,6 +182,7 @@ impl Controller {
         if application.annotation(names::AUTO_REVISION) == Some("true") {
             object.set_at(&["metadata", "annotations", names::SPEC_HASH], version.spec_hash.as_str().into());
         }
+        self.seal_referred(application, &mut object).await?;
         let api = self.client.api(&REVISIONS);
         let created = match api.create(application.namespace(), &object).await {
             // An interrupted reconciliation may have created it.

@@ -15,6 +15,7 @@ use crate::cue_template::meter;
 use crate::dispatch::Dispatcher;
 use crate::health::observe::Service;
 use crate::workflow::execute::Executor;
+use crate::workflow::secrecy::{Outputs, redact_messages};
 use crate::workflow::{Phase, Plan, Reason, Run, RunPhase, Step, condition, context};
 
 /// The interval at which a step is polled although a watch reports what it waits for.
@@ -40,7 +41,10 @@ impl Controller {
         for (name, failures) in self.memory.lock().failures.remove(&key).unwrap_or_default() {
             run.steps.entry(name).and_modify(|state| state.failures = state.failures.max(failures));
         }
-        let outputs = run.outputs.clone();
+        let (outputs, steps) = (Outputs::open(&self.client, application, run).await?, run.steps.clone());
+        run.outputs = outputs.plain.clone();
+        let redactor = self.fleet.journal.redactor(&key);
+        outputs.secrets.iter().for_each(|secrets| redactor.lock().note_values(secrets));
         let mut executor = Executor {
             application: &version.application,
             definitions: &version.definitions,
@@ -53,6 +57,9 @@ impl Controller {
             self.memory.lock().dependents.insert(key.clone());
         }
         meter::workflow_scope(Box::pin(self.execute(&version.plan, run, &mut executor, dispatcher))).await;
+        let redactor = redactor.lock().clone();
+        redact_messages(run, &steps, &redactor);
+        let stored = outputs.close(&self.client, &run.outputs, &redactor).await?;
         if run.is_over() {
             self.memory.lock().dependents.remove(&key);
         } else {
@@ -61,11 +68,11 @@ impl Controller {
                 .lock()
                 .failures
                 .insert(key, failing.map(|(name, state)| (name.clone(), state.failures)).collect());
-            if run.outputs != outputs {
-                backend = Some(context::save(&self.client, application, backend.as_ref(), &run.outputs).await?);
+            if stored != outputs.stored {
+                backend = Some(context::save(&self.client, application, backend.as_ref(), &stored).await?);
             }
         }
-        let mut workflow = run.to_value(&version.plan);
+        let mut workflow = Run { outputs: stored, ..run.clone() }.to_value(&version.plan);
         context::keep_step_ids(&previous, &mut workflow);
         if let Some(backend) = backend {
             workflow.set_at(&["contextBackend"], backend);

@@ -1,5 +1,7 @@
 //! The definitions by which an application is rendered, fetched before it is.
 
+mod referred;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,8 +22,6 @@ use crate::api::kinds::{
 use crate::api::revision::snapshot;
 use crate::api::spec::{self, Component, bare, texts, versioned};
 use crate::api::{digest, names};
-use crate::multicluster::Fleet;
-use crate::multicluster::actor::Actor;
 use crate::policy;
 use crate::render::{Definitions, ref_objects};
 
@@ -418,29 +418,6 @@ impl Known {
 
     fn retain_unused(&mut self, finding: &Finding<'_>, of: DefinitionKind, kind: &str) {
         self.unused.extend(finding.catalogue.cached(of, finding.namespace, kind).map(|found| (of, found)));
-    }
-
-    /// Reads the objects of the `ref-objects` components that have none yet, with the permissions of `actor`.
-    pub(crate) async fn load_referred(
-        &mut self,
-        fleet: &Fleet,
-        actor: Option<&Actor>,
-        namespace: &str,
-        components: &[Component],
-    ) -> Result<(), String> {
-        for component in components {
-            if self.lacks_referred(component) {
-                let sources = ref_objects::referred(fleet, actor, namespace, component).await?;
-                self.referred.insert(component.name.clone(), sources.iter().map(ref_objects::portable).collect());
-                self.sources.extend(sources);
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns whether a component refers to objects that are not loaded.
-    pub(crate) fn lacks_referred(&self, component: &Component) -> bool {
-        bare(&component.kind) == "ref-objects" && !self.referred.contains_key(&component.name)
     }
 
     /// Returns the definitions of the policies that transform the Application.

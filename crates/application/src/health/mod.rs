@@ -74,6 +74,17 @@ pub fn of(live: &Value) -> Health {
     }
 }
 
+/// Returns whether a new object can take time to become healthy: a workload, a load balancer or a custom resource.
+pub(crate) fn takes_time(manifest: &Value) -> bool {
+    let group = manifest.str_at(&["apiVersion"]).and_then(|it| it.split_once('/')).map_or("", |(group, _)| group);
+    let takes_time = match (group, manifest.str_at(&["kind"]).unwrap_or_default()) {
+        ("apps", _) | ("batch", "Job") | ("", "Pod") => true,
+        ("", "Service") => manifest.str_at(&["spec", "type"]) == Some("LoadBalancer"),
+        _ => group.contains('.') && !group.ends_with(".k8s.io"),
+    };
+    takes_time && manifest.annotation(DISABLED) != Some("true") && resting_state(manifest).is_none()
+}
+
 /// Returns the state of an object whose spec tells it not to make progress.
 fn resting_state(live: &Value) -> Option<&'static str> {
     let is_set = |field| live.at(&["spec", field]) == Some(&Value::Bool(true));

@@ -4,6 +4,7 @@ use object::{Map, Value, map};
 
 use super::Health;
 use crate::api::names;
+use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare};
 use crate::definition::library;
 use crate::dispatch::write::Writer;
@@ -217,6 +218,9 @@ impl Look<'_> {
                     false => writer.read(&entry).await?,
                 };
                 live.iter().for_each(|live| writer.observe(&entry, live));
+                if let Some(live) = live.as_ref().filter(|_| self.wants_output) {
+                    writer.fleet.journal.note_secrets(writer.owner, live);
+                }
                 let live = match live {
                     Some(live) if !is_deleted(&live) => Some(live),
                     gone => writer.finished(&entry, object).or(gone),
@@ -292,20 +296,27 @@ impl Look<'_> {
         Ok((service, all))
     }
 
-    /// Returns whether the component consists of literal objects. KubeVela considers those healthy once they exist, so
-    /// a workflow may apply what they need only in a later step.
     fn is_plain(&self) -> bool {
-        self.definition.is_none_or(|definition| definition.name() == "raw" && library::is_built_in(definition))
+        is_plain(self.definition)
     }
 
-    /// Returns whether steps wait for a plain object. KubeVela waits for a leading Deployment of `ref-objects`.
     fn is_awaited(&self, index: usize, object: &Value) -> bool {
-        match object.annotation(names::WAIT_FOR_HEALTH) {
-            Some(requested) => requested == "true",
-            None => {
-                (index, bare(&self.component.kind), object.str_at(&["kind"])) == (0, "ref-objects", Some("Deployment"))
-            }
-        }
+        is_awaited(&self.component.kind, index, object, Semantics::among(&self.context.annotations))
+    }
+}
+
+/// Returns whether a component with this definition consists of literal objects. KubeVela considers those healthy once
+/// they exist, so a workflow may apply what they need only in a later step.
+pub(crate) fn is_plain(definition: Option<&Value>) -> bool {
+    definition.is_none_or(|definition| definition.name() == "raw" && library::is_built_in(definition))
+}
+
+/// Returns whether steps wait for an object of a plain component. KubeVela waits for a leading Deployment of `ref-objects`.
+pub(crate) fn is_awaited(component_type: &str, index: usize, object: &Value, semantics: Semantics) -> bool {
+    match object.annotation(names::WAIT_FOR_HEALTH) {
+        Some(requested) => requested == "true",
+        None if semantics == Semantics::V0_2 => true,
+        None => (index, bare(component_type), object.str_at(&["kind"])) == (0, "ref-objects", Some("Deployment")),
     }
 }
 

@@ -140,6 +140,9 @@ impl Operation<'_, '_, '_> {
         }
         dispatcher.update(Slot::Current, |tracker| release.store(tracker)).await?;
         let mut values = loaded?;
+        if request.sources.iter().any(|source| source.is_secret) {
+            writer.fleet.journal.redactor(writer.owner).lock().note_values(&values);
+        }
         values::merge(&mut values, request.values.clone());
         Ok(values)
     }

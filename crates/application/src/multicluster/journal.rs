@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use confidential::Redactor;
 use keeper::Identity;
 use object::Value;
 use parking_lot::Mutex;
@@ -22,6 +23,7 @@ struct Observations {
     warnings: Vec<String>,
     copies: Copies,
     is_first_deployment: bool,
+    redactor: Arc<Mutex<Redactor>>,
 }
 
 /// Live objects by cluster and identity.
@@ -84,6 +86,21 @@ impl Journal {
     /// Returns the outcome of a workload, if it has finished for a revision.
     pub fn outcome(&self, owner: &str, key: ResourceKey, revision: &str) -> Option<Value> {
         self.0.lock().get(owner)?.outcomes.get(&(key, revision.to_owned())).cloned()
+    }
+
+    /// Returns the values of Secrets that the templates and steps of an Application have received.
+    pub fn redactor(&self, owner: &str) -> Arc<Mutex<Redactor>> {
+        self.0.lock().get(owner).map(|observations| observations.redactor.clone()).unwrap_or_default()
+    }
+
+    /// Notes the Secrets in a value that a template or a step receives.
+    pub fn note_secrets(&self, owner: &str, value: &Value) {
+        self.redactor(owner).lock().note_secrets(value);
+    }
+
+    /// Returns a message without the values of the noted Secrets.
+    pub fn redact(&self, owner: &str, message: &str) -> String {
+        self.redactor(owner).lock().redact(message)
     }
 
     /// Notes a correction of drift.

@@ -123,6 +123,7 @@ pub(super) async fn forecast(
     check_structure(application)?;
     let (namespace, name, fleet) = (application.namespace(), application.name(), clusters.fleet);
     let live = client.api(&APPLICATIONS).find(namespace, name).await?;
+    let application = &crate::api::semantics::with_default_of(application, live.as_ref());
     let trackers = match &live {
         Some(live) => resources::trackers(client, live).await?,
         None => Trackers::default(),

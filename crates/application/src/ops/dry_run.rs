@@ -22,13 +22,23 @@ pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Err
 }
 
 pub(super) async fn render_with(catalogue: &Catalogue, application: &Value) -> Result<Preview, Error> {
+    preview(&resolve(catalogue, application).await?)
+}
+
+/// Returns the validated version of an Application.
+pub(super) async fn resolve(catalogue: &Catalogue, application: &Value) -> Result<Version, Error> {
     check_structure(application)?;
     let mut version = Version::resolve(catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
     version.load_definitions(catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
-    let context = version.context(&format!("{}-v1", application.name()));
+    Ok(version)
+}
+
+/// Renders a version as the first one of its Application.
+pub(super) fn preview(version: &Version) -> Result<Preview, Error> {
+    let context = version.context(&format!("{}-v1", version.application.name()));
     let mut preview = version.preview(&context, &AnyCluster).map_err(Error::Rejected)?;
     preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();
-    let warnings = [version.placement_warnings(), version.warnings].concat();
+    let warnings = [version.placement_warnings(), version.warnings.clone()].concat();
     preview.omissions.extend(warnings.into_iter().map(|message| Omission { component: None, message }));
     Ok(preview)
 }

@@ -11,7 +11,9 @@ use object::Value;
 
 use super::dry_run::{self, Preview};
 use super::{Error, namespaced};
+use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
+use crate::api::semantics::with_default_of;
 use crate::api::spec::{bare, list};
 use crate::definition::catalog::Catalogue;
 use crate::definition::declared::{Segment, Undeclared, undeclared};
@@ -32,6 +34,8 @@ pub struct Review {
     pub unknown: Vec<UnknownProperty>,
     /// Why the manager may render with other definitions.
     pub caveat: Option<String>,
+    /// The parts to which release 0.2 gave another meaning.
+    pub changed_meanings: Vec<String>,
 }
 
 /// A property that its definition ignores.
@@ -63,11 +67,16 @@ impl Review {
     /// If the definitions cannot be listed.
     pub async fn in_cluster(client: &Client, application: &Value, files: &[Value]) -> Result<Self, Error> {
         let (catalogue, caveat) = namespaced::catalogue(client, application.namespace(), files).await?;
-        Ok(Review { caveat, ..Review::of(&catalogue, application).await })
+        // Writing an Application does not need the permission to read it.
+        let live = client.api(&APPLICATIONS).find(application.namespace(), application.name()).await.ok().flatten();
+        Ok(Review { caveat, ..Review::of(&catalogue, &with_default_of(application, live.as_ref())).await })
     }
 
     async fn of(catalogue: &Catalogue, application: &Value) -> Self {
-        let preview = dry_run::render_with(catalogue, application).await;
+        let (preview, changed_meanings) = match dry_run::resolve(catalogue, application).await {
+            Ok(version) => (dry_run::preview(&version), version.meaning_warnings()),
+            Err(error) => (Err(error), Vec::new()),
+        };
         let (mut unknown, mut renderings) = (Vec::new(), 0);
         for usage in usages(application) {
             let Some(definition) = usage.definition(catalogue, application.namespace()).await else { continue };
@@ -85,7 +94,7 @@ impl Review {
                 }
             }
         }
-        Review { preview, unknown, caveat: None }
+        Review { preview, unknown, caveat: None, changed_meanings }
     }
 }
 

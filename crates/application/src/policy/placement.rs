@@ -8,6 +8,7 @@ use crate::api::spec::{Component, bare, list, text, texts};
 use crate::api::suggestion::did_you_mean;
 
 pub use overrides::overridden;
+pub(crate) use overrides::overridden_under;
 
 /// Where a component goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

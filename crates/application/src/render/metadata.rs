@@ -3,6 +3,7 @@
 use object::{Map, Value};
 
 use super::Context;
+use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare, type_label};
 use crate::api::{digest, names};
 
@@ -76,10 +77,12 @@ pub(super) fn complete(
     }
     let has_own_cluster = object.label(names::CLUSTER).is_some_and(|cluster| !cluster.is_empty());
     let cluster = if is_local || has_own_cluster { "" } else { context.cluster.as_str() };
+    let keeps_own =
+        matches!(precedence, Precedence::Manifest) || Semantics::among(&context.annotations) == Semantics::V0_2;
     let inherit = |own: &mut Map, inherited: &Map| {
         for (key, value) in inherited.iter().filter(|(key, value)| propagates(key, value, context)) {
             // An object can always opt out of waiting.
-            let keeps_own = matches!(precedence, Precedence::Manifest) || key == names::WAIT_FOR_HEALTH;
+            let keeps_own = keeps_own || key == names::WAIT_FOR_HEALTH;
             if !keeps_own || !own.contains_key(key) {
                 own.insert(key, value.clone());
             }
@@ -121,7 +124,7 @@ pub(super) fn complete(
 }
 
 /// Returns whether a label or annotation of the Application propagates to its objects.
-fn propagates(key: &str, value: &Value, context: &Context) -> bool {
+pub(crate) fn propagates(key: &str, value: &Value, context: &Context) -> bool {
     let is_filtered = ["filter.oam.dev/label-keys", "filter.oam.dev/annotation-keys"]
         .iter()
         .filter_map(|filter| context.annotations.get(filter).and_then(Value::as_str))

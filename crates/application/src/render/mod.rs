@@ -24,6 +24,7 @@ pub use environment::is_deferred;
 pub(crate) use environment::{Environment, Interruption, cluster_version};
 pub(crate) use hashes::{HashInput, component_revision};
 pub use live::Live;
+pub(crate) use metadata::propagates;
 
 /// The Application and the placement for which a component is rendered.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,6 +56,9 @@ impl Context {
     }
 
     fn with_hash(&self, component: &Component, hash: HashInput) -> Value {
+        // A template that copies the annotations into its Pods would restart them.
+        let mut annotations = self.annotations.clone();
+        annotations.remove(crate::api::semantics::ANNOTATION);
         let mut context = map! {
             "name" => component.name.as_str(),
             "componentType" => component.kind.as_str(),
@@ -68,7 +72,7 @@ impl Context {
             "publishVersion" => self.publish_version.as_str(),
             "cluster" => if self.cluster.is_empty() { "local" } else { &self.cluster },
             "appLabels" => self.labels.clone(),
-            "appAnnotations" => self.annotations.clone(),
+            "appAnnotations" => annotations,
             "custom" => self.custom.clone(),
         };
         if !component.properties.is_null() {

@@ -1,6 +1,7 @@
 //! What the `deploy` steps of a version make of its components.
 
 use super::Version;
+use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare};
 use crate::policy::placement::{self, Directory, Placement, Policy};
 use crate::render::Context;
@@ -12,7 +13,12 @@ impl Version {
         for policies in self.deploy_policies() {
             warnings.extend(policies.iter().filter_map(Policy::ignored_selector));
             // Validation reports the errors.
-            _ = placement::overrides::apply(self.components.clone(), &policies, &mut warnings);
+            _ = placement::overrides::apply(
+                self.components.clone(),
+                &policies,
+                Semantics::of(&self.application),
+                &mut warnings,
+            );
         }
         warnings.sort();
         warnings.dedup();
@@ -27,7 +33,7 @@ impl Version {
             return Vec::new();
         }
         let resolve = |policies: &Vec<Policy>| {
-            let components = placement::overridden(self.components.clone(), policies).ok()?;
+            let components = self.overridden(policies).ok()?;
             Some((placement::placements(policies, directory).ok()?, components))
         };
         steps.iter().rev().filter_map(resolve).collect()
@@ -45,7 +51,12 @@ impl Version {
         }
     }
 
-    fn deploy_policies(&self) -> impl Iterator<Item = Vec<Policy>> {
+    /// Returns the components after the policies of a `deploy` step.
+    pub(super) fn overridden(&self, policies: &[Policy]) -> Result<Vec<Component>, String> {
+        placement::overridden_under(Semantics::of(&self.application), self.components.clone(), policies)
+    }
+
+    pub(super) fn deploy_policies(&self) -> impl Iterator<Item = Vec<Policy>> {
         let steps = self.plan.all().filter(|step| bare(&step.kind) == "deploy");
         steps.filter_map(|step| placement::of_step(&self.application, &step.properties).ok())
     }

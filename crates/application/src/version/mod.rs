@@ -3,6 +3,7 @@
 //! The controller, admission and the previews all resolve and validate a spec here, so they agree on what is valid.
 
 mod deploy_steps;
+mod meaning;
 pub(crate) mod preview;
 pub(crate) mod removal;
 mod transform;
@@ -13,6 +14,7 @@ use object::{Map, Value};
 use crate::api::kinds::WORKFLOWS;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
+use crate::api::semantics::{self, Semantics};
 use crate::api::spec::{self, Component, components, list, text};
 use crate::definition::catalog::{BUILT_IN_STEPS, Catalogue, Known};
 use crate::definition::kind::DefinitionKind;
@@ -108,6 +110,11 @@ impl Version {
         let hash = revision::hash(hashed, workflow.as_ref(), &outside);
         shaped.get_mut("spec").into_iter().for_each(spec::name_policies);
         placement::inline(&mut shaped, &outside);
+        let selected = Semantics::select(&shaped)
+            .map_err(|error| parsed(format!("annotation {}: {error}", semantics::ANNOTATION)))?;
+        if selected == Semantics::V0_2 {
+            shaped.set_at(&["metadata", "annotations", semantics::ANNOTATION], "0.2".into());
+        }
         let components = components(&shaped).map_err(&parsed)?;
         let plan = workflow::plan(&shaped, workflow.as_ref()).map_err(Stopped::at("Render"))?;
         let (definitions, is_recorded) = (definitions.with(outside, workflow.as_ref()), recorded.is_some());

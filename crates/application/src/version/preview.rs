@@ -95,7 +95,7 @@ impl Version {
                 }
                 "deploy" => {
                     let policies = placement::of_step(&self.application, properties)?;
-                    let mut components = placement::overridden(self.components.clone(), &policies)?;
+                    let mut components = self.overridden(&policies)?;
                     components.retain(|component| !is_skipped_by_deploy(component, properties, &self.definitions));
                     for target in placement::placements(&policies, directory)? {
                         for component in &components {

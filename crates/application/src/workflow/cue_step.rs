@@ -23,6 +23,8 @@ use crate::render::cluster_version;
 
 /// The entry of a step's state that holds the end of its current suspension.
 const RESUME_AT: &str = "$resumeAt";
+/// The start of the variables that hold the state of a step.
+pub(super) const STATE_PREFIX: &str = "$step:";
 
 /// How an attempt ends, unless it ends with an error.
 #[derive(Clone, Copy, PartialEq)]
@@ -53,7 +55,7 @@ pub(super) fn resume_time(run: &Run, step: &Step) -> Option<Timestamp> {
 
 /// The state of a step is stored among the workflow's variables, so that it survives a restart of the controller.
 fn state_key(step: &Step) -> String {
-    format!("$step:{}", step.name)
+    format!("{STATE_PREFIX}{}", step.name)
 }
 
 /// Makes one attempt at a step and records the result in `run`.

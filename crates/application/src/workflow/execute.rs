@@ -17,6 +17,7 @@ use super::providers::Session;
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
+use crate::api::semantics::Semantics;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
@@ -24,7 +25,7 @@ use crate::dispatch::{Dispatcher, dispatch, named, side_by_side, try_dispatch};
 use crate::health::NOT_APPLIED;
 use crate::health::observe::{Brought, Live, Look, Service};
 use crate::multicluster::Fleet;
-use crate::policy::placement::{Placement, of_step, overridden, placements};
+use crate::policy::placement::{Placement, of_step, overridden_under, placements};
 use crate::render::schematic::Schematic;
 use crate::render::{Context, Definitions, Environment, is_later, object_of_step, render_in, render_step};
 use crate::tracker::Entry;
@@ -276,7 +277,10 @@ impl Executor<'_> {
                     entry.identity.namespace = CompactString::default();
                 }
                 match site.get(&entry.identity).await.map_err(|error| error.to_string())? {
-                    Some(live) => Ok(StepOutcome::Succeeded(map! { "output" => map! { "value" => live } }.into())),
+                    Some(live) => {
+                        writer.fleet.journal.note_secrets(writer.owner, &live);
+                        Ok(StepOutcome::Succeeded(map! { "output" => map! { "value" => live } }.into()))
+                    }
                     None => Err(format!("{} not found", named(&entry))),
                 }
             }
@@ -317,7 +321,8 @@ impl Executor<'_> {
         writer: Writer<'_>,
         dispatcher: &Mutex<&mut Dispatcher<'_>>,
     ) -> Brought {
-        let away = |why: String| Ok((Service::unknown(component, placement, None, &why), Live::default()));
+        let redacted = |why: String| self.fleet.journal.redact(writer.owner, &why);
+        let away = |why: String| Ok((Service::unknown(component, placement, None, &redacted(why)), Live::default()));
         if let Some(why) = self.fleet.trouble(&placement.cluster) {
             return away(why);
         }
@@ -355,7 +360,7 @@ impl Executor<'_> {
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
             (Err(why), None) if crate::helm::is_busy(&why) => away(why),
-            (Err(why), None) => Ok((Service::failed(component, placement, &why), Live::default())),
+            (Err(why), None) => Ok((Service::failed(component, placement, &redacted(why)), Live::default())),
             (brought, _) => brought,
         }
     }
@@ -380,7 +385,8 @@ impl Executor<'_> {
     ) -> Result<StepOutcome, String> {
         let policies = of_step(self.application, properties)?;
         let placements = placements(&policies, self.fleet)?;
-        let mut components = overridden(components(self.application)?, &policies)?;
+        let mut components =
+            overridden_under(Semantics::of(self.application), components(self.application)?, &policies)?;
         components.retain(|component| !is_skipped_by_deploy(component, properties, self.definitions));
         let width = properties.get("parallelism").and_then(Value::as_int).and_then(|width| usize::try_from(width).ok());
         let width = width.filter(|width| *width > 0).unwrap_or(PARALLELISM);

@@ -8,6 +8,7 @@ mod deadline;
 mod delivery;
 pub mod execute;
 mod providers;
+pub(crate) mod secrecy;
 mod state;
 mod steps;
 pub(crate) mod upgrade;

@@ -212,7 +212,9 @@ impl Admission {
             if definitions::is_definition(request) {
                 Box::pin(definitions::validate(self.client()?, request, object, self.checks)).await?;
             } else if is_application(request) {
-                Box::pin(application::admission::validate(self.client()?, request, object, self.checks)).await?;
+                let validating =
+                    application::internal::validate_with_warnings(self.client()?, request, object, self.checks);
+                context.warnings.extend(Box::pin(validating).await?);
             }
         }
         Ok(())

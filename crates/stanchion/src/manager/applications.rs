@@ -3,6 +3,7 @@
 use super::{helm, prune, rate_limit, restrictions};
 use application::admission::Checks;
 use application::egress;
+use application::internal::Semantics;
 use application::tracker::compression::Compression;
 use clap::Args as ClapArgs;
 use manager::application::Options;
@@ -54,6 +55,10 @@ pub struct Args {
     #[arg(long, env = "STANCHION_VALIDATE_REQUIRED_PARAMETERS")]
     validate_required_parameters: bool,
 
+    /// Meaning of Applications without the annotation app.stanchion.dev/semantics: 0.3, or 0.2 to wait for plain objects, match whole names in overrides and keep the metadata of objects
+    #[arg(long, value_name = "RELEASE", default_value = "0.3", env = "STANCHION_APPLICATION_SEMANTICS")]
+    application_semantics: Semantics,
+
     #[command(flatten)]
     restrictions: restrictions::Args,
 
@@ -77,6 +82,8 @@ enum TrackerCompression {
 impl Args {
     /// Returns the admission chain that the flags configure.
     pub fn admission(&self) -> manager::Admission {
+        // Admission and the controller share it.
+        self.application_semantics.make_default();
         let checks = Checks {
             resources_exist: self.validate_resources_exist,
             required_parameters: self.validate_required_parameters,

@@ -57,7 +57,12 @@ pub async fn preview(client: &Client, permit: &Value, block: &Value, target: &Va
     let manager = Naming::permit(permit.meta_str("uid"), permit.namespace(), permit.name()).manager(namespace, "", 0);
     let apply = Patch::Apply { object: target.clone(), manager, force };
     let params = PatchParams { dry_run: true, ..PatchParams::default() };
-    let (applied, rejection) = match api.patch(namespace, target.name(), &apply, &params).await {
+    // Only the manager can apply a sealed Secret.
+    let dry_run = match confidential::has_sealed_values(target) {
+        true => Ok(estimate(&live, target)),
+        false => api.patch(namespace, target.name(), &apply, &params).await,
+    };
+    let (applied, rejection) = match dry_run {
         Ok(applied) => (applied, None),
         Err(error) => (estimate(&live, target), Some(error).filter(|error| !error.is_forbidden())),
     };

@@ -4,6 +4,7 @@ use object::{Map, Value};
 use regexp::Regexp;
 
 use super::Policy;
+use crate::api::semantics::Semantics;
 use crate::api::spec::{Attached, Component, list, text, texts};
 
 /// Returns the components after the override policies, in their order, and then the replication policies.
@@ -12,13 +13,23 @@ use crate::api::spec::{Attached, Component, list, text, texts};
 ///
 /// If an override has no properties, an unknown field, or a name that is not a regular expression.
 pub fn overridden(all: Vec<Component>, policies: &[Policy]) -> Result<Vec<Component>, String> {
-    apply(all, policies, &mut Vec::new())
+    overridden_under(Semantics::V0_3, all, policies)
+}
+
+/// Like [`overridden`], with the meaning of a release.
+pub(crate) fn overridden_under(
+    semantics: Semantics,
+    all: Vec<Component>,
+    policies: &[Policy],
+) -> Result<Vec<Component>, String> {
+    apply(all, policies, semantics, &mut Vec::new())
 }
 
 /// Like [`overridden`]. `warnings` receives the parts of the policies whose effect is probably unintended.
 pub(crate) fn apply(
     mut all: Vec<Component>,
     policies: &[Policy],
+    semantics: Semantics,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<Component>, String> {
     for Policy { name, properties, .. } in policies.iter().filter(|policy| policy.kind == "override") {
@@ -29,24 +40,32 @@ pub(crate) fn apply(
         }
         let within = |message| format!("override policy {name}: {message}");
         for patch in list(properties, &["components"]) {
-            warnings.extend(patch_components(&mut all, patch).map_err(within)?.map(within));
+            warnings.extend(patch_components(&mut all, patch, semantics).map_err(within)?.map(within));
         }
-        if properties.get("selector").and_then(Value::as_array).is_some() {
+        let selector = properties.get("selector").and_then(Value::as_array);
+        if selector.is_some_and(|names| !names.is_empty() || semantics == Semantics::V0_3) {
             let selector = texts(properties, "selector");
             warnings.extend(unknown_names(&selector, &all).map(within));
             all.retain(|component| selector.contains(&component.name));
         }
     }
-    Ok(replicate(all, policies, warnings))
+    Ok(replicate(all, policies, semantics, warnings))
 }
 
 /// Replaces each selected component with one copy per key. The copies of several policies add up.
-fn replicate(mut all: Vec<Component>, policies: &[Policy], warnings: &mut Vec<String>) -> Vec<Component> {
+fn replicate(
+    mut all: Vec<Component>,
+    policies: &[Policy],
+    semantics: Semantics,
+    warnings: &mut Vec<String>,
+) -> Vec<Component> {
     let (mut replaced, mut copies) = (Vec::new(), Vec::new());
     for Policy { name, properties, .. } in policies.iter().filter(|policy| policy.kind == "replication") {
         let within = |message| format!("replication policy {name}: {message}");
         let (keys, selector) = (texts(properties, "keys"), texts(properties, "selector"));
-        if selector.is_empty() && properties.get("keys").is_none_or(Value::is_null) {
+        if selector.is_empty() && properties.get("keys").is_none_or(Value::is_null)
+            || keys.is_empty() && semantics == Semantics::V0_2
+        {
             warnings.push(within("has no keys and no effect".to_owned()));
             continue;
         }
@@ -70,18 +89,29 @@ fn unknown_names<'a>(selector: &'a [String], all: &'a [Component]) -> impl Itera
 }
 
 /// Applies one entry of an override's `components`. Returns a warning if it matches more or less than it seems to.
-fn patch_components(all: &mut Vec<Component>, patch: &Value) -> Result<Option<String>, String> {
+fn patch_components(all: &mut Vec<Component>, patch: &Value, semantics: Semantics) -> Result<Option<String>, String> {
     let (name, kind) = (text(patch, "name"), text(patch, "type"));
     if name.is_empty() {
         all.iter_mut().filter(|it| kind.is_empty() || it.kind == kind).for_each(|it| merge_component(it, patch));
         return Ok(None);
     }
-    // As in KubeVela, the expression is not anchored, and `*` stands for any text.
-    let pattern = Regexp::new(&name.replace('*', ".*")).map_err(|error| format!("name {name:?}: {error}"))?;
-    let is_literal = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
+    let is_literal = name.chars().all(is_plain);
+    // Any other character matched nothing in release 0.2, so such a name is always a regular expression.
+    let is_glob = semantics == Semantics::V0_2 && name.chars().all(|c| is_plain(c) || c == '*');
+    let expression = match is_glob {
+        true => format!("^{}$", name.replace('.', r"\.")),
+        // As in KubeVela, the expression is not anchored.
+        false => name.clone(),
+    };
+    let pattern = Regexp::new(&expression.replace('*', ".*")).map_err(|error| format!("name {name:?}: {error}"))?;
     let mut matched = Vec::new();
     for component in all.iter_mut().filter(|component| pattern.is_match(&component.name)) {
         if kind.is_empty() || component.kind == kind {
+            merge_component(component, patch);
+        } else if is_glob {
+            // The component keeps its traits and its dependencies.
+            (component.kind, component.properties) = (kind.clone(), Value::Null);
             merge_component(component, patch);
         } else if !is_literal || component.name == name {
             *component = Component { name: component.name.clone(), ..new_component(patch) };
@@ -160,6 +190,10 @@ mod tests {
 
     /// Returns the components as `NAME[/KEY]:TYPE{PROPERTIES}+TRAIT{PROPERTIES}`, and the warnings.
     fn result(policies: &str) -> Result<(String, String), String> {
+        result_under(Semantics::V0_3, policies)
+    }
+
+    fn result_under(semantics: Semantics, policies: &str) -> Result<(String, String), String> {
         let parse = |text: &str| yaml::parse(text.as_bytes()).unwrap().as_array().unwrap().to_vec();
         let components =
             "[{name: web, type: t, properties: {a: 1, b: {c: 1}}, traits: [{type: x, properties: {k: 1}}]},
@@ -175,7 +209,7 @@ mod tests {
             let traits = traits.collect::<Vec<_>>().concat();
             format!("{}:{}{}{traits}", name.trim_end_matches('/'), it.kind, properties(&it.properties))
         };
-        let all: Vec<String> = apply(components, &policies, &mut warnings)?.iter().map(describe).collect();
+        let all: Vec<String> = apply(components, &policies, semantics, &mut warnings)?.iter().map(describe).collect();
         Ok((all.join(" ").replace("web:t{a:1,b:{c:1}}+x{k:1}", "WEB"), warnings.join("; ")))
     }
 
@@ -224,6 +258,30 @@ mod tests {
         ] {
             let (all, warnings) = result(&format!("[{policies}]")).unwrap();
             assert_eq!((all.as_str(), !warnings.is_empty()), (expected, is_warned), "{policies}");
+        }
+    }
+
+    #[test]
+    fn the_semantics_of_0_2_match_whole_names_and_drop_nothing() {
+        for (kind, properties, expected) in [
+            ("override", "{components: [{name: web, traits: [{type: z}]}]}", "WEB+z web-admin:t db:u"),
+            ("override", "{components: [{name: ^web$, traits: [{type: z}]}]}", "WEB+z web-admin:t db:u"),
+            ("override", "{components: [{name: 'w*b', traits: [{type: z}]}]}", "WEB+z web-admin:t db:u"),
+            ("override", "{components: [{name: 'web*', traits: [{type: z}]}]}", "WEB+z web-admin:t+z db:u"),
+            ("override", "{components: [{name: w.b, traits: [{type: z}]}]}", "WEB web-admin:t db:u"),
+            ("override", "{components: [{name: admin, type: t}]}", "WEB web-admin:t db:u admin:t"),
+            (
+                "override",
+                "{components: [{name: web, type: v, properties: {z: 1}}]}",
+                "web:v{z:1}+x{k:1} web-admin:t db:u",
+            ),
+            ("override", "{selector: []}", "WEB web-admin:t db:u"),
+            ("override", "{selector: [db]}", "db:u"),
+            ("replication", "{keys: [], selector: [db]}", "WEB web-admin:t db:u"),
+        ] {
+            let (all, _) =
+                result_under(Semantics::V0_2, &format!("[{{type: {kind}, properties: {properties}}}]")).unwrap();
+            assert_eq!(all, expected, "{properties}");
         }
     }
 

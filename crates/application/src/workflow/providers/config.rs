@@ -47,7 +47,7 @@ impl Session<'_, '_, '_> {
     }
 
     pub(super) async fn read_config(&self, arguments: &Value) -> Result {
-        properties(&self.get("", &secret_of(arguments)).await?)
+        self.noted_properties(&self.get("", &secret_of(arguments)).await?)
     }
 
     pub(super) async fn list_configs(&self, arguments: &Value) -> Result {
@@ -61,10 +61,16 @@ impl Session<'_, '_, '_> {
                 "name" => secret.name(),
                 "alias" => secret.annotation(ALIAS).unwrap_or_default(),
                 "description" => secret.annotation(DESCRIPTION).unwrap_or_default(),
-                "config" => properties(&secret).ok(),
+                "config" => self.noted_properties(&secret).ok(),
             }
         };
         Ok(self.list("", &secret_of(arguments), params).await?.into_iter().map(describe).collect::<Vec<_>>().into())
+    }
+
+    /// Returns the properties of a config, which are as confidential as its Secret.
+    fn noted_properties(&self, secret: &Value) -> Result {
+        self.writer.fleet.journal.note_secrets(self.writer.owner, secret);
+        properties(secret)
     }
 
     pub(super) async fn delete_config(&self, arguments: &Value) -> Result<()> {

@@ -142,7 +142,7 @@ impl Session<'_, '_, '_> {
         let named = |name: &str, result: Value| Value::from(map! { name => result });
         // Templates test `err` of these functions to find out whether an object exists.
         let reported = |error: Error| Value::from(map! { "value" => value.clone(), "err" => error.to_string() });
-        Ok(match function {
+        let result = match function {
             Io::Apply => named("value", self.apply(cluster, kube::patched(value.clone(), call)?).await?),
             Io::ApplyAll => {
                 named("value", self.apply_all(cluster, items(arguments, &["value"]).to_vec()).await?.into())
@@ -174,11 +174,14 @@ impl Session<'_, '_, '_> {
             Io::Http => self.request(arguments).await?,
             Io::Log => {
                 if let Some(data) = arguments.get("data") {
-                    tracing::info!(application = self.writer.owner, data = json::to_string(data), "workflow step log");
+                    let data = self.writer.fleet.journal.redact(self.writer.owner, &json::to_string(data));
+                    tracing::info!(application = self.writer.owner, data, "workflow step log");
                 }
                 Value::Null
             }
-        })
+        };
+        self.writer.fleet.journal.note_secrets(self.writer.owner, &result);
+        Ok(result)
     }
 }
 

@@ -1,6 +1,7 @@
 //! The controller of ResourcePermit: the whole life of a permit.
 
 mod prepare;
+mod sealing;
 mod writer;
 
 use super::deadline::{self, deadline};
@@ -309,7 +310,7 @@ impl Step<'_> {
         // A repeated activation does not extend the time for which targets exist.
         let start = deadline::activation_start(self.permit).unwrap_or(self.now);
         let end = deadline::after(self.permit, "duration", start);
-        let desired = match self.desired(end, None) {
+        let desired = match self.desired(end, None).await? {
             Ok(desired) => desired,
             Err(message) => {
                 return self.trouble(from, Trouble::Fail { reason: "ResourceApplyFailed", message }, Map::new()).await;
@@ -345,22 +346,25 @@ impl Step<'_> {
     async fn keep(&self) -> Result<Option<Duration>, Error> {
         let end = deadline(self.permit);
         let inventory = Item::read_all(self.permit.at(&["status", "processedItems"]));
-        let mut retry = None;
-        if let Ok(desired) = self.desired(end, Some(&inventory)) {
-            let outcome = self.run(desired, Extent::Part).await?;
-            if !outcome.items.is_empty() {
-                self.writer.set_finalizer(true).await?;
+        let desired = match self.desired(end, Some(&inventory)).await? {
+            Ok(desired) => desired,
+            Err(message) => {
+                self.writer.status(map! { "conditions" => self.conditions(Some(false), "Failed", &message) }).await?;
+                return Ok(Some(LATER));
             }
-            self.writer.inventory(&outcome.items).await?;
-            let (ready, message) = match problems(&outcome) {
-                Ok(()) => (true, Phase::Active.ready().1.to_owned()),
-                Err(message) => (false, message),
-            };
-            let reason = if ready { "Succeeded" } else { "Failed" };
-            self.writer.status(map! { "conditions" => self.conditions(Some(ready), reason, &message) }).await?;
-            retry = if ready { outcome.retry_after } else { Some(outcome.retry_after.unwrap_or(LATER)) };
+        };
+        let outcome = self.run(desired, Extent::Part).await?;
+        if !outcome.items.is_empty() {
+            self.writer.set_finalizer(true).await?;
         }
-        Ok(retry)
+        self.writer.inventory(&outcome.items).await?;
+        let (ready, message) = match problems(&outcome) {
+            Ok(()) => (true, Phase::Active.ready().1.to_owned()),
+            Err(message) => (false, message),
+        };
+        let reason = if ready { "Succeeded" } else { "Failed" };
+        self.writer.status(map! { "conditions" => self.conditions(Some(ready), reason, &message) }).await?;
+        Ok(if ready { outcome.retry_after } else { Some(outcome.retry_after.unwrap_or(LATER)) })
     }
 
     /// Deletes or orphans all targets.
@@ -432,9 +436,12 @@ impl Step<'_> {
     }
 
     /// The targets of the recorded snapshot; of an active permit only those that were applied, whatever their condition.
-    fn desired(&self, end: Option<Timestamp>, active: Option<&[Item]>) -> Result<Vec<Desired>, String> {
-        let blocks = block::list(self.permit, &["status", "request", "resources"]);
-        desired(blocks, &self.shared.clock, end, active)
+    async fn desired(
+        &self,
+        end: Option<Timestamp>,
+        active: Option<&[Item]>,
+    ) -> Result<Result<Vec<Desired>, String>, Error> {
+        Ok(self.unsealed_blocks().await?.and_then(|blocks| desired(&blocks, &self.shared.clock, end, active)))
     }
 
     fn executor(&self) -> Executor {

@@ -15,6 +15,7 @@ use crate::resources::render::Moment;
 use crate::tenant::identity;
 use client::resources::SERVICE_ACCOUNTS;
 use client::{Client, Error};
+use confidential::Redactor;
 use keeper::{Extent, Policy, Run, tracking};
 use object::{Map, Value, json, map};
 use runtime::internal::confinement::is_confined;
@@ -117,10 +118,19 @@ impl Step<'_> {
         }
         let out_of_reach = self.out_of_reach(&snapshot.blocks, reach, &loader).await;
         snapshot.problems.extend(out_of_reach);
-        request.insert("resources", snapshot.blocks.clone());
+        let mut redactor = Redactor::default();
+        context.values().for_each(|loaded| redactor.note_secrets(loaded));
+        let recorded =
+            if redactor.has_read_secret() { self.seal(&snapshot.blocks).await } else { Ok(snapshot.blocks.clone()) };
+        match recorded {
+            Err(Error::Content(message)) => {
+                return self.trouble(from, Trouble::Wait { reason: "SealingFailed", message }, Map::new()).await;
+            }
+            recorded => request.insert("resources", recorded?),
+        };
         let more = map! { "request" => request.clone() };
         if !snapshot.problems.is_empty() {
-            let trouble = fail("TemplateRenderingFailed", snapshot.problems.join("; "));
+            let trouble = fail("TemplateRenderingFailed", redactor.redact(&snapshot.problems.join("; ")));
             return self.trouble(from, trouble, more).await;
         }
         if let Some(account) = &account {
@@ -132,6 +142,7 @@ impl Step<'_> {
             }
         }
         if let Err(message) = self.preflight(&client, &snapshot.blocks, reach.is_some()).await? {
+            let message = redactor.redact(&message);
             return self.trouble(from, Trouble::Fail { reason: "ResourceDryRunFailed", message }, more).await;
         }
         self.submit(from, &template, request).await

@@ -1,0 +1,80 @@
+//! Selects between the meanings that releases 0.2 and 0.3 give to the same Application.
+
+use std::str::FromStr;
+use std::sync::OnceLock;
+
+use object::{Map, Value};
+
+/// Annotation of an Application: its [`Semantics`].
+pub(crate) const ANNOTATION: &str = "app.stanchion.dev/semantics";
+/// The field of the status in which a manager records that its default is 0.2, for the commands that render.
+pub(crate) const STATUS_FIELD: &str = "defaultSemantics";
+
+static DEFAULT: OnceLock<Semantics> = OnceLock::new();
+
+/// The release whose meaning an Application has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Semantics {
+    /// Steps wait for plain objects, overrides match whole names, and an object's own metadata takes precedence.
+    V0_2,
+    /// The meaning of KubeVela.
+    #[default]
+    V0_3,
+}
+
+/// The error for a text that names no [`Semantics`].
+#[derive(Debug, thiserror::Error)]
+#[error("must be \"0.2\" or \"0.3\", not {0:?}")]
+pub struct UnknownSemantics(String);
+
+impl FromStr for Semantics {
+    type Err = UnknownSemantics;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text {
+            "0.2" | "0.2.0" => Ok(Semantics::V0_2),
+            "0.3" | "0.3.0" => Ok(Semantics::V0_3),
+            _ => Err(UnknownSemantics(text.to_owned())),
+        }
+    }
+}
+
+impl Semantics {
+    /// Makes these the semantics of Applications without the annotation. Only the first call in a process has an effect.
+    pub fn make_default(self) {
+        DEFAULT.get_or_init(|| self);
+    }
+
+    /// Returns the default of this process, if it has one.
+    pub(crate) fn configured() -> Option<Semantics> {
+        DEFAULT.get().copied()
+    }
+
+    /// Returns the semantics that the annotation selects, or else this process, or else the manager of a live Application.
+    pub(crate) fn select(application: &Value) -> Result<Semantics, UnknownSemantics> {
+        let recorded = || application.str_at(&["status", STATUS_FIELD])?.parse().ok();
+        match application.annotation(ANNOTATION) {
+            Some(text) => text.parse(),
+            None => Ok(Semantics::configured().or_else(recorded).unwrap_or_default()),
+        }
+    }
+
+    /// Returns the semantics of a resolved Application, which has the annotation unless they are those of 0.3.
+    pub(crate) fn of(application: &Value) -> Semantics {
+        application.annotation(ANNOTATION).and_then(|text| text.parse().ok()).unwrap_or_default()
+    }
+
+    /// Like [`Semantics::of`], given the annotations.
+    pub(crate) fn among(annotations: &Map) -> Semantics {
+        annotations.get(ANNOTATION).and_then(|text| text.as_str()?.parse().ok()).unwrap_or_default()
+    }
+}
+
+/// Returns an Application from a file with the default that the manager has recorded in the `live` one.
+pub(crate) fn with_default_of(application: &Value, live: Option<&Value>) -> Value {
+    let mut application = application.clone();
+    if let Some(recorded) = live.and_then(|live| live.at(&["status", STATUS_FIELD])) {
+        application.set_at(&["status", STATUS_FIELD], recorded.clone());
+    }
+    application
+}
