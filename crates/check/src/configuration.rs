@@ -3,6 +3,7 @@
 use crate::input::Pattern;
 use crate::repository::{CONFIGURATION_FILES, Chart, is_variable_name};
 use crate::settings::FieldValidation;
+use object::internal::configuration;
 use object::internal::spelling::nearest;
 use object::internal::version::Version;
 use object::{Value, json, yaml};
@@ -78,17 +79,11 @@ impl Configuration {
     pub fn read(file: &Path) -> Result<Self, ConfigurationError> {
         let fail = |message: String| ConfigurationError { file: file.to_owned(), line: None, message };
         let bytes = std::fs::read(file).map_err(|error| fail(error.to_string()))?;
-        let text = yaml::decode(&bytes).map_err(fail)?.replace("\r\n", "\n").replace('\r', "\n");
-        let documents = yaml::documents(text.as_bytes()).map_err(fail)?;
-        let document = match &documents[..] {
-            [] => return Ok(Configuration::default()),
-            [only] => only,
-            [_, second, ..] => return Err(fail(format!("line {}: only one document is allowed", second.line))),
-        };
-        if let Some(repeated) = document.repeated.first() {
-            return Err(fail(repeated.clone()));
+        let content = configuration::read(&bytes).map_err(|error| fail(error.to_string()))?;
+        if content.value.is_null() {
+            return Ok(Configuration::default());
         }
-        Self::parse(&Node { file, text: &text, path: Vec::new(), value: &document.value })
+        Self::parse(&Node { file, text: &content.text, path: Vec::new(), value: &content.value })
     }
 
     fn parse(root: &Node<'_>) -> Result<Self, ConfigurationError> {

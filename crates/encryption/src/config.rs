@@ -3,7 +3,8 @@
 use crate::ENCRYPTED;
 use crate::cipher::{Algorithm, Cipher};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use object::{Map, Value, yaml};
+use object::internal::configuration;
+use object::{Map, Value};
 
 const API_VERSION: &str = "apiserver.config.k8s.io/v1";
 const KIND: &str = "EncryptionConfiguration";
@@ -52,10 +53,7 @@ pub struct Config {
 impl Config {
     /// Parses YAML or JSON. Unknown and duplicate fields are errors.
     pub fn parse(text: &[u8]) -> Result<Self, ConfigError> {
-        let (document, duplicates) = yaml::parse_strict(text).map_err(|message| invalid(KIND, message))?;
-        if let Some(duplicate) = duplicates.first() {
-            return Err(invalid(KIND, duplicate));
-        }
+        let document = configuration::read(text).map_err(|error| invalid(KIND, error.to_string()))?.value;
         let root = fields(&document, KIND, &["apiVersion", "kind", "resources"])?;
         for (field, expected) in [("apiVersion", API_VERSION), ("kind", KIND)] {
             if document.str_at(&[field]) != Some(expected) {

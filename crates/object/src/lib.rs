@@ -21,6 +21,7 @@
 //!
 //! The crate knows nothing of HTTP, storage, kinds or schemas.
 
+mod configuration;
 pub mod duration;
 mod error_limit;
 pub mod field;
@@ -47,6 +48,10 @@ pub use value::{Map, Value};
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    /// The reader of all configuration files.
+    pub mod configuration {
+        pub use crate::configuration::{Error, File, read};
+    }
     /// One limit on the errors of all validators.
     pub mod error_limit {
         pub use crate::error_limit::{MAX_BYTES, limited, tentative};

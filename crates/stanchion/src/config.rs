@@ -4,6 +4,7 @@
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
+use object::internal::configuration::{self, File};
 use object::{Value, yaml};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -82,8 +83,8 @@ fn subcommand<'c>(command: &'c Command, words: &[OsString]) -> Option<&'c Comman
 fn flags(command: &Command, matches: &ArgMatches, file: &Path) -> Result<Vec<OsString>, ConfigError> {
     let fail = |line: Option<usize>, what: String| ConfigError { file: file.to_owned(), line, what };
     let bytes = std::fs::read(file).map_err(|e| fail(None, e.to_string()))?;
-    let text = yaml::decode(&bytes).map_err(|e| fail(None, e))?.replace("\r\n", "\n").replace('\r', "\n");
-    let settings = match yaml::parse(text.as_bytes()).map_err(|e| fail(None, e))? {
+    let File { text, value } = configuration::read(&bytes).map_err(|e| fail(None, e.to_string()))?;
+    let settings = match value {
         Value::Object(settings) => settings,
         Value::Null => return Ok(Vec::new()),
         _ => return Err(fail(Some(1), "must be a mapping of flag names to values".to_owned())),
@@ -109,14 +110,20 @@ fn flags(command: &Command, matches: &ArgMatches, file: &Path) -> Result<Vec<OsS
     Ok(out)
 }
 
-/// A value as the command line would say it: lists are joined by commas.
+/// Returns a value in the syntax of the command line. Lists, and mappings for flags that take `NAME=VALUE`, are joined by
+/// commas.
 fn text_of(flag: &Arg, value: &Value) -> Result<String, String> {
     let scalar = |value: &Value| match value {
         Value::String(text) => Ok(text.to_string()),
         Value::Int(_) | Value::Float(_) | Value::Bool(_) => Ok(object::json::to_string(value)),
         _ => Err("must be a string, a number or a boolean".to_owned()),
     };
+    let takes_pairs = flag.get_value_names().into_iter().flatten().any(|name| name.as_str().contains('='));
     match value {
+        Value::Object(entries) if takes_pairs && flag.get_value_delimiter().is_some() => {
+            let pairs = entries.iter().map(|(name, value)| Ok(format!("{name}={}", scalar(value)?)));
+            Ok(pairs.collect::<Result<Vec<String>, String>>()?.join(","))
+        }
         Value::Array(items) if flag.get_value_delimiter().is_some() => {
             Ok(items.iter().map(scalar).collect::<Result<Vec<String>, String>>()?.join(","))
         }
@@ -134,6 +141,7 @@ mod tests {
             .arg(Arg::new("config").long("config").value_parser(clap::value_parser!(PathBuf)))
             .arg(Arg::new("listen").long("listen").default_value("x"))
             .arg(Arg::new("names").long("names").value_delimiter(','))
+            .arg(Arg::new("gates").long("gates").value_name("NAME=BOOL,...").value_delimiter(','))
             .arg(Arg::new("fast").long("fast").action(ArgAction::SetTrue));
         Command::new("stanchion").subcommand(server)
     }
@@ -155,6 +163,7 @@ mod tests {
         assert_eq!(expanded(file, &[]).unwrap(), ["--fast", "--listen=127.0.0.1:1", "--names=a,b"]);
         assert_eq!(expanded(file, &["--listen=y"]).unwrap(), ["--listen=y", "--fast", "--names=a,b"]);
         assert_eq!(expanded("fast: false\n", &[]).unwrap(), Vec::<String>::new());
+        assert_eq!(expanded("gates: {A: true, B: false}", &[]).unwrap(), ["--gates=A=true,B=false"]);
         assert_eq!(expanded("", &[]).unwrap(), Vec::<String>::new());
     }
 
@@ -165,6 +174,9 @@ mod tests {
             ("config: x\n", "FILE:1: stanchion server has no flag --config"),
             ("fast: 7\n", "FILE:1: fast: must be true or false"),
             ("listen: [a]\n", "FILE:1: listen: must be a string, a number or a boolean"),
+            ("names: {a: b}\n", "FILE:1: names: must be a string, a number or a boolean"),
+            ("fast: true\n---\nlisten: a\n", "FILE: line 3: only one document is allowed"),
+            ("listen: a\nlisten: b\n", "FILE: line 2: key \"listen\" already set in map"),
             ("- a\n", "FILE:1: must be a mapping of flag names to values"),
         ] {
             assert_eq!(expanded(file, &[]).unwrap_err(), wanted);

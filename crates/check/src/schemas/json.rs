@@ -1,6 +1,6 @@
 //! Validates custom resources against JSON schemas.
 
-use super::{layout, structural};
+use super::{keywords, layout, structural};
 use crate::finding::{Diagnostic, Severity};
 use crate::input::type_of;
 use object::{Value, json, yaml};
@@ -71,6 +71,7 @@ fn read(file: &Path, (group, version, kind): Type) -> Result<Option<Schema>, Box
     if !types.is_empty() && types.iter().all(|named| named.str_at(&["group"]) != Some(group)) {
         return Ok(None);
     }
+    keywords::check(&schema)?;
     let Some(recovered) = structural::recover(&schema) else {
         json_schema::check_schema_at(&schema, "schema")?;
         return Ok(Some(Schema::General(schema)));

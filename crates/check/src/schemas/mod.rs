@@ -1,6 +1,7 @@
 //! Schemas and policies from outside the checked files.
 
 mod json;
+mod keywords;
 mod layout;
 mod structural;
 

@@ -33,8 +33,7 @@ pub fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-/// Parses a YAML or JSON configuration file. Duplicate keys are an error.
+/// Parses a YAML or JSON configuration file. A second document and a repeated key are errors.
 pub fn parse_yaml(text: &[u8]) -> Result<object::Value, Error> {
-    let (document, duplicates) = object::yaml::parse_strict(text)?;
-    if duplicates.is_empty() { Ok(document) } else { Err(duplicates.join(", ").into()) }
+    Ok(object::internal::configuration::read(text)?.value)
 }

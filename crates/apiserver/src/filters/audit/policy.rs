@@ -1,6 +1,7 @@
 //! Audit policies: how much is written of which requests.
 
-use object::{Value, yaml};
+use object::Value;
+use object::internal::configuration;
 
 /// How much is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,7 +112,7 @@ fn stages(value: &Value) -> Result<Vec<String>, String> {
 impl Policy {
     /// Parses a policy, or returns why it is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let policy = yaml::parse(text.as_bytes())?;
+        let policy = configuration::read(text.as_bytes()).map_err(|error| error.to_string())?.value;
         let text_of = |key: &str| policy.str_at(&[key]).unwrap_or_default();
         if (text_of("apiVersion"), text_of("kind")) != ("audit.k8s.io/v1", "Policy") {
             return Err("expected kind Policy in audit.k8s.io/v1".to_owned());

@@ -2,8 +2,9 @@
 
 use super::rule::{Rule, Schedule, Selector, applicable_verbs, mix};
 use crate::api::request::Verb;
+use object::internal::configuration;
 use object::internal::spelling::nearest;
-use object::yaml::{self, Positions};
+use object::yaml::Positions;
 use object::{Value, json};
 use std::time::Duration;
 use trace::record::{Fault, FaultKind};
@@ -42,17 +43,11 @@ type Parsed<T> = Result<T, InvalidFaults>;
 
 /// Returns the rules of a file, in order.
 pub(super) fn parse(bytes: &[u8]) -> Parsed<Vec<Rule>> {
-    let documents = yaml::documents(bytes).map_err(InvalidFaults)?;
-    let document = match documents.as_slice() {
-        [document] => document,
-        [] => return Err(InvalidFaults("the file has no rules".to_owned())),
-        [_, second, ..] => return Err(InvalidFaults(format!("line {}: expected only one document", second.line))),
-    };
-    if let Some(duplicate) = document.repeated.first() {
-        return Err(InvalidFaults(duplicate.clone()));
+    let file = configuration::read(bytes).map_err(|error| InvalidFaults(error.to_string()))?;
+    if file.value.is_null() {
+        return Err(InvalidFaults("the file has no rules".to_owned()));
     }
-    let text = yaml::decode(bytes).map_err(InvalidFaults)?;
-    let root = Node { value: &document.value, path: Vec::new(), positions: &Positions::of(&text, 1) };
+    let root = Node { value: &file.value, path: Vec::new(), positions: &Positions::of(&file.text, 1) };
     root.check_keys(&["seed", "rules"])?;
     let seed = root.optional("seed", |seed| seed.integer(0))?.unwrap_or(1);
     let rules = root.field("rules").ok_or_else(|| root.error("the file has no rules"))?.items()?;
@@ -268,7 +263,7 @@ mod tests {
             ("fault: internal-error\n  paths: [/a]\n  names: [a]", "line 5: paths cannot be combined with names"),
             ("fault: lost-response\n  verbs: [create]\n  names: [a]", "line 6: names never match a create"),
             ("fault: conflict\n  fault: delay", "line 5: key \"fault\" already set"),
-            ("fault: conflict\n---\nrules: []", "line 6: expected only one document"),
+            ("fault: conflict\n---\nrules: []", "line 6: only one document is allowed"),
         ] {
             let text = format!("# A comment.\nrules:\n- fault: conflict\n- {rule}\n");
             let error = parse(text.as_bytes()).unwrap_err().to_string();
