@@ -102,24 +102,32 @@ enum Command {
 
 fn main() -> ExitCode {
     if let Some(outcome) = envtest::by_name(std::env::args_os()) {
-        return finish(outcome.map(|()| ExitCode::SUCCESS));
+        return finish(outcome.map(|()| ExitCode::SUCCESS), ExitCode::FAILURE);
     }
     let words = match config::expand(&Cli::command(), std::env::args_os().collect()) {
         Ok(words) => words,
-        Err(error) => return finish(Err(error.into())),
+        Err(error) => return finish(Err(error.into()), ExitCode::FAILURE),
     };
     let cli = match Cli::try_parse_from(words.all()) {
         Ok(cli) => cli,
         Err(error) => {
-            // Where nothing can be printed, nothing can be told.
-            let _ = error.print();
+            terminal::record_output(error.print());
             if let Some(source) = words.source(&Cli::command(), &error) {
-                eprintln!("\n{source}");
+                terminal::note!("\n{source}");
             }
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
+            let code = u8::try_from(error.exit_code()).unwrap_or(2);
+            return finish(Ok(code.into()), code.max(1).into());
         }
     };
-    finish(match cli.command {
+    // For these commands, 1 means that there are findings.
+    let has_findings = matches!(cli.command, Command::Check(_) | Command::Trace(_));
+    finish(run(cli.command), if has_findings { ExitCode::from(2) } else { ExitCode::FAILURE })
+}
+
+type Outcome = Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>;
+
+fn run(command: Command) -> Outcome {
+    match command {
         Command::Server(args) => server::run(*args).map(|()| ExitCode::SUCCESS),
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
@@ -151,13 +159,18 @@ fn main() -> ExitCode {
             terminal::print(&String::from_utf8_lossy(&script));
             Ok(ExitCode::SUCCESS)
         }
-    })
+    }
 }
 
-fn finish(outcome: Result<ExitCode, Box<dyn std::error::Error + Send + Sync>>) -> ExitCode {
-    match outcome {
-        Ok(code) => code,
-        Err(error) => {
+/// Reports an error and returns the exit code, which is `unwritable` if standard output could not be written.
+fn finish(outcome: Outcome, unwritable: ExitCode) -> ExitCode {
+    match (outcome, terminal::flush()) {
+        (Ok(code), Ok(())) => code,
+        (Ok(_), Err(error)) => {
+            terminal::note!("stanchion: failed to write standard output: {error}");
+            unwritable
+        }
+        (Err(error), _) => {
             terminal::note!("stanchion: {error}");
             ExitCode::FAILURE
         }

@@ -9,6 +9,7 @@ use clap::{Args, ValueEnum};
 use object::{Value, json, map};
 use std::io::{IsTerminal, Write};
 use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// How often a waiting command looks.
@@ -165,7 +166,7 @@ impl Progress {
 impl Drop for Progress {
     fn drop(&mut self) {
         if self.is_terminal && !self.said.is_empty() {
-            eprintln!();
+            print_error("\n");
         }
     }
 }
@@ -239,10 +240,25 @@ pub fn print_error(text: &str) {
     let _ = std::io::stderr().write_all(escape::output(text).as_bytes());
 }
 
-/// Prints to standard output, escaping all control characters except newlines and tabs.
-/// A reader that went away (`head`, for example) is no failure.
+/// The first failure to write to standard output.
+static OUTPUT_ERROR: OnceLock<std::io::Error> = OnceLock::new();
+
+/// Prints to standard output, escaping all control characters except newlines and tabs. [`flush`] reports a failure.
 pub fn print(text: &str) {
-    let _ = std::io::stdout().write_all(escape::output(text).as_bytes());
+    record_output(std::io::stdout().write_all(escape::output(text).as_bytes()));
+}
+
+/// Records the result of a write to standard output. A reader that has exited, such as `head`, is no failure.
+pub fn record_output(result: std::io::Result<()>) {
+    if let Some(error) = result.err().filter(|error| error.kind() != std::io::ErrorKind::BrokenPipe) {
+        OUTPUT_ERROR.get_or_init(|| error);
+    }
+}
+
+/// Flushes standard output, and fails if any write to it has failed.
+pub fn flush() -> Result<(), &'static std::io::Error> {
+    record_output(std::io::stdout().flush());
+    OUTPUT_ERROR.get().map_or(Ok(()), Err)
 }
 
 #[cfg(test)]

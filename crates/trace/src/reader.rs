@@ -1,9 +1,9 @@
 //! Streams the records of a trace directory.
 
 use crate::record::{Request, Run, VERSION};
-use crate::segment::{self, Header};
+use crate::segment::{self, Header, MAX_LINE};
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 /// An item of a trace.
@@ -40,7 +40,7 @@ pub enum ReadError {
         /// Its version.
         version: u64,
     },
-    /// A complete line is not a record.
+    /// A complete line is not a record, or a line is longer than any record.
     #[error("{}:{line}: invalid trace record: {source}", path.display())]
     Invalid {
         /// The file.
@@ -57,31 +57,42 @@ pub enum ReadError {
 /// The server may still be running. An incomplete last line is ignored: its request was not acknowledged.
 #[derive(Debug)]
 pub struct Reader {
-    files: std::vec::IntoIter<PathBuf>,
+    /// The remaining files, each with the run that its name denotes.
+    files: std::vec::IntoIter<(String, PathBuf)>,
     segment: Option<Segment>,
+    /// The run of the last file, by its name.
+    named_run: String,
+    /// The run of the last header.
     run: Option<String>,
     last_seq: u64,
+    /// The last request of the run that is known to be lost.
+    last_lost: u64,
+    has_lost_end: bool,
     /// The request that follows an [`Entry::Dropped`].
     pending: Option<Request>,
 }
 
 impl Reader {
-    /// Opens a trace directory. Other files in it are ignored.
-    pub fn open(directory: &Path) -> Result<Reader, ReadError> {
-        let unreadable = |source| ReadError::Io { path: directory.to_owned(), source };
-        let mut segments = Vec::new();
-        for entry in fs::read_dir(directory).map_err(unreadable)? {
-            let entry = entry.map_err(unreadable)?;
-            if let Some((run, number)) = entry.file_name().to_str().and_then(segment::parse_file_name) {
-                segments.push((run.to_owned(), number, entry.path()));
-            }
-        }
-        if segments.is_empty() {
-            return Err(ReadError::Empty(directory.to_owned()));
-        }
-        segments.sort();
-        let files: Vec<_> = segments.into_iter().map(|(_, _, path)| path).collect();
-        Ok(Reader { files: files.into_iter(), segment: None, run: None, last_seq: 0, pending: None })
+    /// Opens a trace directory, or one file of a trace. Other files in a directory are ignored.
+    pub fn open(path: &Path) -> Result<Reader, ReadError> {
+        let files = if path.is_file() { vec![(String::new(), path.to_owned())] } else { segments(path)? };
+        let (files, named_run) = (files.into_iter(), String::new());
+        Ok(Reader {
+            files,
+            segment: None,
+            named_run,
+            run: None,
+            last_seq: 0,
+            last_lost: 0,
+            has_lost_end: false,
+            pending: None,
+        })
+    }
+
+    /// Returns whether the server failed to write the last requests of a run that has been read so far.
+    #[doc(hidden)]
+    pub fn has_lost_end(&self) -> bool {
+        self.has_lost_end
     }
 
     fn read(&mut self) -> Result<Option<Entry>, ReadError> {
@@ -95,9 +106,22 @@ impl Reader {
                 return Ok(Some(self.in_sequence(request)));
             }
             self.segment = None;
-            let Some(path) = self.files.next() else { return Ok(None) };
-            let Some((segment, run)) = Segment::open(path)? else { continue };
-            self.segment = Some(segment);
+            if self.files.as_slice().first().is_none_or(|(run, _)| *run != self.named_run) {
+                let lost = std::mem::take(&mut self.last_lost).saturating_sub(self.last_seq);
+                self.last_seq = 0;
+                if lost > 0 {
+                    self.has_lost_end = true;
+                    return Ok(Some(Entry::Dropped(lost)));
+                }
+            }
+            let Some((named_run, path)) = self.files.next() else { return Ok(None) };
+            self.named_run = named_run;
+            let Some(mut segment) = Segment::open(path)? else { continue };
+            let Some(Header { run, last_lost, .. }) = segment.header()? else {
+                self.last_lost = self.last_lost.max(self.last_seq.saturating_add(1));
+                continue;
+            };
+            (self.segment, self.last_lost) = (Some(segment), self.last_lost.max(last_lost));
             if self.run.as_ref() != Some(&run.id) {
                 (self.run, self.last_seq) = (Some(run.id.clone()), 0);
                 return Ok(Some(Entry::Run(run)));
@@ -124,10 +148,27 @@ impl Iterator for Reader {
     fn next(&mut self) -> Option<Self::Item> {
         let entry = self.read();
         if entry.is_err() {
-            (self.segment, self.files) = (None, Vec::new().into_iter());
+            (self.segment, self.files, self.last_lost) = (None, Vec::new().into_iter(), 0);
         }
         entry.transpose()
     }
+}
+
+/// Returns the files of a trace directory in order, each with its run.
+fn segments(directory: &Path) -> Result<Vec<(String, PathBuf)>, ReadError> {
+    let unreadable = |source| ReadError::Io { path: directory.to_owned(), source };
+    let mut segments = Vec::new();
+    for entry in fs::read_dir(directory).map_err(unreadable)? {
+        let entry = entry.map_err(unreadable)?;
+        if let Some((run, number)) = entry.file_name().to_str().and_then(segment::parse_file_name) {
+            segments.push((run.to_owned(), number, entry.path()));
+        }
+    }
+    if segments.is_empty() {
+        return Err(ReadError::Empty(directory.to_owned()));
+    }
+    segments.sort();
+    Ok(segments.into_iter().map(|(run, _, path)| (run, path)).collect())
 }
 
 #[derive(Debug)]
@@ -146,31 +187,42 @@ struct Versioned {
 }
 
 impl Segment {
-    /// Opens a segment and reads its header. Returns `None` if the server has just deleted or just created the file.
-    fn open(path: PathBuf) -> Result<Option<(Segment, Run)>, ReadError> {
+    /// Opens a segment. Returns `None` if the server has just deleted the file.
+    fn open(path: PathBuf) -> Result<Option<Segment>, ReadError> {
         let file = match File::open(&path) {
             Ok(file) => BufReader::with_capacity(256 << 10, file),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(source) => return Err(ReadError::Io { path, source }),
         };
-        let mut segment = Segment { path, file, line_number: 0, line: Vec::new() };
-        let Some(Versioned { version }) = segment.parse_line()? else { return Ok(None) };
-        if version != u64::from(VERSION) {
-            return Err(ReadError::Version { path: segment.path, version });
-        }
-        let header: Header = segment.parse()?;
-        Ok(Some((segment, header.run)))
+        Ok(Some(Segment { path, file, line_number: 0, line: Vec::new() }))
     }
 
-    fn parse_line<T: serde::de::DeserializeOwned>(&mut self) -> Result<Option<T>, ReadError> {
-        self.line.clear();
-        let read = self.file.read_until(b'\n', &mut self.line);
-        read.map_err(|source| ReadError::Io { path: self.path.clone(), source })?;
-        if self.line.last() != Some(&b'\n') {
-            return Ok(None);
+    /// Reads the first line. Returns `None` if the server failed to write it.
+    fn header(&mut self) -> Result<Option<Header>, ReadError> {
+        let Some(Versioned { version }) = self.parse_line()? else { return Ok(None) };
+        if version != u64::from(VERSION) {
+            return Err(ReadError::Version { path: self.path.clone(), version });
         }
-        self.line_number += 1;
         self.parse().map(Some)
+    }
+
+    /// Parses the next line that is not blank. Returns `None` if no complete one remains.
+    fn parse_line<T: serde::de::DeserializeOwned>(&mut self) -> Result<Option<T>, ReadError> {
+        loop {
+            self.line.clear();
+            self.line_number += 1;
+            let read = self.file.by_ref().take(MAX_LINE as u64).read_until(b'\n', &mut self.line);
+            let length = read.map_err(|source| ReadError::Io { path: self.path.clone(), source })?;
+            match self.line.last() {
+                Some(b'\n') if self.line.trim_ascii().is_empty() => {}
+                Some(b'\n') => return self.parse().map(Some),
+                _ if length < MAX_LINE => return Ok(None),
+                _ => {
+                    let source = serde::de::Error::custom(format!("the line exceeds {} MiB", MAX_LINE >> 20));
+                    return Err(ReadError::Invalid { path: self.path.clone(), line: self.line_number, source });
+                }
+            }
+        }
     }
 
     fn parse<T: serde::de::DeserializeOwned>(&self) -> Result<T, ReadError> {

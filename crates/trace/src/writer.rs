@@ -1,11 +1,11 @@
 //! Appends the requests of one run to a trace directory.
 
-use crate::record::{Request, Run, VERSION};
-use crate::segment::{self, Header};
+use crate::record::{Request, Run};
+use crate::segment::{self, Header, LAST_LOST_WIDTH, MAX_LINE};
 use std::collections::VecDeque;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// The size limit is divided among this many segments, so rotation drops only a small part of a run.
@@ -26,6 +26,8 @@ pub struct Writer {
     /// The last segment, unless a write to it failed.
     file: Option<File>,
     next_segment: u64,
+    /// Where each header has its room for the last lost request.
+    last_lost_offset: u64,
     last_seq: u64,
     line: Vec<u8>,
 }
@@ -39,16 +41,18 @@ pub struct WriteError {
 }
 
 impl Writer {
-    /// Creates a trace directory if necessary, and checks that it is writable.
+    /// Creates a trace directory if necessary, and checks that it is writable. A full disk is no error.
     pub fn prepare(directory: &Path) -> Result<(), WriteError> {
         let probe = directory.join(format!(".probe-{}", std::process::id()));
         let written = create_directory(directory).and_then(|()| fs::write(&probe, ""));
-        written
-            .and_then(|()| fs::remove_file(&probe))
-            .map_err(|source| WriteError { path: directory.to_owned(), source })
+        match written.and_then(|()| fs::remove_file(&probe)) {
+            Err(source) if !is_full(&source) => Err(WriteError { path: directory.to_owned(), source }),
+            _ => Ok(()),
+        }
     }
 
-    /// Starts a run of at most `max_bytes` in `directory`, which is created if necessary.
+    /// Starts a run of at most `max_bytes` in `directory`, which is created if necessary. On a full disk, the first
+    /// segment starts with the first request for which there is room.
     pub fn create(directory: &Path, run: Run, max_bytes: u64) -> Result<Writer, WriteError> {
         let mut writer = Writer {
             directory: directory.to_owned(),
@@ -57,11 +61,15 @@ impl Writer {
             segments: VecDeque::new(),
             file: None,
             next_segment: 1,
+            last_lost_offset: 0,
             last_seq: 0,
             line: Vec::new(),
         };
-        let file = writer.start_segment().map_err(|source| writer.error(source))?;
-        writer.file = Some(file);
+        writer.file = match writer.start_segment() {
+            Ok(file) => Some(file),
+            Err(source) if is_full(&source) => None,
+            Err(source) => return Err(writer.error(source)),
+        };
         Ok(writer)
     }
 
@@ -69,7 +77,18 @@ impl Writer {
     pub fn append(&mut self, request: &mut Request) -> Result<(), WriteError> {
         self.last_seq += 1;
         request.seq = self.last_seq;
-        self.write(request).map_err(|source| self.error(source))
+        self.write(request).map_err(|source| {
+            // If even this fails, the next request leaves an empty segment, which also marks a loss.
+            let _ = self.record_loss();
+            self.error(source)
+        })
+    }
+
+    /// Notes in the newest header that the latest request is lost, because no later record may reveal the gap.
+    fn record_loss(&self) -> io::Result<()> {
+        let Some((path, _)) = self.segments.back() else { return Ok(()) };
+        let number = format!("{:<LAST_LOST_WIDTH$}", self.last_seq);
+        OpenOptions::new().write(true).open(path)?.write_all_at(number.as_bytes(), self.last_lost_offset)
     }
 
     fn write(&mut self, request: &Request) -> io::Result<()> {
@@ -77,6 +96,9 @@ impl Writer {
         self.line.shrink_to(RETAINED_BUFFER);
         serde_json::to_writer(&mut self.line, request)?;
         self.line.push(b'\n');
+        if self.line.len() > MAX_LINE {
+            return Err(io::Error::other(format!("the record exceeds {} MiB", MAX_LINE >> 20)));
+        }
         let length = self.line.len() as u64;
         let has_room = self.segments.back().is_some_and(|(_, size)| size + length <= self.max_bytes / SEGMENTS);
         // A failed write can leave a partial line, so it is the last write to its file.
@@ -96,14 +118,17 @@ impl Writer {
         self.make_room()?;
         create_directory(&self.directory)?;
         let path = self.directory.join(segment::file_name(&self.run.id, self.next_segment));
-        let mut header = serde_json::to_vec(&Header { version: VERSION, run: self.run.clone() })?;
-        header.push(b'\n');
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-        if let Err(error) = file.write_all(&header) {
-            // Otherwise a full disk would gain an empty file per request.
-            fs::remove_file(&path)?;
+        let header;
+        (header, self.last_lost_offset) = Header::line(&self.run)?;
+        // Readers take a segment without a header for a loss, so it gets its name only after the attempt to write one.
+        let temporary = self.directory.join(format!(".{}.tmp", self.run.id));
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temporary)?;
+        let written = file.write_all(&header);
+        if let Err(error) = fs::rename(&temporary, &path) {
+            fs::remove_file(&temporary)?;
             return Err(error);
         }
+        written?;
         self.next_segment += 1;
         self.segments.push_back((path, header.len() as u64));
         Ok(file)
@@ -125,6 +150,11 @@ impl Writer {
     fn error(&self, source: io::Error) -> WriteError {
         WriteError { path: self.directory.clone(), source }
     }
+}
+
+fn is_full(error: &io::Error) -> bool {
+    use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+    matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
 }
 
 fn create_directory(directory: &Path) -> io::Result<()> {
@@ -155,6 +185,12 @@ mod tests {
             Entry::Request(request) => request.seq.to_string(),
         };
         Reader::open(directory).unwrap().map(describe).collect()
+    }
+
+    fn has_lost_end(directory: &Path) -> bool {
+        let mut reader = Reader::open(directory).unwrap();
+        reader.by_ref().for_each(drop);
+        reader.has_lost_end()
     }
 
     #[test]
@@ -191,6 +227,50 @@ mod tests {
         assert!(append(&mut writer).is_err());
         append(&mut writer).unwrap();
         assert_eq!(outline(directory.path()), ["a", "1", "-1", "3"]);
+        assert!(!has_lost_end(directory.path()));
+    }
+
+    #[test]
+    fn a_lost_end_is_reported_for_its_run() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = start(directory.path(), "a", 1 << 20);
+        append(&mut writer).unwrap();
+        for _ in 0..12 {
+            writer.file = Some(File::open(&writer.segments[0].0).unwrap());
+            assert!(append(&mut writer).is_err());
+        }
+        assert_eq!(outline(directory.path()), ["a", "1", "-12"]);
+        assert!(has_lost_end(directory.path()));
+        append(&mut start(directory.path(), "b", 1 << 20)).unwrap();
+        assert_eq!(outline(directory.path()), ["a", "1", "-12", "b", "1"]);
+    }
+
+    #[test]
+    fn a_segment_without_a_header_is_a_lost_end() {
+        let directory = tempfile::tempdir().unwrap();
+        append(&mut start(directory.path(), "a", 1 << 20)).unwrap();
+        fs::write(directory.path().join(segment::file_name("a", 2)), r#"{"stanchionTr"#).unwrap();
+        fs::write(directory.path().join(segment::file_name("b", 1)), "").unwrap();
+        assert_eq!(outline(directory.path()), ["a", "1", "-1", "-1"]);
+    }
+
+    #[test]
+    fn one_file_is_a_trace_and_blank_lines_are_skipped() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = start(directory.path(), "a", 1 << 20);
+        for _ in 0..2 {
+            append(&mut writer).unwrap();
+            writer.file.as_mut().unwrap().write_all(b"\r\n\n").unwrap();
+        }
+        assert_eq!(outline(&writer.segments[0].0), ["a", "1", "2"]);
+    }
+
+    #[test]
+    fn an_endless_line_is_an_error() {
+        let directory = tempfile::tempdir().unwrap();
+        start(directory.path(), "a", 1 << 20).file.unwrap().set_len(4 << 30).unwrap();
+        let error = Reader::open(directory.path()).unwrap().last().unwrap().unwrap_err().to_string();
+        assert!(error.ends_with(".trace.jsonl:2: invalid trace record: the line exceeds 64 MiB"), "{error}");
     }
 
     #[test]

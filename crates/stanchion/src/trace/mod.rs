@@ -7,12 +7,13 @@ mod show;
 
 use crate::cluster::Failure;
 use crate::terminal::{note, say};
+use ::trace::Reader;
 use ::trace::analysis::{ClientFilter, Coverage, Pattern};
 use clap::{Args as ClapArgs, Subcommand, ValueEnum};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// The exit code for an unreadable trace or an invalid argument. It differs from the code for findings.
+/// The exit code for an unreadable or truncated trace, or an invalid argument. It differs from the code for findings.
 const ERROR: u8 = 2;
 
 /// Explain what clients did, from a trace that --trace or STANCHION_TRACE recorded.
@@ -74,8 +75,8 @@ impl From<Selection> for ClientFilter {
 pub fn run(args: Args) -> ExitCode {
     let passed = match args.command {
         Command::Show(args) => show::run(&args),
-        Command::Report(args) => report::run(args),
-        Command::Rbac(args) => rbac::run(args),
+        Command::Report(args) => check(&args.common.directory.clone(), |reader| report::run(args, reader)),
+        Command::Rbac(args) => check(&args.common.directory.clone(), |reader| rbac::run(args, reader)),
         Command::Html(args) => html::run(&args).map(|()| true),
     };
     match passed {
@@ -99,6 +100,18 @@ fn warn_if_incomplete(coverage: Coverage) {
             "warning: the trace lacks {}, because of its size limit or a write error",
             counted(coverage.dropped, "request")
         );
+    }
+}
+
+/// Runs a check on a trace, and returns whether it has passed. Passing on a trace that lost its end proves nothing, so
+/// that is an error.
+fn check(directory: &Path, run: impl FnOnce(&mut Reader) -> Result<bool, Failure>) -> Result<bool, Failure> {
+    const LOST: &str = "the trace lost its end to a write error";
+    let mut reader = Reader::open(directory)?;
+    match run(&mut reader) {
+        Ok(true) if reader.has_lost_end() => Err(format!("the result is incomplete, because {LOST}").into()),
+        Err(error) if reader.has_lost_end() => Err(format!("{LOST}: {error}").into()),
+        result => result,
     }
 }
 

@@ -18,7 +18,7 @@ use std::path::PathBuf;
 #[command(after_help = "The exit code is 1 if a permission is missing, and 2 if the trace or a role cannot be read.")]
 pub(super) struct Args {
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
 
     /// Files or directories with the client's Roles and ClusterRoles; - for standard input. Without any, print the minimal role
     #[arg(value_name = "FILE")]
@@ -59,8 +59,8 @@ struct UnusedRule<'a> {
 }
 
 /// Prints the comparison or the minimal role, and returns whether the roles pass.
-pub(super) fn run(args: Args) -> Result<bool, Failure> {
-    let usage = rbac::usage(Reader::open(&args.common.directory)?, &args.selection.into(), args.owner_references)?;
+pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
+    let usage = rbac::usage(reader, &args.selection.into(), args.owner_references)?;
     warn_if_incomplete(usage.coverage);
     if usage.grants_permissions() {
         note!(

@@ -15,7 +15,7 @@ const MAX_LISTED: usize = 5;
 #[command(after_help = "The exit code is 0 without findings, 1 with findings, and 2 if the trace cannot be analyzed.")]
 pub(super) struct Args {
     #[command(flatten)]
-    common: Common,
+    pub(super) common: Common,
 
     #[command(flatten)]
     selection: Selection,
@@ -30,9 +30,9 @@ pub(super) struct Args {
 }
 
 /// Prints the report, and returns whether it has no findings.
-pub(super) fn run(args: Args) -> Result<bool, Failure> {
+pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
     let options = Options { clients: args.selection.into(), ignore: args.ignore, threshold: args.threshold };
-    let report = report::report(Reader::open(&args.common.directory)?, &options)?;
+    let report = report::report(reader, &options)?;
     warn_if_incomplete(report.coverage);
     if !report.has_clients {
         note!("warning: the trace has only the server's own requests");

@@ -4,6 +4,7 @@
 use crate::api::generated::Clock;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// The time in the names of older files.
@@ -25,6 +26,8 @@ pub(super) struct Rotating {
     path: PathBuf,
     file: File,
     size: u64,
+    /// Whether the file ends in an incomplete line, after a crash or a failed write.
+    is_torn: bool,
     rotation: Rotation,
     clock: Clock,
 }
@@ -34,7 +37,12 @@ impl Rotating {
     pub fn open(path: &Path, rotation: Rotation, clock: Clock) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         let size = file.metadata()?.len();
-        let mut opened = Rotating { path: path.to_owned(), file, size, rotation, clock };
+        let mut last = [b'\n'];
+        if let Some(offset) = size.checked_sub(1) {
+            // A log that may only be written counts as complete.
+            let _ = File::open(path).and_then(|file| file.read_exact_at(&mut last, offset));
+        }
+        let mut opened = Rotating { path: path.to_owned(), file, size, is_torn: last != *b"\n", rotation, clock };
         // Remove the files that expired while the server was stopped.
         opened.forget()?;
         Ok(opened)
@@ -42,10 +50,34 @@ impl Rotating {
 
     /// Renames the file and opens a new one.
     fn rotate(&mut self) -> io::Result<()> {
-        fs::rename(&self.path, self.aside())?;
+        match fs::rename(&self.path, self.aside()) {
+            // An earlier attempt may have failed after the rename.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            result => result?,
+        }
         self.file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        self.size = 0;
+        (self.size, self.is_torn) = (0, false);
         self.forget()
+    }
+
+    /// Appends all of `bytes`, or nothing if the file can be truncated.
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let mut rest = bytes;
+        while !rest.is_empty() {
+            match self.file.write(rest).and_then(|n| if n == 0 { Err(io::ErrorKind::WriteZero.into()) } else { Ok(n) })
+            {
+                Ok(written) => rest = rest.get(written..).unwrap_or_default(),
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => {
+                    let written = (bytes.len() - rest.len()) as u64;
+                    let undo = || self.file.set_len(self.file.metadata()?.len().saturating_sub(written));
+                    self.is_torn |= written > 0 && undo().is_err();
+                    return Err(error);
+                }
+            }
+        }
+        self.size += bytes.len() as u64;
+        Ok(())
     }
 
     /// The part of the file's name before the time in older ones, and the part after it.
@@ -103,8 +135,11 @@ impl Write for Rotating {
         if self.rotation.max_size > 0 && self.size > 0 && self.size + length > self.rotation.max_size {
             self.rotate()?;
         }
-        self.file.write_all(line)?;
-        self.size += length;
+        if self.is_torn {
+            self.append(b"\n")?;
+            self.is_torn = false;
+        }
+        self.append(line)?;
         Ok(line.len())
     }
 
@@ -160,5 +195,17 @@ mod tests {
         drop(log);
         Rotating::open(&path, rotation, clock).unwrap();
         assert_eq!(names(), ["audit.log"]);
+    }
+
+    #[test]
+    fn an_event_never_continues_a_torn_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("audit.log");
+        fs::write(&path, "whole\nto").unwrap();
+        for _ in 0..2 {
+            let mut log = Rotating::open(&path, Rotation::default(), Arc::new(jiff::Timestamp::default)).unwrap();
+            log.write_all(b"next\n").unwrap();
+        }
+        assert_eq!(fs::read_to_string(&path).unwrap(), "whole\nto\nnext\nnext\n");
     }
 }
