@@ -25,7 +25,7 @@ impl Registry {
                 Ok(_) | Err(WriteError::Conflict { .. }) => {}
                 // The server has to start on full storage, so that objects can be read and deleted.
                 Err(error) if self.store.out_of_space().is_some() && self.store.replica().stats().keys > 0 => {
-                    tracing::error!(%error, "failed to write a built-in object; restart the server once there is space");
+                    tracing::error!(%error, "failed to write a built-in object; retrying once there is space");
                 }
                 Err(error) => return Err(registry::write_failure(&error)),
             }

@@ -7,11 +7,17 @@ use crate::api::response::Failure;
 use crate::registry::{self, Registry, Stored};
 use kinds::read::Read;
 use object::{Map, Value, map};
-use store::{Expect, Write};
+use std::collections::HashSet;
+use store::{Expect, ListOptions, Range, Write};
 
 const FLOW: &str = "flowcontrol.apiserver.k8s.io";
 /// The annotation that allows the server to restore the default spec.
 const AUTOUPDATE: [&str; 3] = ["metadata", "annotations", "apf.kubernetes.io/autoupdate-spec"];
+
+/// The field manager of the default FlowSchemas and priority levels.
+const PRODUCER: &str = "api-priority-and-fairness-config-producer-v1";
+/// The label of the APIServices that the server maintains.
+const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// How the specifications of local APIServices order groups and versions: group, version, the two numbers.
 const PRIORITIES: [(&str, &str, i64, i64); 24] = [
@@ -62,15 +68,16 @@ struct BootstrapObject {
     manager: &'static str,
 }
 
-/// Creates the missing objects and restores the changed ones, in one round trip.
+/// Creates the missing objects, restores the changed ones and deletes the obsolete ones, in one round trip.
 pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontProxy) -> Result<(), Failure> {
     let catalogue = registry.catalogue();
-    let mut writes = Vec::new();
+    let (mut writes, mut keys) = (Vec::new(), HashSet::new());
     for BootstrapObject { group, plural, mut object, status, manager } in
         wanted(registry, authentication_data(client_ca, proxy))
     {
         let Some(resource) = catalogue.resource(group, "v1", plural) else { continue };
         let key = registry::key(resource, object.namespace(), object.name());
+        keys.insert(key.clone());
         // A stale replica only causes a conflict with the server that wrote first.
         let there = registry.store.replica().get(&key, None).map_err(registry::read_failure)?;
         let expect = match there {
@@ -94,7 +101,31 @@ pub(super) async fn ensure(registry: &Registry, client_ca: &str, proxy: &FrontPr
         let stored = Stored::new(&object, resource.strategy.fingerprint());
         writes.push(Write::put(key, expect, stored.raw().clone()));
     }
+    for (group, plural) in [(FLOW, "flowschemas"), ("apiregistration.k8s.io", "apiservices")] {
+        let Some(resource) = catalogue.resource(group, "v1", plural) else { continue };
+        let range = Range::prefix(registry::prefix(resource, ""));
+        let page = registry.store.replica().list(&range, &ListOptions::default()).map_err(registry::read_failure)?;
+        for entry in page.entries.into_iter().filter(|entry| !keys.contains(&*entry.key)) {
+            if Stored::read(entry.value).is_some_and(|stored| is_servers_own(group, &stored.value(0))) {
+                writes.push(Write::delete(entry.key, Expect::Revision(entry.mod_revision)));
+            }
+        }
+    }
     registry.write_bootstrap(writes).await
+}
+
+/// Returns whether a FlowSchema or APIService was created by the server, and no user has taken it over.
+fn is_servers_own(group: &str, object: &Value) -> bool {
+    let is_marked = match group {
+        FLOW => {
+            let managers = object.sub("metadata").list("managedFields");
+            object.str_at(&AUTOUPDATE) == Some("true") && managers.iter().any(|entry| entry.text("manager") == PRODUCER)
+        }
+        _ => {
+            object.str_at(&["metadata", "labels", AUTOMANAGED]) == Some("onstart") && !object.sub("spec").has("service")
+        }
+    };
+    is_marked && object.meta_list("finalizers").is_empty()
 }
 
 /// Returns the corrected object, or `None` if it is correct or managed by a user.
@@ -140,7 +171,6 @@ fn reconciled(group: &str, live: Value, wanted: &Value) -> Option<Value> {
 fn wanted(registry: &Registry, authentication: Map) -> Vec<BootstrapObject> {
     let now = time((registry.clock)());
     let mut all = Vec::new();
-    const PRODUCER: &str = "api-priority-and-fairness-config-producer-v1";
     for object in kinds::priority_levels() {
         let plural = "prioritylevelconfigurations";
         all.push(BootstrapObject { group: FLOW, plural, object, status: Value::Null, manager: PRODUCER });
@@ -217,7 +247,7 @@ fn services(registry: &Registry, now: &str) -> Vec<BootstrapObject> {
         if !group.is_empty() {
             spec.insert("group", group);
         }
-        let labels = map! { "kube-aggregator.kubernetes.io/automanaged" => "onstart" };
+        let labels = map! { AUTOMANAGED => "onstart" };
         let meta = map! { "name" => format!("{version}.{group}"), "labels" => labels };
         let object = object("apiregistration.k8s.io/v1", "APIService", meta, map! { "spec" => spec });
         let status = condition("Available", "True", "Local", "Local APIServices are always available", now);

@@ -3,7 +3,7 @@
 use super::settings::{LIST_CACHE_MIB, Settings};
 use super::{Options, Server, followers};
 use crate::admission::{self, Loopback};
-use crate::api::response::Outcome;
+use crate::api::response::{Failure, Outcome};
 use crate::endpoints;
 use crate::filters::Filters;
 use crate::filters::flow_control::FlowControl;
@@ -11,7 +11,11 @@ use crate::registry::{Registry, RegistryOptions};
 use crate::rest::{Rest, RestOptions, builtin, crd};
 use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 use store::Store;
+
+/// How often a server that started on full storage checks for space.
+const SPACE_CHECK: Duration = Duration::from_secs(1);
 
 /// Why a server cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +59,10 @@ impl Server {
         });
         let after = server.store().revision();
         crd::controller::start(&server.rest.crds).await?;
-        server.bootstrap().await.map_err(|failure| StartError::Objects(format!("{failure:?}")))?;
+        server.bootstrap().await.map_err(|failure| StartError::Objects(describe(failure)))?;
+        if server.store().out_of_space().is_some() {
+            tokio::spawn(bootstrap_once_there_is_space(Arc::downgrade(&server)));
+        }
         server.registry.expire_caches();
         followers::follow_api_services(&server)?;
         if server.options.shared {
@@ -104,5 +111,30 @@ impl Server {
     async fn bootstrap(&self) -> Outcome<()> {
         self.options.admission.configure(self).await?;
         self.rest.bootstrap(&self.options.advertised, &self.options.client_ca).await
+    }
+}
+
+/// Writes the bootstrap objects that a start on full storage had to skip.
+async fn bootstrap_once_there_is_space(server: Weak<Server>) {
+    loop {
+        tokio::time::sleep(SPACE_CHECK).await;
+        let Some(server) = server.upgrade() else { return };
+        let has_space = || server.store().out_of_space().is_none();
+        if !has_space() {
+            continue;
+        }
+        match server.rest.bootstrap(&server.options.advertised, &server.options.client_ca).await {
+            Ok(()) if has_space() => return server.registry.expire_caches(),
+            Ok(()) => {}
+            Err(failure) => tracing::error!(error = describe(failure), "failed to create the bootstrap objects"),
+        }
+    }
+}
+
+fn describe(failure: Failure) -> String {
+    match failure {
+        Failure::Status(status) => status.message,
+        Failure::Text(_, text) => text,
+        other => format!("status {}", other.code()),
     }
 }

@@ -8,16 +8,25 @@ use apiserver::Server;
 use apiserver::auth::UserInfo;
 use client::Client;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The user as whom the controllers work.
 const USER: &str = "system:serviceaccount:capsule-system:capsule";
 
-/// Writes the definitions of the kinds, so that they are served when the server says that it is ready.
+/// How long to wait before a failed write is repeated, for example on a full disk.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// Installs the CRDs, so that they are served when the server is ready. After a failure, it retries in the background.
 pub(super) async fn install(server: &Arc<Server>) {
     let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
-    if let Err(error) = manager::install_crds(&client, manager::Families::default()).await {
-        tracing::error!(%error, "failed to install the CRDs for tenancy and Applications");
-    }
+    let Err(error) = manager::install_crds(&client, manager::Families::default()).await else { return };
+    tracing::error!(%error, "failed to install the CRDs for tenancy and Applications; retrying");
+    tokio::spawn(async move {
+        while manager::install_crds(&client, manager::Families::default()).await.is_err() {
+            tokio::time::sleep(RETRY).await;
+        }
+        tracing::warn!("installed the CRDs for tenancy and Applications");
+    });
 }
 
 /// Revokes the namespace permissions that an earlier run with `--manager` granted. Only its admission makes them safe.
@@ -29,9 +38,13 @@ pub(super) async fn revoke(server: &Arc<Server>) {
         return;
     }
     let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
-    if let Err(error) = manager::roles::revoke(&client).await {
-        tracing::error!(%error, "failed to revoke the namespace permissions of tenant owners");
-    }
+    let Err(error) = manager::roles::revoke(&client).await else { return };
+    tracing::error!(%error, "failed to revoke the namespace permissions of tenant owners; retrying");
+    tokio::spawn(async move {
+        while manager::roles::revoke(&client).await.is_err() {
+            tokio::time::sleep(RETRY).await;
+        }
+    });
 }
 
 /// What the manager works with.

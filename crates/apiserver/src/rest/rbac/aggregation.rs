@@ -49,13 +49,6 @@ impl Sources {
         self.roles.insert(name.to_owned(), source);
     }
 
-    /// Adds a role unless there is one of its name.
-    pub(crate) fn put_missing(&mut self, name: &str, role: &Value) {
-        if !self.roles.contains_key(name) {
-            self.put(name, role);
-        }
-    }
-
     fn remove(&mut self, name: &str) {
         let Some(source) = self.roles.remove(name) else { return };
         self.unsettled |= self.matters(&source);
@@ -199,7 +192,7 @@ impl Aggregator {
 }
 
 /// Applies the rules to a role, as its owner.
-async fn write(registry: &Registry, key: &str, name: &str, rules: &[Value]) -> Outcome<()> {
+pub(super) async fn write(registry: &Registry, key: &str, name: &str, rules: &[Value]) -> Outcome<()> {
     let catalogue = registry.catalogue();
     let Some(resource) = catalogue.resource(GROUP, "v1", Kind::ClusterRole.plural()) else { return Ok(()) };
     let config = Value::Object(map! {

@@ -5,10 +5,11 @@ use crate::api::response::Outcome;
 use crate::auth::rbac::Kind;
 use crate::auth::rbac::rule::{Rule, rules_of, uncovered};
 use crate::registry::{self, Registry, Stored};
+use kinds::read::Read;
 use object::internal::version::{self, Span, Version};
 use object::{Status, Value, map};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use store::{Expect, ListOptions, Range, Write};
 
 const POLICY: &str = include_str!("policy.txt");
@@ -28,7 +29,7 @@ struct Wanted {
     object: Value,
 }
 
-/// Creates the missing roles and bindings and restores lost permissions, in one round trip.
+/// Creates the missing roles and bindings, restores lost permissions, and brings aggregated roles up to date.
 pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()> {
     let wanted = policy(version::selected()).map_err(Status::internal)?;
     let mut there: HashMap<Arc<str>, store::Entry> = HashMap::new();
@@ -44,30 +45,30 @@ pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()>
             roles.put(name, &stored.value(0));
         }
     }
-    for w in wanted.iter().filter(|w| w.kind == Kind::ClusterRole) {
-        roles.put_missing(&w.name, &w.object);
+    let (catalogue, earlier) = (registry.catalogue(), EarlierPolicies::default());
+    let mut changes = Vec::new();
+    for mut wanted in wanted {
+        let Some(resource) = catalogue.resource(GROUP, "v1", wanted.kind.plural()) else { continue };
+        let key = registry::key(resource, &wanted.namespace, &wanted.name);
+        let mut expect = Expect::Absent;
+        if let Some(entry) = there.get(key.as_str()) {
+            let live = registry::stored(entry)?.value(0);
+            let upgraded = earlier.upgraded(&live, &wanted);
+            let corrected = reconciled(wanted.kind, upgraded.as_ref().unwrap_or(&live), &wanted.object);
+            let Some(object) = corrected.or(upgraded) else { continue };
+            (wanted.object, expect) = (object, Expect::Revision(entry.mod_revision));
+        }
+        if wanted.kind == Kind::ClusterRole {
+            roles.put(&wanted.name, &wanted.object);
+        }
+        changes.push((wanted, resource, key, expect));
     }
-    if aggregates {
-        roles.settle();
-    }
-    let catalogue = registry.catalogue();
+    let mut outdated = if aggregates { roles.settle() } else { Vec::new() };
     let mut writes = Vec::new();
-    for Wanted { kind, namespace, name, object } in wanted {
-        let Some(resource) = catalogue.resource(GROUP, "v1", kind.plural()) else { continue };
-        let key = registry::key(resource, &namespace, &name);
-        let (mut object, expect) = match there.get(key.as_str()) {
-            None => (object, Expect::Absent),
-            Some(entry) => {
-                let live = registry::stored(entry)?.value(0);
-                match reconciled(kind, &live, &object) {
-                    Some(object) => (object, Expect::Revision(entry.mod_revision)),
-                    None => continue,
-                }
-            }
-        };
-        let gathered = roles.rules(&name);
-        if kind == Kind::ClusterRole && object.get("aggregationRule").is_some() && !gathered.is_empty() {
-            object.set_at(&["rules"], Value::Array(gathered.to_vec()));
+    for (Wanted { kind, name, mut object, .. }, resource, key, expect) in changes {
+        if kind == Kind::ClusterRole && outdated.contains(&name) {
+            outdated.retain(|other| *other != name);
+            object.set_at(&["rules"], Value::Array(roles.rules(&name).to_vec()));
         }
         if expect == Expect::Absent {
             object = registry.new_object(resource, object, MANAGER)?;
@@ -75,7 +76,46 @@ pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()>
         let stored = Stored::new(&object, resource.strategy.fingerprint());
         writes.push(Write::put(key, expect, stored.raw().clone()));
     }
-    registry.write_bootstrap(writes).await
+    registry.write_bootstrap(writes).await?;
+    for name in outdated {
+        let key = format!("{}{name}", Kind::ClusterRole.prefix());
+        match aggregation::write(registry, &key, &name, roles.rules(&name)).await {
+            // The bootstrap is repeated once there is space.
+            Err(_) if registry.store.out_of_space().is_some() => {}
+            result => result?,
+        }
+    }
+    Ok(())
+}
+
+/// The roles of the Kubernetes versions before the selected one. They are parsed only if a stored role differs.
+#[derive(Default)]
+struct EarlierPolicies(OnceLock<Vec<Wanted>>);
+
+impl EarlierPolicies {
+    /// Returns a role with exactly the wanted rules, if its own come from earlier defaults and no user has edited them.
+    /// This also removes the permissions that the selected version no longer grants.
+    fn upgraded(&self, live: &Value, wanted: &Wanted) -> Option<Value> {
+        let rules = wanted.object.get("rules").filter(|rules| !rules.is_null() && live.get("rules") != Some(*rules))?;
+        let managers = live.sub("metadata").list("managedFields").iter();
+        let owners = managers.filter(|entry| entry.sub("fieldsV1").has("f:rules")).map(|entry| entry.text("manager"));
+        if !owners.eq([MANAGER]) || live.str_at(&["metadata", "annotations", AUTOUPDATE]) == Some("false") {
+            return None;
+        }
+        let earlier = self.0.get_or_init(|| {
+            let versions = Version::all().filter(|version| *version < version::selected());
+            versions.flat_map(|version| policy(version).unwrap_or_default()).collect()
+        });
+        let is_same =
+            |role: &&Wanted| (role.kind, &role.namespace, &role.name) == (wanted.kind, &wanted.namespace, &wanted.name);
+        let defaults: Vec<Rule> =
+            earlier.iter().filter(is_same).chain([wanted]).flat_map(|role| rules_of(&role.object)).collect();
+        uncovered(&defaults, &rules_of(live)).is_empty().then(|| {
+            let mut role = live.clone();
+            role.set_at(&["rules"], rules.clone());
+            role
+        })
+    }
 }
 
 /// Returns the live object with its missing rules, subjects, labels and annotations added. Returns `None` if it lacks
