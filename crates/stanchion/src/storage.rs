@@ -1,19 +1,29 @@
 //! Selecting and opening the storage backend: a directory, memory or etcd.
 
+mod backup;
 mod keys;
-pub mod version;
+mod opened;
+mod peers;
+mod upgrade;
+mod version;
+
+pub use opened::Opened;
 
 use self::keys::Keys;
 use crate::cluster::Kubeconfig;
+use crate::server::shell_word;
 use clap::Args as ClapArgs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
-use store::{Embedded, ListOptions, OpenError, Range, Store, Transformer};
+use std::time::{Duration, SystemTime};
+use store::{ListOptions, OpenError, Range, Store, Transformer};
 use store_etcd::{Etcd, Hooks, TlsSource};
 
 /// What every key begins with.
 pub const ROOT: &str = "/registry/";
+const EVENTS: &str = "/registry/events/";
+/// How long an Event lasts after an import or in a backup.
+const EVENT_TTL: Duration = Duration::from_secs(3600);
 /// The port of etcd's clients.
 const PORT: u16 = 2379;
 /// What values of upstream's server begin with.
@@ -105,6 +115,21 @@ impl Args {
         Ok(Backend::Etcd(Box::new(options), Hooks { transformer, tls }))
     }
 
+    /// Returns the flags with which another command reaches the same data in etcd.
+    fn etcd_flags(&self) -> String {
+        let absolute = |file: &Option<PathBuf>| Some(std::path::absolute(file.as_ref()?).ok()?.display().to_string());
+        let flags = [
+            ("storage", self.storage.clone()),
+            ("etcd-prefix", Some(self.etcd_prefix.clone())),
+            ("etcd-cafile", absolute(&self.etcd_cafile)),
+            ("etcd-certfile", absolute(&self.etcd_certfile)),
+            ("etcd-keyfile", absolute(&self.etcd_keyfile)),
+            ("encryption-provider-config", absolute(&self.encryption_provider_config)),
+        ];
+        let given = flags.into_iter().filter_map(|(flag, value)| Some(format!("--{flag} {}", shell_word(&value?))));
+        given.collect::<Vec<_>>().join(" ")
+    }
+
     /// Returns a source that reads the certificate files again for every connection.
     fn tls(&self) -> Result<TlsSource, Error> {
         if self.etcd_cafile.is_none() {
@@ -128,42 +153,15 @@ impl Args {
 }
 
 impl ServerArgs {
-    /// Opens a server's store, and keeps its encryption in line with the configuration file. A `scratch` directory
-    /// takes precedence and is never synced to disk.
-    pub async fn open(
-        &self,
-        data_dir: &Path,
-        in_memory: bool,
-        scratch: Option<&Path>,
-    ) -> Result<(Arc<dyn Store>, apiserver::internal::IsEncrypted), Error> {
-        let (keys, options) = (self.common.keys()?, store::Options::default());
-        let store: Arc<dyn Store> = match self.common.backend_with(data_dir, keys.transformer())? {
-            _ if let Some(dir) = scratch => Arc::new(Embedded::open_unsynced(dir, options, keys.transformer())?),
-            _ if in_memory => Arc::new(Embedded::in_memory(options)),
-            Backend::Directory(dir, transformer) => {
-                Arc::new(Embedded::open_with(dir, options, transformer).map_err(with_remedy)?)
-            }
-            Backend::Etcd(options, hooks) => {
-                let store = open_etcd(*options, hooks).await?;
-                // Re-encryption writes.
-                version::check(&store, object::internal::version::selected()).await?;
-                if self.common.encryption_provider_config.is_some()
-                    && let Err(error) = store.reencode().await
-                {
-                    tracing::error!(%error, "failed to re-encrypt the stored data; keep the old keys");
-                }
-                Arc::new(store)
-            }
-        };
-        let is_encrypted = keys.is_encrypted();
-        keys.watch(&store, self.encryption_provider_config_automatic_reload)?;
-        Ok((store, is_encrypted))
-    }
-
     /// Returns whether other servers may use the same store.
     pub fn is_shared(&self) -> bool {
         self.common.storage.is_some()
     }
+}
+
+/// Returns when a copied object expires, if it does.
+pub fn expiry(key: &str) -> Option<SystemTime> {
+    key.starts_with(EVENTS).then(|| SystemTime::now() + EVENT_TTL)
 }
 
 /// Locks a server's data directory, so that no second server replaces its certificates or kubeconfig.

@@ -2,7 +2,7 @@
 
 use crate::etcd::{Etcd, Hooks, Inner, OpenError, Options};
 use crate::grpc::{Error, Repeat};
-use crate::load::{OFFSET, Pages};
+use crate::load::{self, OFFSET, Pages};
 use crate::proto::{TxnRequest, TxnResponse};
 use crate::reads;
 use crate::writes::{TXN, replacement, transaction};
@@ -92,6 +92,16 @@ impl Etcd {
         set_internal(&self.inner, OFFSET, Some(revision)).await?;
         written(1);
         self.catch_up().await
+    }
+
+    /// Returns all entries as of an earlier revision, which etcd must not have compacted yet.
+    #[doc(hidden)]
+    pub async fn entries_at(&self, revision: Revision) -> Result<Vec<Entry>, ReadError> {
+        let at = revision.checked_sub(self.inner.offset()).filter(|at| *at > 0);
+        let at = at.ok_or_else(|| ReadError::Unavailable("the revision precedes this installation".to_owned()))?;
+        let entries = load::all(&self.inner, at).await.map_err(reads::unavailable)?.entries;
+        self.inner.unreadable.check(&entries)?;
+        Ok(entries)
     }
 
     async fn write_batch(&self, writes: Vec<Write>) -> Result<(), ImportError> {

@@ -1,8 +1,8 @@
 //! The store: options, opening, and the interface.
 
 use crate::decoding::Unreadable;
+use crate::fence::Fence;
 use crate::grpc::{Channel, Error};
-use crate::leases::Leases;
 use crate::names::Names;
 use crate::{bulk, compactor, feed, load, reads, status};
 use futures_util::StreamExt;
@@ -124,7 +124,7 @@ pub enum OpenError {
 /// A store in etcd. Dropping it ends its work in the background.
 pub struct Etcd {
     pub(crate) inner: Arc<Inner>,
-    tasks: Mutex<JoinSet<()>>,
+    pub(crate) tasks: Mutex<JoinSet<()>>,
     reads: mpsc::UnboundedSender<reads::Waiting>,
 }
 
@@ -144,7 +144,7 @@ pub(crate) struct Inner {
     pub(crate) progress_wanted: Notify,
     /// Whether etcd is out of space.
     pub(crate) full: AtomicBool,
-    pub(crate) leases: Leases,
+    pub(crate) fence: Mutex<Option<Fence>>,
     /// Why nothing is heard of etcd, if that is so.
     pub(crate) trouble: Mutex<Option<Error>>,
     pub(crate) writes: AtomicU64,
@@ -191,7 +191,7 @@ impl Etcd {
             verified: watch::Sender::new(0),
             progress_wanted: Notify::new(),
             full: AtomicBool::new(false),
-            leases: Leases::default(),
+            fence: Mutex::default(),
             trouble: Mutex::default(),
             writes: AtomicU64::new(0),
             durations: Mutex::default(),

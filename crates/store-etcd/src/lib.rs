@@ -23,10 +23,12 @@ mod continuity;
 mod decoding;
 mod etcd;
 mod feed;
+mod fence;
 mod grpc;
 mod leases;
 mod load;
 mod names;
+mod peers;
 mod proto;
 mod reads;
 mod status;
@@ -34,3 +36,10 @@ mod writes;
 
 pub use bulk::ImportError;
 pub use etcd::{Etcd, Hooks, OpenError, Options, TlsSource};
+
+/// Items that only the other crates of Stanchion use. They can change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::fence::Fence;
+    pub use crate::peers::{PROBE, Registration};
+}

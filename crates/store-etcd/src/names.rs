@@ -1,5 +1,6 @@
 //! How keys are called in etcd.
 
+use crate::peers::PROBE;
 use bytes::Bytes;
 use parking_lot::RwLock;
 use store::Key;
@@ -33,7 +34,8 @@ impl Names {
     pub(crate) fn ours(&self, name: &[u8]) -> Option<Key> {
         let rest = std::str::from_utf8(name).ok()?.strip_prefix(&self.prefix)?;
         let is_foreign = self.nested.read().iter().any(|nested| rest.starts_with(nested));
-        (!rest.starts_with(OWN) && !is_foreign).then(|| format!("{}{rest}", self.root).into())
+        let is_probe = rest.rsplit_once('/').is_some_and(|(_, last)| last.starts_with(PROBE));
+        (!rest.starts_with(OWN) && !is_foreign && !is_probe).then(|| format!("{}{rest}", self.root).into())
     }
 
     /// Excludes another installation if `name` is one of its internal keys, which sort before its objects. Returns

@@ -234,9 +234,19 @@ pub(crate) struct LeaseGrantRequest {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct LeaseGrantResponse {
+pub(crate) struct LeaseKeepAliveRequest {
+    #[prost(int64, tag = "1")]
+    pub(crate) id: i64,
+}
+
+/// The response to a grant or a renewal.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct LeaseResponse {
     #[prost(int64, tag = "2")]
     pub(crate) id: i64,
+    /// The remaining seconds; not positive if the lease has expired.
+    #[prost(int64, tag = "3")]
+    pub(crate) ttl: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]

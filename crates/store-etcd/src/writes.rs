@@ -1,13 +1,14 @@
 //! Writes: transactions that compare the key's state.
 
 use crate::etcd::{Inner, TIMED_OUT, explain};
+use crate::fence::Condition;
 use crate::grpc::{Error, Repeat};
 use crate::load::{RANGE, entry};
 use crate::proto::{
     Compare, DeleteRangeRequest, EQUAL, GREATER, HeaderOnly, KeyValue, MOD, Op, PutRequest, RangeRequest,
     RangeResponse, ResponseOp, Than, TxnRequest, TxnResponse, VERSION, revision, signed,
 };
-use crate::status;
+use crate::{leases, status};
 use bytes::Bytes;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
@@ -17,6 +18,8 @@ use tokio::time::timeout;
 /// The method of transactions.
 pub(crate) const TXN: &str = "/etcdserverpb.KV/Txn";
 const DELETE: &str = "/etcdserverpb.KV/DeleteRange";
+/// How often a write is repeated because the key of the fence was rewritten.
+const FENCE_RETRIES: usize = 2;
 
 impl Inner {
     /// Does a write, if its claim holds; answers when the copy has it.
@@ -28,7 +31,19 @@ impl Inner {
         let started = Instant::now();
         self.await_verified().await.map_err(WriteError::Unavailable)?;
         let offset = self.offset();
-        let response = self.transact(&key, write, claim, offset).await;
+        let mut retries = 0;
+        let response = loop {
+            let fence = self.fence_condition(&write.key)?;
+            let response = self.transact(&key, write, claim, fence.as_ref(), offset).await;
+            let violation = fence.zip(response.as_ref().ok()).and_then(|(fence, response)| fence.violation(response));
+            let Some(rewritten) = violation else { break response };
+            if retries == FENCE_RETRIES {
+                return Err(WriteError::Unavailable(TIMED_OUT.to_owned()));
+            }
+            retries += 1;
+            // The replica shows whether the value has changed as well.
+            let _ = timeout(self.options.patience, self.replica.wait_for(rewritten + offset)).await;
+        };
         match &response {
             Err(error) if error.is_no_space() => status::set_full(self, true),
             Ok(_) if write.change != Change::Delete => status::set_full(self, false),
@@ -58,6 +73,7 @@ impl Inner {
         key: &Bytes,
         write: &Write,
         claim: Option<&Claim>,
+        fence: Option<&Condition>,
         offset: u64,
     ) -> Result<TxnResponse, Error> {
         let value = match &write.change {
@@ -76,8 +92,8 @@ impl Inner {
         loop {
             let lease = match &write.change {
                 Change::Put { expires: Some(expires), .. } => {
-                    let now = self.options.clock.now();
-                    self.leases.lease(&self.channel, *expires, now, patience).await.map_err(harmless)?
+                    let ttl = expires.duration_since(self.options.clock.now()).unwrap_or_default();
+                    leases::grant(self, ttl).await.map_err(harmless)?
                 }
                 _ => 0,
             };
@@ -85,11 +101,11 @@ impl Inner {
             if let Some(claim) = claim {
                 bind(&mut request, self.names.own(&claimed(&claim.name)), claim.revision);
             }
+            if let Some(fence) = fence {
+                fence.add_to(&mut request);
+            }
             match self.channel.call(TXN, &request, patience, Repeat::IfUndone).await {
-                Err(error) if again && error.says("lease not found") => {
-                    self.leases.forget(lease).await;
-                    again = false;
-                }
+                Err(error) if again && error.says("lease not found") => again = false,
                 Err(error) if error.is_no_space() && value.is_none() => {
                     return self.delete_over_quota(key, expected).await;
                 }

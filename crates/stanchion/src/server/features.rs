@@ -33,6 +33,18 @@ const ADMISSION: &str = "admissionregistration.k8s.io";
 const OPTIONAL: [(&str, &str); 2] = [("v1beta1", "api/beta"), ("v1alpha1", "api/alpha")];
 
 impl Args {
+    /// Removes the gates that the selected version does not have, for a server that waits for a later one.
+    pub(super) fn postpone_later_gates(&mut self) {
+        self.feature_gates.retain(|switch| {
+            let name = switch.trim_start_matches("kube:").split('=').next().unwrap_or_default();
+            let is_later = version::gate(name).is_some_and(|gate| gate.spec(version::selected()).is_none());
+            if is_later {
+                tracing::warn!(feature = name, "ignoring a feature gate until the upgrade");
+            }
+            !is_later
+        });
+    }
+
     /// Parses the flags and applies the feature gates to this process. Logs a warning for each gate that has no effect.
     ///
     /// # Errors

@@ -19,6 +19,7 @@ mod oidc;
 pub mod pki;
 mod registration;
 mod reload;
+mod restart;
 mod runtime_config;
 mod service_accounts;
 mod testing;
@@ -28,6 +29,7 @@ pub(crate) use gates::Gates;
 
 use self::ending::Ending;
 use self::reload::Reload;
+use self::restart::Restart;
 use crate::storage;
 use crate::terminal::say;
 use ::controllers::{Authority, Settings, Simulated};
@@ -42,6 +44,7 @@ use apiserver::webhooks::conversion::WebhookConverter;
 use clap::Args as ClapArgs;
 use object::internal::version::{self, Version};
 use std::net::SocketAddr;
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -70,7 +73,7 @@ pub struct Args {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443", env = "STANCHION_LISTEN")]
     listen: SocketAddr,
 
-    /// Kubernetes version to behave as, from 1.33 to 1.37; stored data can move to a later version, but not back
+    /// Kubernetes version to behave as, from 1.33 to 1.37; a later version upgrades the stored data, and only a backup undoes that
     #[arg(long, value_name = "VERSION", default_value_t, env = "STANCHION_KUBERNETES_VERSION")]
     kubernetes_version: Version,
 
@@ -222,9 +225,10 @@ pub struct Args {
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// Runs the server until SIGTERM or SIGINT.
-pub fn run(args: Args) -> Result<(), Error> {
+pub fn run(mut args: Args) -> Result<(), Error> {
     let started = Instant::now();
-    version::select(args.kubernetes_version);
+    let received = Restart::received()?;
+    version::select(received.as_ref().map_or(args.kubernetes_version, |restart| restart.version));
     let level = match args.verbosity {
         Some(number) => logging::filter(&number.to_string(), &args.log_level)?,
         None => args.log_level.clone(),
@@ -233,24 +237,39 @@ pub fn run(args: Args) -> Result<(), Error> {
     for (flag, reason) in &args.ignored_flags {
         tracing::warn!("ignoring --{flag}: {reason}");
     }
+    if version::selected() < args.kubernetes_version {
+        args.features.postpone_later_gates();
+    }
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(crate::process::STACK).build()?;
-    let outcome = runtime.block_on(serve(args, verbosity, started));
+    let outcome = runtime.block_on(serve(args, received, verbosity, started));
     // Whatever still runs must not hold the process back.
     runtime.shutdown_timeout(Duration::from_millis(200));
-    outcome
+    let Some(restart) = outcome? else { return Ok(()) };
+    let version = restart.version;
+    Err(format!("failed to restart as Kubernetes {version}: {}", restart.execute()).into())
 }
 
-async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(), Error> {
+/// Serves until a signal arrives, or until the server has to restart as another Kubernetes version.
+async fn serve(
+    args: Args,
+    received: Option<Restart>,
+    verbosity: Verbosity,
+    started: Instant,
+) -> Result<Option<Restart>, Error> {
     // Signals are caught before anything is written, so that an early one ends the server as cleanly as a late one.
     let mut ending = Ending::catch()?;
     let hangup = signal(SignalKind::hangup())?;
     let features = args.features.read()?;
     let testing = args.testing.read(args.in_memory)?;
     // Before anything is written, too: of two servers at one address the second one leaves no traces.
-    let socket =
-        TcpListener::bind(args.listen).await.map_err(|e| format!("failed to listen on {}: {e}", args.listen))?;
-    let address = socket.local_addr()?;
+    let has_restarted = received.is_some();
+    let socket = match received {
+        Some(restart) => restart.into_listener(),
+        None => TcpListener::bind(args.listen).await,
+    };
+    let socket = socket.map_err(|e| format!("failed to listen on {}: {e}", args.listen))?;
+    let (address, spare_socket) = (socket.local_addr()?, socket.as_fd().try_clone_to_owned()?);
     let (plugins, mut cluster) = cluster_settings(&args)?;
     args.network.apply(&mut cluster, address.port());
     crate::process::prepare()?;
@@ -258,7 +277,10 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let _lock = storage::lock(&folder.path)?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
-    let (store, is_encrypted) = args.storage.open(&folder.path, args.in_memory, args.scratch_store.as_deref()).await?;
+    let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
+    let (mut storage, is_encrypted) =
+        storage::Opened::open(&args.storage, &folder.path, args.in_memory, scratch, requested).await?;
+    let store = storage.store();
     let files = tls_files(&args, &pki);
     let loaded = reload::Digests::read(&pki, &files, args.token_auth_file.as_ref());
     let tls = Arc::new(Tls::new(server_config(&files)?));
@@ -296,10 +318,24 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
         role_aggregation: controllers.has("clusterrole-aggregation-controller"),
         ..apiserver::Options::default()
     };
-    // An upgrade cannot be undone, so it is recorded only after every flag has been checked.
-    storage::version::record(&*store, args.kubernetes_version).await?;
-    let server = apiserver::Server::with_settings(store.clone(), options, cluster).await?;
     let settings = Settings { queues, ..settings(&args, &pki)? };
+    let (url, kubeconfig) = (url(address), folder.path.join("admin.kubeconfig"));
+    let version = storage.plan(has_restarted).await?;
+    if version != version::selected() {
+        storage.close(true).await;
+        return Ok(Some(Restart { version, socket: spare_socket }));
+    }
+    kubeconfig::write_admin(&kubeconfig, &url, &pki, &files.certificate)?;
+    // This changes the data for good, so every check of a flag or a file must precede it.
+    storage.commit().await?;
+    let server = match apiserver::Server::with_settings(store, options, cluster).await {
+        Ok(server) => server,
+        Err(error) => match storage.stored_version().await {
+            // Another server has upgraded the data meanwhile, which fenced this one.
+            Ok(stored) if stored != version => return Ok(Some(Restart { version: stored, socket: spare_socket })),
+            _ => return Err(error.into()),
+        },
+    };
     if args.manager {
         manager::install(&server).await;
     } else {
@@ -315,9 +351,6 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let mut working = work.start(args.storage.is_shared(), stopped.clone());
     let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
 
-    let url = url(address);
-    let kubeconfig = folder.path.join("admin.kubeconfig");
-    kubeconfig::write_admin(&kubeconfig, &url, &pki, &files.certificate)?;
     let _registration = args.in_memory.then(|| registration::register(&url, &kubeconfig, testing.trace_directory()));
     let reload = Reload {
         names: names(&args),
@@ -331,9 +364,19 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     let reloading = tokio::spawn(reload.run(loaded, hangup));
     announce(&url, &kubeconfig, started.elapsed(), args.in_memory && args.scratch_store.is_none());
 
-    ending.signalled().await;
+    let next = tokio::select! {
+        () = ending.signalled() => Ok(None),
+        next = storage.next_version() => next.map(Some),
+    };
+    let mut restart = next.map(move |version| version.map(|version| Restart { version, socket: spare_socket }));
     server.announce_end();
-    let _ = tokio::time::timeout(args.shutdown_delay_duration, ending.signalled()).await;
+    match &restart {
+        Ok(None) => drop(tokio::time::timeout(args.shutdown_delay_duration, ending.signalled()).await),
+        Ok(Some(Restart { version, .. })) => {
+            tracing::warn!("restarting, because the stored data is now Kubernetes {version}")
+        }
+        Err(_) => {}
+    }
     reloading.abort();
     let _ = stop.send(true);
     if tokio::time::timeout(END, &mut working).await.is_err() {
@@ -342,8 +385,12 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     client::failures::silence();
     server.shutdown();
     let finished = tokio::select! {
+        biased;
+        () = ending.signalled() => {
+            restart = restart.map(|_| None);
+            false
+        }
         finished = serving => finished.unwrap_or(false),
-        () = ending.signalled() => false,
     };
     if !finished {
         tracing::warn!("some requests were interrupted by the shutdown");
@@ -352,8 +399,8 @@ async fn serve(args: Args, verbosity: Verbosity, started: Instant) -> Result<(),
     if let Some(audit) = audit {
         audit.finish(END).await;
     }
-    store.close().await;
-    Ok(())
+    storage.close(matches!(restart, Ok(Some(_)))).await;
+    Ok(restart?)
 }
 
 /// Reads the flags and files that determine API behavior.

@@ -4,15 +4,14 @@
 //! encrypted like the rest. Data without a record is from Kubernetes 1.33.
 
 use apiserver::registry::Stored;
+use bytes::Bytes;
 use object::internal::version::Version;
 use object::map;
-use store::{Entry, Expect, ReadError, Store, Write, WriteError};
+use store::{Entry, Expect, ReadError, Revision, Store, Write, WriteError};
 
 /// No built-in resource has this name, and the key of a custom resource starts with a group that contains a dot.
-const KEY: &str = "/registry/kubernetesversion/data";
+pub(super) const KEY: &str = "/registry/kubernetesversion/data";
 const FIELD: &str = "kubernetesVersion";
-/// The minor version of data without a record.
-const UNRECORDED: u8 = 33;
 
 /// Why a server must not use the stored data.
 #[derive(Debug, thiserror::Error)]
@@ -30,35 +29,54 @@ pub enum VersionError {
     Write(WriteError),
 }
 
-/// Fails if the data is from a later version than `selected`. Otherwise, returns the write that records an upgrade to
-/// `selected`, if it is one.
-pub async fn check(store: &dyn Store, selected: Version) -> Result<Option<Write>, VersionError> {
-    let entry = store.get(KEY, None).await?;
-    let stored = entry.as_ref().map_or(Some(UNRECORDED), minor).ok_or(VersionError::Unreadable)?;
-    if stored > selected.minor() {
-        return Err(VersionError::Newer { stored, selected });
-    }
-    Ok((stored < selected.minor()).then(|| {
-        let record = map! {
-            "apiVersion" => "stanchion.dev/v1", "kind" => "KubernetesVersion",
-            "metadata" => map! { "name" => "data" }, FIELD => selected.to_string(),
-        };
-        let expect = entry.map_or(Expect::Absent, |entry| Expect::Revision(entry.mod_revision));
-        Write::put(KEY, expect, Stored::new(&record.into(), 1).raw().clone())
-    }))
+/// The version of the stored data, as it was read.
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub version: Version,
+    /// The stored value and its revision, if there is one.
+    stored: Option<(Bytes, Revision)>,
 }
 
-/// Records `selected` as the version of the data, unless that is a downgrade. Call it before the first other write.
-pub async fn record(store: &dyn Store, selected: Version) -> Result<(), VersionError> {
-    while let Some(write) = check(store, selected).await? {
-        match store.write(write).await {
-            Ok(_) => break,
-            // Another server recorded its version first.
-            Err(WriteError::Conflict { .. }) => {}
-            Err(error) => return Err(VersionError::Write(error)),
+impl Record {
+    /// Reads the record. Fails if the data is from a later version than `selected`.
+    pub async fn read(store: &dyn Store, selected: Version) -> Result<Self, VersionError> {
+        Self::parse(store.get(KEY, None).await?, selected)
+    }
+
+    /// Like [`Record::read`], for an entry that has been read already.
+    pub fn parse(entry: Option<Entry>, selected: Version) -> Result<Self, VersionError> {
+        let stored = entry.as_ref().map_or(Some(Version::OLDEST.minor()), minor).ok_or(VersionError::Unreadable)?;
+        if stored > selected.minor() {
+            return Err(VersionError::Newer { stored, selected });
+        }
+        let version = Version::from_minor(stored).ok_or(VersionError::Unreadable)?;
+        Ok(Record { version, stored: entry.map(|entry| (entry.value, entry.mod_revision)) })
+    }
+
+    /// Returns the stored value, if there is one.
+    pub fn value(&self) -> Option<Bytes> {
+        self.stored.as_ref().map(|(value, _)| value.clone())
+    }
+
+    /// Returns the revision of the record, or 0 if there is none.
+    pub fn revision(&self) -> Revision {
+        self.stored.as_ref().map_or(0, |(_, revision)| *revision)
+    }
+
+    /// Records a later version. Returns `None` if another server has changed the record since it was read.
+    pub async fn raise(&self, store: &dyn Store, version: Version) -> Result<Option<Record>, VersionError> {
+        let record = map! {
+            "apiVersion" => "stanchion.dev/v1", "kind" => "KubernetesVersion",
+            "metadata" => map! { "name" => "data" }, FIELD => version.to_string(),
+        };
+        let value = Stored::new(&record.into(), 1).raw().clone();
+        let expect = self.stored.as_ref().map_or(Expect::Absent, |(_, revision)| Expect::Revision(*revision));
+        match store.write(Write::put(KEY, expect, value.clone())).await {
+            Ok(revision) => Ok(Some(Record { version, stored: Some((value, revision)) })),
+            Err(WriteError::Conflict { .. }) => Ok(None),
+            Err(error) => Err(VersionError::Write(error)),
         }
     }
-    Ok(())
 }
 
 /// Returns the minor version in a record. It may be one that this release does not support yet.
@@ -76,14 +94,14 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_an_upgrade_writes() {
+    async fn a_record_is_raised_once_and_excludes_earlier_versions() {
         let store = Embedded::in_memory(store::Options::default());
-        let start = store.revision();
-        for (minor, is_allowed, writes) in [(33, true, 0), (35, true, 1), (35, true, 1), (34, false, 1), (36, true, 2)]
-        {
-            assert_eq!(record(&store, version(minor)).await.is_ok(), is_allowed, "{minor}");
-            assert_eq!(store.revision(), start + writes, "{minor}");
-        }
+        let unrecorded = Record::read(&store, version(35)).await.unwrap();
+        assert_eq!(unrecorded.version, version(33));
+        assert!(unrecorded.raise(&store, version(35)).await.unwrap().is_some());
+        assert!(unrecorded.raise(&store, version(34)).await.unwrap().is_none());
+        assert_eq!(Record::read(&store, version(36)).await.unwrap().version, version(35));
+        assert!(matches!(Record::read(&store, version(34)).await, Err(VersionError::Newer { stored: 35, .. })));
     }
 
     #[tokio::test]
@@ -94,7 +112,7 @@ mod tests {
         {
             let store = Embedded::in_memory(store::Options::default());
             store.write(Write::put(KEY, Expect::Absent, value)).await.unwrap();
-            let error = record(&store, Version::NEWEST).await.unwrap_err().to_string();
+            let error = Record::read(&store, Version::NEWEST).await.unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -28,6 +28,10 @@ pub struct ExportArgs {
     #[arg(long, value_name = "NAME", requires = "kubeconfig")]
     context: Option<String>,
 
+    /// Export the data in --storage as it was at this revision, which the log of an upgrade names
+    #[arg(long, value_name = "NUMBER", requires = "storage", conflicts_with = "kubeconfig")]
+    revision: Option<u64>,
+
     /// File to write; it contains Secrets unencrypted [default: standard output]
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
@@ -63,11 +67,14 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
             }
             Backend::Etcd(options, hooks) => {
                 let source = format!("--etcd-prefix {} at {}", options.prefix, options.endpoints.join(","));
-                let page = storage::open_etcd(*options, hooks)
-                    .await?
-                    .list(&Range::prefix(ROOT), ListOptions::default())
-                    .await?;
-                (source, page.revision, page.entries)
+                let store = storage::open_etcd(*options, hooks).await?;
+                if let Some(revision) = args.revision {
+                    let entries = store.entries_at(revision).await;
+                    (source, revision, entries.map_err(|error| format!("--revision {revision}: {error}"))?)
+                } else {
+                    let page = store.list(&Range::prefix(ROOT), ListOptions::default()).await?;
+                    (source, page.revision, page.entries)
+                }
             }
         };
         if entries.is_empty() {

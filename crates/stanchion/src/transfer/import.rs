@@ -1,18 +1,16 @@
 //! `stanchion import` and `stanchion store restore`.
 
 use super::{Counter, Error, Location, block_on};
-use crate::storage::Backend;
+use crate::storage::{Backend, expiry};
 use crate::terminal::note;
 use apiserver::export::Reader;
 use clap::Args;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 use store::{Embedded, Entry, Revision};
 use store_etcd::Etcd;
 
-const EVENTS: &str = "/registry/events/";
-const EVENT_TTL: Duration = Duration::from_secs(3600);
 /// The least that a restore adds to the revision by default.
 const RESTORE_BUMP: u64 = 1_000_000_000;
 /// Leaves room for later writes in a signed 64-bit number.
@@ -49,9 +47,9 @@ pub(super) fn restore(args: &ImportArgs) -> Result<(), Error> {
 
 async fn load(args: &ImportArgs, default_revision: impl Fn(Revision) -> Revision) -> Result<(), Error> {
     let backend = args.location.backend()?;
-    let (mut entries, expires) = (Vec::new(), SystemTime::now() + EVENT_TTL);
+    let mut entries = Vec::new();
     let exported = read(&args.file, |entry| {
-        let expires = entry.key.starts_with(EVENTS).then_some(expires);
+        let expires = expiry(&entry.key);
         entries.push((entry, expires));
     })?;
     let revision = args.bump_revision.map_or_else(|| default_revision(exported), |bump| exported.saturating_add(bump));

@@ -1,0 +1,135 @@
+//! A server's store between being opened and being closed. Nothing in it changes before [`Opened::commit`].
+
+use super::keys::Keys;
+use super::peers::Peers;
+use super::upgrade::{Upgrade, WayBack};
+use super::version::{Record, VersionError};
+use super::{Backend, Error, ServerArgs, backup, open_etcd, with_remedy};
+use bytes::Bytes;
+use object::internal::version::Version;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use store::{Decoded, Embedded, Store, TransformError, Transformer};
+use store_etcd::Etcd;
+
+/// The store of a server.
+pub struct Opened {
+    upgrade: Upgrade,
+    etcd: Option<Arc<Etcd>>,
+    data_dir: PathBuf,
+    /// Taken by the task that reloads them.
+    keys: Option<Keys>,
+    reloads_periodically: bool,
+    /// Whether the stored values may need to be encrypted anew.
+    is_stale: bool,
+}
+
+impl Opened {
+    /// Opens the store without writing to it, and fails if its data is from a later version than `requested`. A `scratch`
+    /// directory takes precedence and is never synced to disk.
+    pub async fn open(
+        args: &ServerArgs,
+        data_dir: &Path,
+        in_memory: bool,
+        scratch: Option<&Path>,
+        requested: Version,
+    ) -> Result<(Self, apiserver::internal::IsEncrypted), Error> {
+        let (keys, options) = (args.common.keys()?, store::Options::default());
+        let deferred = Arc::new(Deferred { inner: keys.transformer(), has_seen_stale: AtomicBool::new(false) });
+        let (mut etcd, mut way_back) = (None, WayBack::None);
+        let store: Arc<dyn Store> = match args.common.backend_with(data_dir, keys.transformer())? {
+            _ if let Some(dir) = scratch => Arc::new(Embedded::open_unsynced(dir, options, deferred.clone())?),
+            _ if in_memory => Arc::new(Embedded::in_memory(options)),
+            Backend::Directory(dir, transformer) => {
+                way_back = WayBack::Backup(data_dir.to_owned(), transformer);
+                Arc::new(Embedded::open_with(dir, options, deferred.clone()).map_err(with_remedy)?)
+            }
+            Backend::Etcd(options, hooks) => {
+                way_back = WayBack::Export(args.common.etcd_flags(), options.compaction);
+                etcd.insert(Arc::new(open_etcd(*options, hooks).await?)).clone()
+            }
+        };
+        Record::read(&*store, requested).await?;
+        let is_stale = match etcd {
+            Some(_) => args.common.encryption_provider_config.is_some(),
+            None => deferred.has_seen_stale.load(Ordering::Relaxed),
+        };
+        let is_encrypted = keys.is_encrypted();
+        let opened = Opened {
+            upgrade: Upgrade { store, way_back, requested, peers: None },
+            etcd,
+            data_dir: data_dir.to_owned(),
+            keys: Some(keys),
+            reloads_periodically: args.encryption_provider_config_automatic_reload,
+            is_stale,
+        };
+        Ok((opened, is_encrypted))
+    }
+
+    pub fn store(&self) -> Arc<dyn Store> {
+        self.upgrade.store.clone()
+    }
+
+    /// Joins the servers that share the store, and returns the Kubernetes version to serve.
+    pub async fn plan(&mut self, has_restarted: bool) -> Result<Version, Error> {
+        if let Some(etcd) = self.etcd.clone() {
+            self.upgrade.peers = Some(Peers::join(etcd, &self.data_dir, self.upgrade.requested).await);
+        }
+        self.upgrade.plan(has_restarted).await
+    }
+
+    /// Upgrades the data, and from now on keeps its encryption in line with the configuration file. Neither can be undone,
+    /// so call it after the last check.
+    pub async fn commit(&mut self) -> Result<(), Error> {
+        let (store, earlier_backups) = (self.store(), backup::find(&self.data_dir));
+        self.upgrade.commit().await?;
+        match if self.is_stale { store.reencode().await } else { Ok(()) } {
+            Err(error) => tracing::error!(%error, "failed to re-encrypt the stored data; keep the old keys"),
+            Ok(()) if self.is_stale && self.etcd.is_none() => {
+                tracing::warn!("rewrote the stored data with the current encryption configuration");
+                for path in earlier_backups {
+                    tracing::warn!(path = %path.display(), "this backup keeps its earlier encryption, or lack of it");
+                }
+            }
+            Ok(()) => {}
+        }
+        Ok(self.keys.take().map_or(Ok(()), |keys| keys.watch(&store, self.reloads_periodically))?)
+    }
+
+    /// Returns the Kubernetes version of the data.
+    pub async fn stored_version(&self) -> Result<Version, VersionError> {
+        Ok(Record::read(&*self.upgrade.store, self.upgrade.requested).await?.version)
+    }
+
+    /// Waits until the server has to restart as another Kubernetes version, and returns that.
+    pub async fn next_version(&self) -> Result<Version, VersionError> {
+        self.upgrade.next_version().await
+    }
+
+    /// Closes the store. A server that `will_restart` stays registered.
+    pub async fn close(&self, will_restart: bool) {
+        if let Some(peers) = self.upgrade.peers.as_ref().filter(|_| !will_restart) {
+            peers.leave().await;
+        }
+        self.upgrade.store.close().await;
+    }
+}
+
+/// Hides stale values from the embedded store, which would otherwise rewrite its files as it opens.
+struct Deferred {
+    inner: Arc<dyn Transformer>,
+    has_seen_stale: AtomicBool,
+}
+
+impl Transformer for Deferred {
+    fn encode(&self, key: &str, value: Bytes) -> Result<Bytes, TransformError> {
+        self.inner.encode(key, value)
+    }
+
+    fn decode(&self, key: &str, stored: Bytes) -> Result<Decoded, TransformError> {
+        let decoded = self.inner.decode(key, stored)?;
+        self.has_seen_stale.fetch_or(decoded.stale, Ordering::Relaxed);
+        Ok(Decoded { stale: false, ..decoded })
+    }
+}
