@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use object::Value;
 
-use client::{DeleteParams, Error, Patch, PatchParams};
+use client::{DeleteParams, Error, Patch, PatchParams, WriteParams};
 
 use crate::cluster::{self, Deleted, FieldConflict};
 use crate::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
@@ -14,7 +14,7 @@ use crate::identity::Identity;
 use crate::item::Item;
 use crate::keeper::{Desired, Done, Work, digest, manager};
 use crate::managed;
-use crate::names::LIFECYCLE_MANAGER;
+use crate::names::{LIFECYCLE_MANAGER, REPLICA};
 use crate::outage::is_transient;
 use crate::parent::Parent;
 use crate::plan::{self, Rivals, Target};
@@ -174,6 +174,9 @@ impl Work<'_> {
             Err(error) if live.is_none() && !FieldConflict::read(&error).is_empty() && !conditional => {
                 return Attempt::Again(error);
             }
+            Err(error) if error.is_invalid() && created && !conditional && !self.dry_run => {
+                return self.replace_copy(target, desired, live, error).await;
+            }
             Err(error) => return Attempt::done(self.request_failed(item.clone(), "applying object failed", &error)),
         };
         let is_changed = live.is_none_or(|live| is_written(live, &written));
@@ -188,6 +191,35 @@ impl Work<'_> {
         let done = self.applied(target, desired, &plan, written, content, writes).await;
         let inherited = rivals.handed_over && !item.state.created && !self.dry_run;
         Attempt::done(Done { inherited, ..done })
+    }
+
+    /// Deletes a copy that cannot follow its source by an update, so that the next attempt creates it. `error` has rejected
+    /// the update. Objects from templates are never replaced, because they may hold the only instance of a random value.
+    async fn replace_copy(&self, target: Target<'_>, desired: &Desired, live: Option<&Value>, error: Error) -> Attempt {
+        let (item, id) = (target.item, &target.item.identity);
+        let failed = |action, error: &Error| Attempt::done(self.request_failed(item.clone(), action, error));
+        let is_frozen = |live: &&Value| {
+            live.get("immutable") == Some(&Value::Bool(true)) || live.get("type") != desired.object.get("type")
+        };
+        let is_copy = desired.origin == REPLICA
+            && id.kind.group.is_empty()
+            && matches!(id.kind.kind.as_str(), "Secret" | "ConfigMap");
+        let Some(live) = live.filter(is_frozen).filter(|live| is_copy && managed::is_sole(live, target.manager)) else {
+            return failed("applying object failed", &error);
+        };
+        // Only a create that passes validation and admission gets as far as the name.
+        let params = WriteParams { dry_run: true, ..WriteParams::default() };
+        if let Some(error) =
+            self.cluster.create(id, &desired.object, &params).await.err().filter(|it| !it.is_already_exists())
+        {
+            return failed("replacing immutable object failed", &error);
+        }
+        match self.delete(id, live.meta_str("uid"), live.meta_str("resourceVersion")).await {
+            Err(error) if !error.is_conflict() && !error.is_not_found() => {
+                failed("replacing immutable object failed", &error)
+            }
+            _ => Attempt::Again(error),
+        }
     }
 
     /// Returns the effective creation policy: `Owner` may share an object that a peer created.

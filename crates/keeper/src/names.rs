@@ -22,6 +22,9 @@ pub const APPLICATION: &str = "app.kubernetes.io/managed-by";
 /// Label of targets of versions before server-side apply.
 pub const LEGACY: &str = "capsule.clastix.io/resources";
 
+/// The origin of a target that is a copy of an existing object.
+pub(crate) const REPLICA: &str = "replica";
+
 /// The selector of everything that parents manage, for the watches that heal.
 pub const SELECTOR: &str = "projectcapsule.dev/managed-by in (replications,resource-permit)";
 

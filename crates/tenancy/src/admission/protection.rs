@@ -24,9 +24,12 @@ use std::sync::Arc;
 const BY_PROTECTED: &str = "protected";
 /// The index of parents by the targets that they are about to write for the first time.
 const BY_PENDING: &str = "pending";
+/// The index of parents by the targets that they have failed to update.
+const BY_FAILED: &str = "failed";
 /// Where a parent in a cache notes digests of what it protects, and of what it is about to write.
 const DIGESTS: &str = "protects";
 const PENDING: &str = "pends";
+const FAILED: &str = "fails";
 /// Where a cached parent notes that its inventory continues in pages.
 const PAGED: &str = "isPaged";
 /// The label by which a protected object is known.
@@ -38,6 +41,7 @@ pub(super) const MARKER: &str = "protection.projectcapsule.dev/";
 pub(crate) fn index_parents(cache: &Cache) {
     cache.index(BY_PROTECTED, protected);
     cache.index(BY_PENDING, pending);
+    cache.index(BY_FAILED, |parent| noted(parent, FAILED, has_failed));
 }
 
 /// Opens the cache of InventoryPages as soon as a replication has some.
@@ -77,6 +81,10 @@ fn is_protected(item: &Item) -> bool {
     item.state.policy.map_or(item.state.created, |policy| policy.protect)
 }
 
+fn has_failed(item: &Item) -> bool {
+    item.state.created && item.state.ready == Some(false)
+}
+
 fn is_pending(item: &Item) -> bool {
     item.state.policy.is_none() && !item.state.created
 }
@@ -91,7 +99,7 @@ pub(crate) fn reduce(parent: &mut Value) {
     if parent.get("status").is_none() {
         return;
     }
-    for (member, is) in [(DIGESTS, is_protected as fn(&Item) -> bool), (PENDING, is_pending)] {
+    for (member, is) in [(DIGESTS, is_protected as fn(&Item) -> bool), (PENDING, is_pending), (FAILED, has_failed)] {
         let digests: Vec<Value> = digests(&items, is).into_iter().map(Value::Int).collect();
         parent.set_at(&["status", member], digests.into());
     }
@@ -149,6 +157,11 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
         name: request.name.into(),
     };
     let key = format!("{:x}", digest(&target));
+    // Some changes, such as those of immutable fields, can be applied only to a new object.
+    if request.operation == "DELETE" && shared.is_administrator(request) && !indexed(shared, BY_FAILED, &key).is_empty()
+    {
+        return Ok(());
+    }
     let parents = indexed(shared, BY_PROTECTED, &key);
     let Some(parent) = parents.first() else { return unrecorded(shared, request, old, &target, &key) };
     if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
