@@ -95,6 +95,11 @@ impl Handler for Reviewer {
         response
     }
 
+    /// An API server that has stopped waiting has failed the write, which must then reserve no quota.
+    fn is_cancellable(&self) -> bool {
+        true
+    }
+
     fn max_body(&self) -> usize {
         MAX_REVIEW
     }

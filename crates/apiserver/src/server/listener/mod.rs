@@ -75,6 +75,12 @@ pub trait Handler: Send + Sync + 'static {
         std::future::ready(())
     }
 
+    /// Returns whether a request is dropped when its client disconnects, even if it has side effects.
+    #[doc(hidden)]
+    fn is_cancellable(&self) -> bool {
+        false
+    }
+
     /// The largest request body, in bytes.
     fn max_body(&self) -> usize {
         MAX_BODY
@@ -296,7 +302,7 @@ async fn respond<H: Handler>(
 
 /// Runs the handler. A panic affects only its own request, and returns `None`.
 async fn handle<H: Handler>(handler: Arc<H>, request: Request<Bytes>, user: UserInfo) -> Option<Response<H::Body>> {
-    if request.method().is_safe() {
+    if request.method().is_safe() || handler.is_cancellable() && request.body().len() <= LONG {
         return AssertUnwindSafe(handler.handle(request, user)).catch_unwind().await.ok();
     }
     let is_long = request.body().len() > LONG;
