@@ -104,6 +104,7 @@ impl Controllers {
             global_quotas: open(&GLOBAL_QUOTAS),
             custom_quotas: CustomQuotas::open(&client),
             pools: Cache::open(isolated(&client).api(&POOLS), Selection::default()),
+            limits: Default::default(),
             cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
             promoted_owners: promoted(labels::PROMOTE_OWNER),
             promoted_accounts: promoted(labels::PROMOTE),
@@ -111,6 +112,7 @@ impl Controllers {
             rules: Default::default(),
             ledger_locks: Default::default(),
             known_ledgers: Default::default(),
+            follow_up_locks: Default::default(),
             usage_watches: Default::default(),
             resource_quotas: Default::default(),
             hostname_locks: Default::default(),
@@ -162,7 +164,11 @@ impl Controllers {
         shared
             .global_quotas
             .index(quota::BY_TENANT, |quota| vec![quota::confined_to(quota).unwrap_or_default().to_owned()]);
+        for kind in crate::limits::Kind::ALL {
+            shared.limits.follow(&kind.resource().plural, kind.cache(&shared));
+        }
         options.admission.begin(&shared);
+        tokio::spawn(crate::admission::quota::selection::report_unprotected(shared.clone()));
         tokio::spawn(inspect_crds(shared.clone()));
         let weak = Arc::downgrade(&shared);
         options.metrics.add_collector(move |out| {

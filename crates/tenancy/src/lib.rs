@@ -8,7 +8,7 @@
 //! * [`admission`]: defaults, validation and the protection of managed objects.
 //!
 //! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `shared`, `status`,
-//! `quota`, `pool`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
+//! `quota`, `pool`, `limits`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admission;
@@ -16,6 +16,7 @@ pub mod api;
 mod controllers;
 mod generated;
 pub mod index;
+mod limits;
 mod metrics;
 pub mod ops;
 pub mod permit;
@@ -34,6 +35,7 @@ pub use controllers::{Controllers, Options};
 #[doc(hidden)]
 pub mod internal {
     pub use crate::admission::boundary::Boundary;
+    pub use crate::admission::namespaces::restoration_warning;
     pub use crate::admission::quota::webhooks::QuotaWebhooks;
     pub use crate::admission::rejection::Rejection;
     pub use crate::admission::unmanaged::Unmanaged;

@@ -34,6 +34,20 @@ pub fn ready_status(shared: &Shared, object: &Value, errors: &[Error], unenforce
     map! { "observedGeneration" => generation, "conditions" => conditions }
 }
 
+/// Returns the message of an object's condition `Enforced=False`.
+pub fn unenforced_message(object: &Value) -> Option<&str> {
+    status::condition(object, ENFORCED).map(|condition| condition.text("message"))
+}
+
+/// Logs the settings of a limit that have no effect, and records an event, unless its status already lists them.
+pub fn report_unenforced(shared: &Shared, limit: &Value, unenforced: &[String]) {
+    let message = unenforced.join("; ");
+    if !message.is_empty() && unenforced_message(limit) != Some(&message) {
+        tracing::warn!(kind = limit.text("kind"), name = client::cache::key(limit), "not fully enforced: {message}");
+        shared.warn(limit, "NotEnforced", &message);
+    }
+}
+
 /// Replaces the status of an object if it differs. Empty lists are omitted, except `namespaces`, `targets` and a configuration's `tenants`.
 pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<(), Error> {
     let required = if api.resource().kind == CONFIGURATIONS.kind { "tenants" } else { "namespaces" };

@@ -18,11 +18,15 @@ impl Admission for Managed {
         _: &'a Server,
         attributes: Attributes<'a>,
         object: Option<&'a mut Value>,
-        _: &'a mut Vec<String>,
+        warnings: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
         Box::pin(async move {
             let Some(object) = object.filter(|_| self.1 == Phase::Mutate) else { return Ok(false) };
-            self.0.mutate_request(&request(&attributes), object).await.map_err(|why| forbidden(&attributes, &why))
+            let request = request(&attributes);
+            let submitted = (request.resource == "namespaces").then(|| object.clone());
+            let changed = self.0.mutate_request(&request, object).await.map_err(|why| forbidden(&attributes, &why))?;
+            warnings.extend(submitted.and_then(|it| tenancy::internal::restoration_warning(&request, &it, object)));
+            Ok(changed)
         })
     }
 

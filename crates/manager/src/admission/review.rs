@@ -4,7 +4,7 @@ use super::{Admission, Context, Request};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use object::{Map, Status, Value, json, map};
-use tenancy::internal::Rejection;
+use tenancy::internal::{Rejection, restoration_warning};
 
 /// What a webhook is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +35,10 @@ pub async fn respond(admission: &Admission, step: Step, review: &Value, now: Tim
             admission
                 .mutate_request(&request, &mut changed)
                 .await
-                .map(|_| patch(object, &changed))
+                .map(|_| {
+                    warnings.extend(restoration_warning(&request, object, &changed));
+                    patch(object, &changed)
+                })
                 .map_err(Rejection::Denied)
         }
     };

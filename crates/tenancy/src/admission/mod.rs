@@ -12,7 +12,7 @@ mod autoscaling;
 pub(crate) mod boundary;
 mod confinement;
 mod generated;
-mod namespaces;
+pub(crate) mod namespaces;
 mod nodes;
 mod permits;
 mod pools;
@@ -29,6 +29,7 @@ pub(crate) use protection::{index_parents, reduce, watch_pages};
 use crate::api::subject::is_superuser;
 use crate::api::{GROUP, PERMITS, TENANTS, discovery};
 use crate::index::TENANT_LABEL;
+use crate::quota::batch::Batches;
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use client::{Cache, Resource};
@@ -54,6 +55,7 @@ pub struct Context<'a> {
 pub struct Admission {
     shared: Arc<OnceLock<Arc<Shared>>>,
     reserved: Arc<Mutex<BTreeSet<String>>>,
+    batches: Batches,
 }
 
 impl std::fmt::Debug for Admission {
@@ -147,10 +149,15 @@ impl Admission {
                 Box::pin(confinement::validate(shared, request, object, context)).await?;
             }
             rules::validate(shared, request, object, context).await?;
+            if is(request, &NAMESPACES) {
+                Box::pin(quota::selection::validate(shared, request, object, context)).await?;
+            }
         }
-        quota::admit(shared, request, object, context).await?;
-        if let Some(quota) = object.filter(|object| !context.dry_run && specs::changes_custom_quota(request, object)) {
-            Box::pin(quota::webhooks::expect(shared, quota, context)).await;
+        quota::admit(shared, &self.batches, request, object, context).await?;
+        if let Some(limit) = object.filter(|_| !context.dry_run)
+            && let Some(kind) = specs::changed_limit(request, limit)
+        {
+            Box::pin(quota::webhooks::expect(shared, kind, limit, context)).await;
         }
         Ok(())
     }
@@ -230,7 +237,10 @@ impl Admission {
         let namespace = tenancy.namespace(request.namespace);
         let tenant =
             object.filter(|_| is(request, &NAMESPACES)).or(namespace.as_deref()).and_then(|n| n.label(TENANT_LABEL));
-        if let Some(tenant) = tenant.filter(|tenant| tenancy.tenants.get("", tenant).is_none()) {
+        // Whether an owner reference is restored depends on whether the Tenant is being deleted.
+        let needs_current =
+            is(request, &NAMESPACES) && object.is_some_and(|it| namespaces::drops_reference(request, it));
+        if let Some(tenant) = tenant.filter(|tenant| needs_current || tenancy.tenants.get("", tenant).is_none()) {
             Box::pin(catch_up(shared, &tenancy.tenants, &TENANTS, tenant)).await?;
         }
         Ok(Some(shared))

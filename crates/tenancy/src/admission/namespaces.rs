@@ -12,6 +12,7 @@ use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::shared::Shared;
 use crate::tenant::owners::{is_owner, is_tenant_user};
 use crate::tenant::provisioner::{PROBE, PROBE_REJECTED};
+use client::resources::NAMESPACES;
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
@@ -53,7 +54,10 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
             let current = find(tenant_label(old)).filter(|tenant| is_owned_by(old, tenant));
             // Outsiders who change the label are rejected by `validate` instead.
             let restores_label = is_administrator || is_tenant_user(shared, request);
+            // An administrator who removes only the reference keeps the namespace from being deleted with the Tenant.
+            let is_spared = is_administrator && drops_reference(request, namespace);
             if let Some(tenant) = current
+                .filter(|_| !is_spared)
                 .filter(|tenant| requested == Some(tenant.name()) || restores_label && is_owned_by(namespace, tenant))
             {
                 assign(namespace, Some(&tenant));
@@ -61,6 +65,23 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
         }
     }
     Ok(before != *namespace.sub("metadata"))
+}
+
+/// Returns a warning if mutation has restored the owner reference that the `submitted` namespace lacked.
+pub fn restoration_warning(request: &Request<'_>, submitted: &Value, mutated: &Value) -> Option<String> {
+    let is_restored = super::is(request, &NAMESPACES) && drops_reference(request, submitted);
+    let owner = references(mutated).into_iter().next().filter(|_| is_restored)?;
+    Some(format!(
+        "the owner reference to the Tenant {} was kept, so the namespace is deleted with it; only administrators can remove it",
+        owner.text("name")
+    ))
+}
+
+/// Returns whether an update leaves a namespace in its tenant, but removes the owner reference.
+pub(super) fn drops_reference(request: &Request<'_>, namespace: &Value) -> bool {
+    request.old.is_some_and(|old| {
+        tenant_label(old) == tenant_label(namespace) && !references(old).is_empty() && references(namespace).is_empty()
+    })
 }
 
 /// Checks a write to a namespace or to one of its subresources.
@@ -83,7 +104,11 @@ pub(super) fn validate(
     let is_confined = !is_administrator && is_tenant_user(shared, request);
     let tenant = namespace.or(request.old).and_then(tenant_label).and_then(|name| shared.tenancy.tenants.get("", name));
     let owns = tenant.as_ref().is_some_and(|tenant| is_owner(shared, tenant, request));
+    // For `--cascade=orphan`, the garbage collector removes the reference, under whatever name it authenticates.
+    let is_orphaning =
+        tenant.as_ref().is_some_and(|it| is_deleted(it) && it.meta_list("finalizers").contains(&"orphan"));
     match (request.old, namespace) {
+        (_, Some(new)) if drops_reference(request, new) && (is_administrator || is_orphaning && !is_confined) => {}
         (None, Some(new)) => {
             check_join(new, tenant.as_deref())?;
             match &tenant {
@@ -256,7 +281,8 @@ fn assign(namespace: &mut Value, tenant: Option<&Value>) {
     owners.retain(|owner| !is_tenant_reference(owner) || is_kept(owner));
     if let Some(tenant) = tenant {
         namespace.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
-        if !owners.iter().any(is_tenant_reference) {
+        // A reference to a Tenant that is being deleted would delete the namespace.
+        if !owners.iter().any(is_tenant_reference) && !is_deleted(tenant) {
             owners.push(reference(&TENANTS, tenant));
         }
     }

@@ -4,9 +4,10 @@ use super::protection::is_part_of_the_cluster;
 use super::{Context, is};
 use crate::api::{POOL_CLAIMS, POOLS, discovery};
 use crate::pool::allocation::{bound, total};
+use crate::pool::overlap::Rivals;
 use crate::pool::spec::{self, Claim, ClaimId, Pool, is_released, quota_name};
 use crate::pool::status;
-use crate::quota::usage::{amounts, excess};
+use crate::quota::usage::{add, amounts, excess};
 use crate::shared::Shared;
 use client::resources::RESOURCE_QUOTAS;
 use client::{Error, ListParams};
@@ -50,7 +51,7 @@ pub(super) async fn validate(
     // A stored object that is no longer valid can still have its labels and finalizers changed.
     let changed = object.filter(|object| request.old.is_none_or(|old| old.get("spec") != object.get("spec")));
     if is(request, &POOLS) {
-        return changed.map_or(Ok(()), |pool| validate_pool(pool, request.old, context));
+        return changed.map_or(Ok(()), |pool| validate_pool(shared, pool, request.old, context));
     }
     if let Some(old) = request.old
         && let Some(action) = guarded_action(old, object)
@@ -63,10 +64,20 @@ pub(super) async fn validate(
     }
     if let Some(object) = changed {
         let (claim, name) = (Claim::read(object)?, object.sub("spec").text("pool"));
-        let pool = find_pool(shared, name).await.map_err(failed)?.map(|(_, pool)| pool).unwrap_or_default();
-        context.warnings.extend(pool.accept(name, selects(shared, &pool, request.namespace), &claim).err());
+        let (stored, pool) = find_pool(shared, name).await.map_err(failed)?.unwrap_or_default();
+        let accepted = pool.accept(name, selects(shared, &pool, request.namespace), &claim);
+        context.warnings.extend(accepted.err().or_else(|| cap(shared, &stored, &pool, &claim)));
     }
     Ok(())
+}
+
+/// Returns a message if another pool would keep the namespace from using a claim once it is granted.
+fn cap(shared: &Shared, object: &Value, pool: &Pool, claim: &Claim) -> Option<String> {
+    let (namespace, mut limit) = (shared.tenancy.namespace(&claim.id.namespace)?, pool.defaults.clone());
+    let grants = status::grants(object);
+    add(&mut limit, &total(grants.iter().filter(|it| it.id.namespace == claim.id.namespace && it.id != claim.id)));
+    add(&mut limit, &claim.amounts);
+    Rivals::of(shared, object, pool).cap(&namespace, &limit, &claim.amounts)
 }
 
 fn add_zero_defaults(pool: &mut Value) -> bool {
@@ -90,10 +101,16 @@ async fn choose_pool(shared: &Shared, request: &Request<'_>, claim: &Value) -> R
 }
 
 /// The API server stores an update only if `old` is still current, so no grant can slip in after this check.
-fn validate_pool(object: &Value, old: Option<&Value>, context: &mut Context<'_>) -> Result<(), String> {
+fn validate_pool(
+    shared: &Shared,
+    object: &Value,
+    old: Option<&Value>,
+    context: &mut Context<'_>,
+) -> Result<(), String> {
     spec::validate(object)?;
     let pool = Pool::read(object)?;
     context.warnings.extend(spec::warnings(object, &pool));
+    context.warnings.extend(Rivals::of(shared, object, &pool).warning(shared, &pool));
     let Some(old) = old else { return Ok(()) };
     let [before, after] = [old, object].map(|pool| pool.sub("spec").sub("quota"));
     let scopes = |quota: &Value| quota.strings("scopes").into_iter().map(str::to_owned).collect::<BTreeSet<_>>();

@@ -38,6 +38,9 @@ pub const COUNT_QUOTA: &str = "quota.resources.capsule.clastix.io/";
 pub const COUNT_USED: &str = "used.resources.capsule.clastix.io/";
 /// The finalizer of Tenants, replications and permits.
 pub const FINALIZER: &str = "controller.projectcapsule.dev/finalize";
+/// The annotation of the Tenant CRD that keeps owners from relabelling a namespace out of or into a limit.
+pub const PROTECT_LIMITS: &str = "tenancy.stanchion.dev/protect-limits";
+
 /// The two metadata maps.
 pub const METADATA: [&str; 2] = ["labels", "annotations"];
 

@@ -51,6 +51,9 @@ pub(crate) const POOLS: Resource = known("resourcepools", "ResourcePool", false)
 /// ResourcePoolClaims.
 pub(crate) const POOL_CLAIMS: Resource = known("resourcepoolclaims", "ResourcePoolClaim", true);
 
+/// The name of the CRD of Tenants.
+pub(crate) const TENANTS_CRD: &str = "tenants.capsule.clastix.io";
+
 /// The resources that are newer than the permissions of some installations. The manager runs without them.
 const OPTIONAL: &[&str] = &["resourcepools", "resourcepoolclaims", "customquotas", "globalcustomquotas"];
 
@@ -80,8 +83,14 @@ pub fn definitions() -> Result<Vec<Value>, String> {
 /// The server rejects a CRD.
 pub async fn install(client: &Client) -> Result<(), Error> {
     let is_optional = |crd: &Value| crd.name().split_once('.').is_some_and(|(plural, _)| OPTIONAL.contains(&plural));
-    let (optional, required): (Vec<_>, Vec<_>) =
+    let (optional, mut required): (Vec<_>, Vec<_>) =
         definitions().map_err(Error::Content)?.into_iter().partition(is_optional);
+    // A new installation protects its limits, and any other keeps its setting.
+    let live = client.api(&client::resources::CUSTOM_RESOURCE_DEFINITIONS).find("", TENANTS_CRD).await?;
+    let setting = live.as_ref().map_or(Some("true"), |live| live.annotation(labels::PROTECT_LIMITS));
+    if let Some((crd, setting)) = required.iter_mut().find(|crd| crd.name() == TENANTS_CRD).zip(setting) {
+        crd.set_at(&["metadata", "annotations", labels::PROTECT_LIMITS], setting.into());
+    }
     install_all(client, &required).await?;
     match install_all(client, &optional).await {
         Err(error) if error.is_forbidden() => {

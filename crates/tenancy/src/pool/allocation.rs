@@ -34,6 +34,8 @@ pub struct State {
     pub quotas: BTreeMap<String, Quota>,
     /// What each namespace used before the pool's first grant. The claims that cover it are served first.
     pub prior_usage: BTreeMap<String, Amounts>,
+    /// What the objects that remain in each terminating namespace use.
+    pub remaining_usage: BTreeMap<String, Amounts>,
 }
 
 /// The result for one claim.
@@ -223,13 +225,14 @@ impl Allocator<'_> {
         true
     }
 
-    /// Records an entry's grant. It shrinks only if the ResourceQuota no longer allows the difference.
+    /// Records an entry's grant. It shrinks only if the namespace neither uses nor may use the difference.
     fn settle(&mut self, Entry { mut grant, allowed, is_served, .. }: Entry<'_>) {
         let (namespace, returned) = (&grant.id.namespace, excess(&grant.amounts, &allowed));
         if !returned.is_empty() {
             self.result.shrinking.insert(namespace.clone());
         }
-        if returned.keys().all(|name| self.is_in_force(namespace, name)) {
+        let is_used = self.state.remaining_usage.get(namespace).is_some_and(|used| overlaps(used, &returned));
+        if !is_used && returned.keys().all(|name| self.is_in_force(namespace, name)) {
             grant.amounts = allowed;
         }
         if is_served || !grant.amounts.is_empty() {
@@ -347,6 +350,16 @@ mod tests {
         assert_eq!(result(&pool(), &state), [[5, 0]]);
         state.quotas.clear();
         assert_eq!(allocate(&pool(), &state).grants, []);
+    }
+
+    #[test]
+    fn a_terminating_namespace_keeps_its_grant_until_its_objects_are_gone() {
+        let mut state = state(&[[0, 10, 0, 0]]);
+        (state.namespaces, state.quotas) = Default::default();
+        for (used, grants) in [(1, 1), (0, 0)] {
+            state.remaining_usage.insert("0".to_owned(), pods(used));
+            assert_eq!(allocate(&pool(), &state).grants.len(), grants);
+        }
     }
 
     #[test]

@@ -22,6 +22,8 @@ pub enum Report<'a> {
         /// `None` while the claim is being released.
         outcome: Option<&'a Outcome>,
         is_bound: bool,
+        /// How another pool keeps the namespace from using the whole grant.
+        cap: Option<String>,
         /// The failure to write the namespace's ResourceQuota.
         error: Option<&'a Error>,
     },
@@ -82,9 +84,9 @@ fn metadata_patch(claim: &Value, has_grant: bool) -> Option<Patch> {
 
 impl Report<'_> {
     fn conditions(&self, claim: &Value) -> Vec<Condition> {
-        let (outcome, is_bound, error) = match self {
+        let (outcome, is_bound, cap, error) = match self {
             Report::Unassigned(reason) => return vec![Condition::failed(reason.as_str())],
-            Report::Assigned { outcome, is_bound, error, .. } => (outcome, *is_bound, error),
+            Report::Assigned { outcome, is_bound, cap, error, .. } => (outcome, *is_bound, cap, error),
         };
         let ready = error.map_or_else(Condition::ready, |error| {
             Condition::failed(format!("failed to write the ResourceQuota: {error}"))
@@ -101,7 +103,9 @@ impl Report<'_> {
             (false, true) => ("Failed", "waiting for capacity"),
             (false, false) => ("Unused", "granted and unused"),
         };
-        vec![ready, exhausted, Condition { kind: "Bound", status: Some(is_bound), reason, message: message.to_owned() }]
+        let cap = cap.as_ref().filter(|_| !is_exhausted);
+        let message = cap.map_or_else(|| message.to_owned(), |cap| format!("{message}, but {cap}"));
+        vec![ready, exhausted, Condition { kind: "Bound", status: Some(is_bound), reason, message }]
     }
 }
 

@@ -2,13 +2,16 @@
 
 use super::allocation::{Allocation, State, allocate, bound};
 use super::claims::{self, Report};
-use super::spec::{self, Claim, ClaimId, POOL_LABEL, Pool, Selectors, quota_name, quota_spec};
+use super::overlap::Rivals;
+use super::spec::{self, Claim, ClaimId, POOL_LABEL, Pool, Selectors, quota_name};
 use super::{metrics, status};
 use crate::api::labels::FINALIZER;
 use crate::api::{POOL_CLAIMS, POOLS, discovery};
 use crate::generated::{Generated, delete_unchanged, ignore_gone};
+use crate::index::is_terminating;
 use crate::quota::Budget;
-use crate::quota::usage::Amounts;
+use crate::quota::native::quota_spec;
+use crate::quota::usage::{Amounts, amounts};
 use crate::shared::Shared;
 use crate::status::ready_status;
 use crate::tenant::queue_own;
@@ -67,6 +70,8 @@ struct Snapshot {
     quotas: BTreeMap<String, Arc<Value>>,
     /// By namespace. Measured only if claims compete for the pool's first grants.
     prior_usage: BTreeMap<String, Amounts>,
+    /// By terminating namespace. Measured only if it is about to lose a grant.
+    remaining_usage: BTreeMap<String, Amounts>,
 }
 
 /// An allocation with its input.
@@ -116,8 +121,23 @@ impl Reconciler for Pools {
 
 impl Pools {
     fn subscribe(&self) {
-        let queue = self.queue.clone();
-        self.pools.subscribe(move |change| queue_own(&queue, change.key(), change));
+        let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
+        self.pools.subscribe(move |change| {
+            queue_own(&queue, change.key(), change);
+            // The claims of other pools report what this one allows in their namespaces.
+            let [old, new] = [&change.old, &change.new].map(|pool| {
+                pool.as_ref()
+                    .map(|it| [it.sub("spec"), it.sub("status").sub("claims"), it.sub("status").sub("namespaces")])
+            });
+            let versions = [&change.old, &change.new].into_iter().flatten().filter(|_| old != new);
+            let namespaces: BTreeSet<&str> = versions.flat_map(|it| it.sub("status").strings("namespaces")).collect();
+            for other in pools.upgrade().map(|pools| pools.list()).unwrap_or_default() {
+                let is_affected = other.sub("status").members("claims").keys().any(|it| namespaces.contains(it));
+                if is_affected && other.name() != change.object().name() {
+                    queue.add(other.name().to_owned());
+                }
+            }
+        });
         let queue = self.queue.clone();
         self.claims.subscribe(move |change| {
             for claim in [&change.old, &change.new].into_iter().flatten() {
@@ -129,7 +149,8 @@ impl Pools {
             for pool in pools.upgrade().map(|pools| pools.list()).unwrap_or_default() {
                 let selectors = Selectors::read(&pool).unwrap_or_default();
                 let is_member = |it: &Option<Arc<Value>>| it.as_ref().is_some_and(|it| selectors.select(it));
-                if is_member(&change.old) != is_member(&change.new) {
+                let has_grants = pool.sub("status").sub("claims").has(change.object().name());
+                if is_member(&change.old) != is_member(&change.new) || has_grants && is_terminating(change.object()) {
                     queue.add(pool.name().to_owned());
                 }
             }
@@ -209,7 +230,7 @@ impl Pools {
                 return Ok(plan);
             }
             for namespace in unconfirmed {
-                self.refresh(&mut snapshot, object.name(), pool, &namespace).await?;
+                self.refresh(&mut snapshot, object, pool, &namespace).await?;
                 current.insert(namespace);
             }
         }
@@ -222,14 +243,19 @@ impl Pools {
             return Ok(BTreeMap::new());
         }
         let namespaces: BTreeSet<_> = plan.state.claims.iter().map(|claim| claim.id.namespace.clone()).collect();
-        // A pool has the `spec.quota` of a GlobalResourceQuota.
-        match Budget::global(object).list(&self.shared, &Vec::from_iter(namespaces)).await {
-            Err(error) if error.is_forbidden() => {
-                tracing::warn!(%error, pool = object.name(), "failed to measure prior usage; claims are served by age");
-                Ok(BTreeMap::new())
-            }
-            usage => usage.map(|usage| usage.by_namespace),
+        let budget = Budget::detached(object.sub("spec").sub("quota"));
+        let usage = budget.list(&self.shared, &Vec::from_iter(namespaces)).await?;
+        for unmeasured in &usage.unmeasured {
+            tracing::warn!(pool = object.name(), "{unmeasured}; claims for them are served by age");
         }
+        Ok(usage.by_namespace)
+    }
+
+    /// Returns what the objects in a terminating namespace use. If some cannot be counted, that is the whole pool.
+    async fn measure_remainder(&self, object: &Value, namespace: &str) -> Result<Amounts, Error> {
+        let budget = Budget::detached(object.sub("spec").sub("quota"));
+        let usage = budget.list(&self.shared, &[namespace.to_owned()]).await?;
+        Ok(if usage.unmeasured.is_empty() { usage.total } else { budget.hard })
     }
 
     async fn snapshot(&self, name: &str, pool: &Pool) -> Snapshot {
@@ -244,13 +270,24 @@ impl Pools {
             claims: self.claims.indexed(BY_POOL, name),
             quotas: quotas.map(|quota| (quota.namespace().to_owned(), quota)).collect(),
             prior_usage: BTreeMap::new(),
+            remaining_usage: BTreeMap::new(),
         }
     }
 
     /// Replaces what a snapshot holds of one namespace with its live state.
-    async fn refresh(&self, snapshot: &mut Snapshot, name: &str, pool: &Pool, namespace: &str) -> Result<(), Error> {
-        let client = &self.shared.client;
-        match client.api(&NAMESPACES).find("", namespace).await? {
+    async fn refresh(
+        &self,
+        snapshot: &mut Snapshot,
+        object: &Value,
+        pool: &Pool,
+        namespace: &str,
+    ) -> Result<(), Error> {
+        let (client, name) = (&self.shared.client, object.name());
+        let live = client.api(&NAMESPACES).find("", namespace).await?;
+        if live.as_ref().is_some_and(is_terminating) && !is_deleted(object) {
+            snapshot.remaining_usage.insert(namespace.to_owned(), self.measure_remainder(object, namespace).await?);
+        }
+        match live {
             Some(live) if pool.selectors.select(&live) => snapshot.namespaces.insert(namespace.to_owned()),
             _ => snapshot.namespaces.remove(namespace),
         };
@@ -285,7 +322,12 @@ impl Pools {
         plan: &Plan,
         failures: &BTreeMap<String, Error>,
     ) -> Vec<Error> {
-        let Allocation { grants, outcomes, .. } = &plan.allocation;
+        let Allocation { grants, outcomes, limits, .. } = &plan.allocation;
+        let rivals = Rivals::of(&self.shared, object, pool);
+        let cap = |claim: &Value| {
+            let (namespace, claimed) = (claim.namespace(), amounts(claim.sub("spec").members("claim")));
+            rivals.cap(self.shared.tenancy.namespace(namespace)?.as_ref(), limits.get(namespace)?, &claimed)
+        };
         let bound = bound(pool, grants, &plan.state.quotas);
         let granted: BTreeSet<_> = grants.iter().map(|grant| &grant.id).collect();
         let deletes = is_deleted(object) && object.sub("spec").sub("config").flag("deleteBoundResources");
@@ -302,6 +344,7 @@ impl Pools {
                     pool: object,
                     outcome: outcomes.get(&id),
                     is_bound: bound.contains(&id),
+                    cap: cap(claim),
                     error: failures.get(&id.namespace),
                 },
             };
@@ -349,7 +392,8 @@ impl Snapshot {
     fn plan(&self, object: &Value, pool: &Pool) -> Plan {
         let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
         let (namespaces, prior_usage) = (self.namespaces.clone(), self.prior_usage.clone());
-        let mut state = State { namespaces, claims: Vec::new(), grants: status::grants(object), quotas, prior_usage };
+        let (grants, remaining_usage) = (status::grants(object), self.remaining_usage.clone());
+        let mut state = State { namespaces, claims: Vec::new(), grants, quotas, prior_usage, remaining_usage };
         let mut rejected = BTreeMap::new();
         for claim in &self.claims {
             let is_selected = self.namespaces.contains(claim.namespace());

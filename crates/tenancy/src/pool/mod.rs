@@ -8,5 +8,6 @@ pub(crate) mod allocation;
 mod claims;
 pub(crate) mod controller;
 mod metrics;
+pub(crate) mod overlap;
 pub(crate) mod spec;
 pub(crate) mod status;

@@ -1,11 +1,12 @@
 //! The specs of pools and claims, and their validation.
 
 use crate::index::is_terminating;
-use crate::quota::usage::{Amounts, quantity, to_map};
+use crate::quota::native::check_quota;
+use crate::quota::usage::{Amounts, quantity};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::selector::Labels;
-use object::{Map, Value, map};
+use object::{Map, Value};
 
 /// The annotation that returns a claim to the queue.
 pub const RELEASE: &str = "projectcapsule.dev/release";
@@ -89,7 +90,7 @@ impl Selectors {
 }
 
 /// In Capsule, `{}` selects no namespace.
-fn is_blank(selector: &Value) -> bool {
+pub fn is_blank(selector: &Value) -> bool {
     !selector.has("matchLabels") && !selector.has("matchExpressions")
 }
 
@@ -123,22 +124,6 @@ pub fn is_released(claim: &Value) -> bool {
 /// Returns the name of the ResourceQuotas of a pool.
 pub fn quota_name(pool: &str) -> String {
     format!("capsule-pool-{pool}")
-}
-
-/// Returns the `spec` of a ResourceQuota with the scopes of a pool's `spec.quota`.
-pub fn quota_spec(template: &Value, hard: &Amounts) -> Value {
-    let mut spec = template.as_object().cloned().unwrap_or_default();
-    spec.remove("hard");
-    if !hard.is_empty() {
-        spec.insert("hard", format_amounts(hard));
-    }
-    spec.into()
-}
-
-/// Formats a resource list exactly. The binary format would round a fraction up.
-pub fn format_amounts(amounts: &Amounts) -> Map {
-    let exact = |amount: Quantity| if amount.is_integer() { amount } else { Quantity::of_integer(0).plus(amount) };
-    to_map(&amounts.iter().map(|(name, amount)| (name.clone(), exact(*amount))).collect())
 }
 
 /// Validates a ResourcePool or a ResourcePoolClaim on its own.
@@ -189,22 +174,11 @@ fn check_name(object: &Value) -> Result<(), String> {
     }
 }
 
-/// Applies the API server's validation to a ResourceQuota whose limits come from `path`.
-fn check_quota(path: &str, template: &Value, hard: &Amounts) -> Result<(), String> {
-    let Some((kind, _)) = kinds::find("", "v1", "resourcequotas") else { return Ok(()) };
-    let errors = (kind.strategy.validate)(&map! { "spec" => quota_spec(template, hard) }.into());
-    let Some(error) = errors.first() else { return Ok(()) };
-    // The API server prints the value in Go's syntax.
-    let error = if error.detail.is_empty() { error.to_string() } else { format!("{}: {}", error.field, error.detail) };
-    Err(match error.strip_prefix("spec.hard") {
-        Some(rest) => format!("{path}{rest}"),
-        None => error.replacen("spec.", "spec.quota.", 1),
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::quota::native::format_amounts;
+    use object::map;
 
     fn object(kind: &str, name: &str, spec: &str) -> Value {
         object::yaml::parse(format!("{{kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}").as_bytes()).unwrap()

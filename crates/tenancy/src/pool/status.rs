@@ -1,7 +1,8 @@
 //! Reads and writes the statuses of pools in Capsule's format, and reads those of ResourceQuotas.
 
 use super::allocation::{Allocation, Grant, Quota, total};
-use super::spec::{ClaimId, Pool, format_amounts};
+use super::spec::{ClaimId, Pool};
+use crate::quota::native::format_amounts;
 use crate::quota::usage::{Amounts, add, amounts, excess, get};
 use kinds::read::Read;
 use object::{Map, Value, map};

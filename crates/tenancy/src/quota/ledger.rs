@@ -6,8 +6,10 @@
 //!
 //! The namespace quota is the exception: every replica measures it, with one consistent list.
 
-use super::usage::{Amounts, Counted, Usage, add, amounts, excess, get, object_id, to_map};
-use super::{ALL_NAMESPACES, Budget, Source, custom};
+use super::reservation::{Claim, is_settled};
+use super::sources::Sources;
+use super::usage::{Amounts, Unmeasured, Usage, add, amounts, excess, get, to_map};
+use super::{Budget, Source, custom};
 use crate::api::subject::split_account;
 use crate::api::{GROUP, LEDGERS, labels};
 use crate::generated::{delete_unchanged, reference};
@@ -16,9 +18,10 @@ use crate::shared::watches::Watch;
 use client::resources::NAMESPACES;
 use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
+use kinds::admission::quota::is_about;
 use kinds::read::Read;
 use object::{Value, map};
-use runtime::status::{generation, rfc3339};
+use runtime::status::generation;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
@@ -30,81 +33,24 @@ pub const LIFETIME: SignedDuration = SignedDuration::from_secs(40);
 pub const ATTEMPTS: usize = 20;
 /// How many ledgers a process remembers.
 const REMEMBERED: usize = 1024;
-/// Marks a reservation that is for nothing but the create of the object with its UID. Capsule's CRD prunes it.
-const IS_CREATE: &str = "isCreate";
+/// How soon a ledger with reservations is measured again.
+const RESETTLE: Duration = Duration::from_millis(500);
+/// From this many reservations on, a ledger counts as busy.
+const BUSY: usize = 8;
+/// Capsule's CRD prunes this field, so `used` also omits the amounts of these resources.
+const UNMEASURED: &str = "unmeasured";
 
-/// A write that increases usage.
-pub struct Claim {
-    /// See [`object_id`].
-    pub id: String,
-    /// The reservation's `objectRef`.
-    pub object: Value,
-    /// The object's usage after the write.
-    pub usage: Amounts,
-    /// The increase.
-    pub delta: Amounts,
-    /// Whether the write creates the object with the UID in `object`.
-    pub is_create: bool,
+/// The result of [`settle`].
+pub struct Settlement {
+    pub usage: Usage,
+    /// When to settle again, if reservations remain.
+    pub again: Option<Duration>,
+    /// Whether many writes were admitted since the last measurement.
+    pub is_busy: bool,
 }
 
-/// The result of [`reserve`].
-pub enum Reservation {
-    /// The write fits.
-    Granted,
-    /// The write does not fit. Holds the current usage, including other reservations.
-    Exceeded(Amounts),
-}
-
-/// Checks that a write fits the budget and, unless `dry_run` is set, reserves its share.
-pub async fn reserve(shared: &Shared, budget: &Budget<'_>, claim: &Claim, dry_run: bool) -> Result<Reservation, Error> {
-    let arrival = Instant::now();
-    let _guard = lock(shared, budget).await;
-    // A remembered ledger saves a read if it is newer than this request, or if the conditional write is going to verify it.
-    let (time, known) = shared.known_ledgers.lock().get(&key(shared, budget)).cloned().unzip();
-    let is_fresh = time.is_some_and(|time| time > arrival);
-    let admits = |ledger: &Ledger| ledger.is_current && fits(budget, &ledger.allocated_before(claim), &claim.delta);
-    let mut remembered = Some(Ledger::new(shared, budget, known)).filter(|it| is_fresh || !dry_run && admits(it));
-    for _ in 0..ATTEMPTS {
-        let mut ledger = match remembered.take() {
-            Some(ledger) => ledger,
-            None => {
-                let (time, ledger) = (Instant::now(), Ledger::read(shared, budget).await?);
-                if let Some(stored) = &ledger.stored {
-                    remember(shared, budget, time, stored.clone());
-                }
-                ledger
-            }
-        };
-        let current = match admits(&ledger) {
-            true => ledger.allocated_before(claim),
-            false => ledger.recount(shared, budget, claim).await?,
-        };
-        if !fits(budget, &current, &claim.delta) {
-            return Ok(Reservation::Exceeded(current));
-        }
-        ledger.insert(claim, shared.now());
-        if dry_run || ledger.write(shared, budget).await? {
-            return Ok(Reservation::Granted);
-        }
-    }
-    Err(contended(shared, budget))
-}
-
-/// Drops the reservation of a create that is going to be rejected.
-pub async fn release(shared: &Shared, budget: &Budget<'_>, claim: &Claim) -> Result<(), Error> {
-    let _guard = lock(shared, budget).await;
-    for _ in 0..ATTEMPTS {
-        let mut ledger = Ledger::read(shared, budget).await?;
-        let is_own = |reservation: &mut Value| reservation.text("id") == claim.id && is_create_of(reservation, claim);
-        if ledger.reservations.extract_if(.., is_own).count() == 0 || ledger.write(shared, budget).await? {
-            return Ok(());
-        }
-    }
-    Err(contended(shared, budget))
-}
-
-/// Measures a budget and updates its ledger. Also returns when to do so again if reservations remain.
-pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Option<Duration>), Error> {
+/// Measures a budget and updates its ledger.
+pub async fn settle(shared: &Shared, budget: &Budget) -> Result<Settlement, Error> {
     let watches = match budget.source {
         Source::Namespaces => None,
         _ => Some(budget.open_watches(shared).await?),
@@ -112,13 +58,21 @@ pub async fn settle(shared: &Shared, budget: &Budget<'_>) -> Result<(Usage, Opti
     let _guard = lock(shared, budget).await;
     for _ in 0..ATTEMPTS {
         let mut ledger = Ledger::read(shared, budget).await?;
-        let usage = ledger.measure(shared, budget, watches.as_deref()).await?;
+        let is_busy = ledger.reservations.len() >= BUSY;
+        let usage = ledger.measure(shared, budget, watches.as_ref()).await?;
         let is_needed = ledger.stored.is_some() || matches!(budget.source, Source::Global | Source::Custom(_));
         if !is_needed || ledger.write(shared, budget).await? {
-            return Ok((usage, (!ledger.reservations.is_empty()).then_some(Duration::from_millis(500))));
+            return Ok(Settlement { usage, again: (!ledger.reservations.is_empty()).then_some(RESETTLE), is_busy });
         }
     }
     Err(contended(shared, budget))
+}
+
+/// Returns false if this process has seen the ledger without a reservation for the object of a claim.
+pub fn may_hold(shared: &Shared, budget: &Budget, claim: &Claim) -> bool {
+    shared.known_ledgers.lock().get(&key(shared, budget)).is_none_or(|(_, ledger)| {
+        ledger.sub("status").sub("resourceQuota").list("reservations").iter().any(|it| it.text("id") == claim.id)
+    })
 }
 
 /// Returns whether a stored ledger has reservations.
@@ -128,7 +82,7 @@ pub fn has_reservations(ledger: &Value) -> bool {
 
 /// The CustomQuotas of a namespace share its lock, so that they use at most one thread and one request at a time. Every other
 /// ledger has a lock of its own.
-async fn lock(shared: &Shared, budget: &Budget<'_>) -> OwnedMutexGuard<()> {
+pub(super) async fn lock(shared: &Shared, budget: &Budget) -> OwnedMutexGuard<()> {
     match budget.owner.namespace() {
         "" => shared.ledger_locks.lock(&key(shared, budget)).await,
         namespace => shared.ledger_locks.lock(namespace).await,
@@ -136,7 +90,7 @@ async fn lock(shared: &Shared, budget: &Budget<'_>) -> OwnedMutexGuard<()> {
 }
 
 /// Remembers the response to a request that was sent at `time`.
-fn remember(shared: &Shared, budget: &Budget<'_>, time: Instant, ledger: Value) {
+fn remember(shared: &Shared, budget: &Budget, time: Instant, ledger: Arc<Value>) {
     let mut known = shared.known_ledgers.lock();
     if known.len() >= REMEMBERED {
         known.clear();
@@ -144,138 +98,165 @@ fn remember(shared: &Shared, budget: &Budget<'_>, time: Instant, ledger: Value) 
     known.insert(key(shared, budget), (time, ledger));
 }
 
-fn key(shared: &Shared, budget: &Budget<'_>) -> String {
+pub(super) fn key(shared: &Shared, budget: &Budget) -> String {
     let (namespace, name) = budget.ledger_location(namespace(shared));
     format!("{namespace}/{name}")
 }
 
+/// A ledger as it was read, with the changes that are to be written.
 #[derive(Clone)]
-struct Ledger {
-    stored: Option<Value>,
+pub(super) struct Ledger {
+    stored: Option<Arc<Value>>,
     /// Whether `used` was measured for the present limits and namespaces.
     is_current: bool,
     /// The owner's generation and the namespaces for which `used` was measured.
     generation: i64,
     namespaces: Vec<String>,
+    /// The resources that `used` lacks, as `GROUP/PLURAL`.
+    unmeasured: Vec<String>,
     used: Amounts,
     reservations: Vec<Value>,
+    /// The sum of the reservations.
+    reserved: Amounts,
 }
 
 impl Ledger {
-    async fn read(shared: &Shared, budget: &Budget<'_>) -> Result<Self, Error> {
-        let (namespace, name) = budget.ledger_location(namespace(shared));
-        let stored = shared.client.api(&LEDGERS).find(namespace, &name).await?;
+    pub async fn read(shared: &Shared, budget: &Budget) -> Result<Self, Error> {
+        let (time, (namespace, name)) = (Instant::now(), budget.ledger_location(namespace(shared)));
+        let stored = shared.client.api(&LEDGERS).find(namespace, &name).await?.map(Arc::new);
+        if let Some(stored) = &stored {
+            remember(shared, budget, time, stored.clone());
+        }
         Ok(Ledger::new(shared, budget, stored))
     }
 
-    fn new(shared: &Shared, budget: &Budget<'_>, stored: Option<Value>) -> Self {
-        let stored = stored.filter(|stored| belongs_to(stored, budget));
-        let state = stored.as_ref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
-        let namespaces: Vec<String> = state.strings("namespaces").into_iter().map(str::to_owned).collect();
-        let observed = state.int("observedGeneration");
-        // Administrators add namespaces without a reservation.
-        let is_current = !budget.counts_namespaces()
-            && observed == generation(budget.owner)
-            && namespaces == budget.namespaces(&shared.tenancy);
-        let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
-        Ledger { stored, is_current, generation: observed, namespaces, used, reservations }
+    /// Returns the ledger as this process last saw it, and a time at which it was current.
+    pub fn remembered(shared: &Shared, budget: &Budget) -> Option<(Instant, Self)> {
+        let (time, stored) = shared.known_ledgers.lock().get(&key(shared, budget)).cloned()?;
+        Some((time, Ledger::new(shared, budget, Some(stored))))
     }
 
-    /// Returns [`Ledger::allocated_before`] from the newest measurement that this process can take.
-    async fn recount(&mut self, shared: &Shared, budget: &Budget<'_>, claim: &Claim) -> Result<Amounts, Error> {
-        if budget.counts_namespaces() {
-            self.measure(shared, budget, None).await?;
+    fn new(shared: &Shared, budget: &Budget, stored: Option<Arc<Value>>) -> Self {
+        let ledger = Ledger::parse(stored.filter(|stored| belongs_to(stored, budget)));
+        // Administrators add namespaces without a reservation.
+        let is_current = !budget.counts_namespaces()
+            && ledger.generation == generation(&budget.owner)
+            && ledger.namespaces == budget.namespaces(&shared.tenancy);
+        Ledger { is_current, ..ledger }
+    }
+
+    pub fn parse(stored: Option<Arc<Value>>) -> Self {
+        let state = stored.as_deref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
+        let [namespaces, unmeasured] =
+            ["namespaces", UNMEASURED].map(|field| state.strings(field).into_iter().map(str::to_owned).collect());
+        let (generation, used) = (state.int("observedGeneration"), amounts(state.members("used")));
+        let (reserved, reservations) = (sum(state.list("reservations")), state.list("reservations").to_vec());
+        Ledger { stored, is_current: false, generation, namespaces, unmeasured, used, reservations, reserved }
+    }
+
+    /// Returns whether the stored measurement is sufficient to decide on a claim.
+    pub fn covers(&self, claim: &Claim) -> bool {
+        self.is_current
+            && claim.delta.keys().all(|name| self.used.contains_key(name))
+            && !self.unmeasured.iter().any(|resource| claim.is_of(resource))
+    }
+
+    pub fn used(&self) -> &Amounts {
+        &self.used
+    }
+
+    /// Returns the ledger with the newest measurement that this process can take, and the resources that it lacks.
+    /// `is_covered` specifies that the stored measurement is sufficient.
+    pub async fn recount(
+        &mut self,
+        shared: &Shared,
+        budget: &Budget,
+        is_covered: bool,
+    ) -> Result<(Self, Vec<Unmeasured>), Error> {
+        let usage = if budget.counts_namespaces() {
+            self.measure(shared, budget, None).await?
         } else if let Some(watches) = budget.synced_watches(shared).await? {
-            self.measure(shared, budget, Some(&watches)).await?;
-        } else if !self.is_current {
+            self.measure(shared, budget, Some(&watches)).await?
+        } else if is_covered {
+            Usage::default()
+        } else {
             // A list may be ahead of the leader's watches, so it must not drop stored reservations.
             let mut listed = self.clone();
-            listed.measure(shared, budget, None).await?;
-            return Ok(listed.allocated_before(claim));
-        }
-        Ok(self.allocated_before(claim))
+            let usage = listed.measure(shared, budget, None).await?;
+            return Ok((listed, usage.unmeasured));
+        };
+        Ok((self.clone(), usage.unmeasured))
     }
 
     /// Measures from watches, or else from lists, and drops the reservations that are settled.
     async fn measure(
         &mut self,
         shared: &Shared,
-        budget: &Budget<'_>,
-        watches: Option<&[Arc<Watch>]>,
+        budget: &Budget,
+        watches: Option<&Sources<Arc<Watch>>>,
     ) -> Result<Usage, Error> {
         let now = shared.now();
-        (self.generation, self.namespaces) = (generation(budget.owner), budget.namespaces(&shared.tenancy));
-        let usage = match watches {
-            Some(watches) => budget.tally(watches, &self.namespaces, now),
-            None => budget.list(shared, &self.namespaces).await?,
+        (self.generation, self.namespaces) = (generation(&budget.owner), budget.namespaces(&shared.tenancy));
+        let (usage, watches) = match watches {
+            Some(watches) => (budget.tally(watches, &self.namespaces, now), watches.readable.as_slice()),
+            None => (budget.list(shared, &self.namespaces).await?, [].as_slice()),
         };
         for reservation in std::mem::take(&mut self.reservations) {
-            if !is_settled(shared, &reservation, &usage, watches.unwrap_or_default(), now).await? {
+            if !is_settled(shared, &reservation, &usage, watches, now).await? {
                 self.reservations.push(reservation);
             }
         }
+        self.reserved = sum(&self.reservations);
+        self.unmeasured = usage.unmeasured.iter().map(|it| it.resource.clone()).collect();
         self.used.clone_from(&usage.total);
-        Ok(usage)
-    }
-
-    /// Returns the measured usage plus the reservations other than `except`.
-    fn allocated(&self, except: &str) -> Amounts {
-        let mut total = self.used.clone();
-        for reservation in self.reservations.iter().filter(|reservation| reservation.text("id") != except) {
-            add(&mut total, &amounts(reservation.members("delta")));
+        for (group, plural) in self.unmeasured.iter().filter_map(|resource| resource.split_once('/')) {
+            self.used.retain(|name, _| !is_about(group, plural, name));
         }
-        total
+        Ok(usage)
     }
 
     /// Returns the usage to which a claim adds its increase. That includes an earlier write of the same object that is
     /// not measured yet, but not an earlier attempt at the same write.
-    fn allocated_before(&self, claim: &Claim) -> Amounts {
-        let mut total = self.allocated(&claim.id);
-        add(&mut total, &excess(&self.merge(claim).1, &claim.delta));
+    pub fn allocated_before(&self, claim: &Claim) -> Amounts {
+        let earlier = self.reservations.iter().find(|reservation| reservation.text("id") == claim.id);
+        let mut total = self.used.clone();
+        add(&mut total, &excess(&self.reserved, &sum(earlier)));
+        add(&mut total, &excess(&claim.merge(earlier).1, &claim.delta));
         total
     }
 
-    /// Returns the usage and the increase to reserve. Repeated and competing claims for one object reserve their maximum.
-    fn merge(&self, claim: &Claim) -> (Amounts, Amounts) {
-        let Some(earlier) = self.reservations.iter().find(|reservation| reservation.text("id") == claim.id) else {
-            return (claim.usage.clone(), claim.delta.clone());
-        };
-        let (mut usage, mut delta) = (amounts(earlier.members("usage")), amounts(earlier.members("delta")));
-        let growth = excess(&claim.usage, &usage);
-        add(&mut usage, &growth);
-        add(&mut delta, &growth);
-        let missing = excess(&claim.delta, &delta);
-        add(&mut delta, &missing);
-        (usage, delta)
+    pub fn insert(&mut self, claim: &Claim, now: Timestamp) {
+        let reservation = claim.to_reservation(self.remove(claim, |_, _| true).as_ref(), now);
+        add(&mut self.reserved, &sum([&reservation]));
+        self.reservations.push(reservation);
     }
 
-    fn insert(&mut self, claim: &Claim, now: Timestamp) {
-        let (usage, delta) = self.merge(claim);
-        let earlier: Vec<Value> = self.reservations.extract_if(.., |earlier| earlier.text("id") == claim.id).collect();
-        let mut reservation = map! {
-            "id" => claim.id.as_str(), "objectRef" => claim.object.clone(), "usage" => to_map(&usage), "delta" => to_map(&delta),
-            "createdAt" => rfc3339(now), "updatedAt" => rfc3339(now), "expiresAt" => rfc3339(now.checked_add(LIFETIME).unwrap_or(now)),
-        };
-        if claim.is_create && earlier.iter().all(|earlier| is_create_of(earlier, claim)) {
-            reservation.insert(IS_CREATE, true);
-        }
-        self.reservations.push(reservation.into());
+    /// Removes the reservation for the object of a claim, if it meets a condition.
+    pub fn remove(&mut self, claim: &Claim, condition: fn(&Claim, &Value) -> bool) -> Option<Value> {
+        let position = self.reservations.iter().position(|it| it.text("id") == claim.id && condition(claim, it))?;
+        let removed = self.reservations.remove(position);
+        self.reserved = excess(&self.reserved, &sum([&removed]));
+        Some(removed)
     }
 
     /// Stores the ledger. Returns false if the caller has to start over.
-    async fn write(&self, shared: &Shared, budget: &Budget<'_>) -> Result<bool, Error> {
+    pub async fn write(&self, shared: &Shared, budget: &Budget) -> Result<bool, Error> {
         let Some(stored) = &self.stored else { return create(shared, budget).await.map(|()| false) };
-        let allocated = self.allocated("");
+        let mut allocated = self.used.clone();
+        add(&mut allocated, &self.reserved);
         let reserved = excess(&allocated, &self.used);
-        let state = map! {
+        let mut state = map! {
             "initialized" => true, "observedGeneration" => self.generation, "namespaces" => self.namespaces.clone(),
             "used" => to_map(&self.used), "reserved" => to_map(&reserved),
             "allocated" => to_map(&allocated), "reservations" => self.reservations.clone(),
         };
+        if !self.unmeasured.is_empty() {
+            state.insert(UNMEASURED, self.unmeasured.clone());
+        }
         if *stored.sub("status").members("resourceQuota") == state {
             return Ok(true);
         }
-        let mut updated = stored.clone();
+        let mut updated = Value::clone(stored);
         updated.set_at(&["status", "resourceQuota"], state.into());
         if budget.is_custom() {
             // Capsule reports the amounts of a custom quota here.
@@ -288,68 +269,28 @@ impl Ledger {
             Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
             written => written?,
         };
-        remember(shared, budget, time, written);
+        remember(shared, budget, time, Arc::new(written));
         Ok(true)
     }
 }
 
-/// Returns whether a reservation is no longer needed: `usage` includes its write, or the write can no longer add usage.
-async fn is_settled(
-    shared: &Shared,
-    reservation: &Value,
-    usage: &Usage,
-    watches: &[Arc<Watch>],
-    now: Timestamp,
-) -> Result<bool, Error> {
-    let (id, object) = (reservation.text("id"), reservation.sub("objectRef"));
-    let (uid, namespace, name) = (object.text("uid"), object.text("namespace"), object.text("name"));
-    let counted = usage.by_object.get(id);
-    let own = counted.filter(|counted| is_for(reservation, counted));
-    let is_included = |own: &Counted| excess(&amounts(reservation.members("usage")), &own.amounts).is_empty();
-    if own.is_some_and(|own| reservation.flag(IS_CREATE) || own.is_finished || is_included(own)) {
-        return Ok(true);
-    }
-    let is_expired = !reservation.text("expiresAt").parse().is_ok_and(|expiry: Timestamp| expiry > now);
-    // The server responds to such a create with AlreadyExists.
-    let is_name_taken = counted.is_some() && own.is_none();
-    let watch = watches.iter().find(|w| object_id(&w.resource.group, &w.resource.plural, namespace, name) == id);
-    match watch {
-        None => Ok(is_expired || is_name_taken),
-        Some(watch) if watch.was_deleted(uid) => Ok(true),
-        // Its namespace has left the budget.
-        Some(_) if is_expired && ![namespace, ALL_NAMESPACES].iter().any(|it| usage.by_namespace.contains_key(*it)) => {
-            Ok(true)
-        }
-        Some(watch) if is_expired || is_name_taken => {
-            // The write may have succeeded while the watch is behind.
-            let live = shared.client.api(&watch.resource).find(namespace, name).await?;
-            let version = live.as_ref().map(|live| live.meta_str("resourceVersion"));
-            Ok(version == counted.map(|counted| counted.resource_version.as_str()))
-        }
-        Some(_) => Ok(false),
-    }
-}
-
-/// Returns whether a reservation is for an object of its name. One without a UID is for any.
-fn is_for(reservation: &Value, counted: &Counted) -> bool {
-    let uid = reservation.sub("objectRef").text("uid");
-    uid.is_empty() || counted.uid == uid
-}
-
-fn is_create_of(reservation: &Value, claim: &Claim) -> bool {
-    reservation.flag(IS_CREATE) && reservation.sub("objectRef").text("uid") == claim.object.text("uid")
+/// Returns the sum of the increases that some reservations hold.
+fn sum<'a>(reservations: impl IntoIterator<Item = &'a Value>) -> Amounts {
+    let mut total = Amounts::new();
+    reservations.into_iter().for_each(|reservation| add(&mut total, &amounts(reservation.members("delta"))));
+    total
 }
 
 /// The name of a custom quota's ledger has no digest, so Capsule, a user or an earlier quota may have left one.
-fn belongs_to(ledger: &Value, budget: &Budget<'_>) -> bool {
+fn belongs_to(ledger: &Value, budget: &Budget) -> bool {
     !budget.is_custom()
         || ledger.sub("spec").sub("targetRef").text("uid") == budget.owner.meta_str("uid")
             && ledger.label(labels::MANAGED_BY) == Some(labels::CONTROLLER)
 }
 
 /// Takes a step towards an empty ledger: deletes one that is in its way, or creates it, or its namespace.
-async fn create(shared: &Shared, budget: &Budget<'_>) -> Result<(), Error> {
-    let (resource, owner, api) = (budget.owner_resource(), budget.owner, shared.client.api(&LEDGERS));
+async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
+    let (resource, owner, api) = (budget.owner_resource(), &*budget.owner, shared.client.api(&LEDGERS));
     let (namespace, name) = budget.ledger_location(namespace(shared));
     if budget.is_custom()
         && let Some(other) = api.find(namespace, &name).await?.filter(|other| !belongs_to(other, budget))
@@ -395,65 +336,9 @@ pub fn namespace(shared: &Shared) -> &str {
     split_account(&shared.user).map_or("capsule-system", |(namespace, _)| namespace)
 }
 
-fn fits(budget: &Budget<'_>, current: &Amounts, delta: &Amounts) -> bool {
-    delta.iter().all(|(name, amount)| amount.plus(get(current, name)) <= get(&budget.hard, name))
-}
-
-fn contended(shared: &Shared, budget: &Budget<'_>) -> Error {
+pub(super) fn contended(shared: &Shared, budget: &Budget) -> Error {
     Error::Content(format!(
         "failed to update QuantityLedger {}: too many concurrent updates; try again",
         key(shared, budget)
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stored_reservation_with_a_uid_is_only_for_that_object() {
-        let ledger = object::json::parse(include_bytes!("ledger.fixture.json")).unwrap();
-        let reservations = ledger.sub("status").sub("resourceQuota").list("reservations");
-        for (uid, expected) in [("0b9d6a1e-3c47-4f0a-8e52-91c7d4a6f3b8", [true, true]), ("another", [false, true])] {
-            let (resource_version, amounts) = Default::default();
-            let counted = Counted { uid: uid.to_owned(), resource_version, amounts, is_finished: false };
-            assert_eq!(reservations.iter().map(|it| is_for(it, &counted)).collect::<Vec<_>>(), expected);
-        }
-    }
-
-    fn stored(fixture: &[u8]) -> Ledger {
-        let state = object::json::parse(fixture).unwrap().sub("status").sub("resourceQuota").clone();
-        let (used, reservations) = (amounts(state.members("used")), state.list("reservations").to_vec());
-        Ledger { stored: None, is_current: true, generation: 1, namespaces: Vec::new(), used, reservations }
-    }
-
-    fn claim(uid: &str, usage: &str, delta: &str, is_create: bool) -> Claim {
-        let [usage, delta] = [usage, delta].map(|amount| amounts(&map! { custom::AMOUNT => amount }));
-        let id = object_id("", "persistentvolumeclaims", "solar-a", "data");
-        Claim { id, object: map! { "uid" => uid }.into(), usage, delta, is_create }
-    }
-
-    #[test]
-    fn only_a_marked_reservation_of_the_same_create_can_be_released() {
-        let (uid, marked) = ("6f1c2d9e", stored(include_bytes!("custom-ledger.fixture.json")));
-        for (next, expected) in [
-            (claim(uid, "5Gi", "5Gi", true), true),
-            (claim("other", "5Gi", "5Gi", true), false),
-            (claim(uid, "6Gi", "1Gi", false), false),
-        ] {
-            let mut ledger = marked.clone();
-            ledger.insert(&next, Timestamp::UNIX_EPOCH);
-            assert_eq!(is_create_of(&ledger.reservations[0], &next), expected);
-        }
-        let unmarked = stored(include_bytes!("ledger.fixture.json")).reservations.remove(0);
-        assert!(!is_create_of(&unmarked, &claim(unmarked.sub("objectRef").text("uid"), "1", "1", true)));
-    }
-
-    #[test]
-    fn an_update_adds_to_the_unmeasured_create_of_its_object_and_a_retry_does_not() {
-        let ledger = stored(include_bytes!("custom-ledger.fixture.json"));
-        let before = |claim| get(&ledger.allocated_before(&claim), custom::AMOUNT).to_string();
-        assert_eq!(before(claim("6f1c2d9e", "8Gi", "3Gi", false)), "7Gi");
-        assert_eq!(before(claim("other", "5Gi", "5Gi", true)), "2Gi");
-    }
 }

@@ -3,9 +3,14 @@
 //! Every such limit is a [`Budget`]. Admission reserves usage in the budget's [`ledger`] with a conditional write, so a limit
 //! holds under parallel requests and across replicas. [`projection`] shows each namespace its share as a ResourceQuota.
 
+pub mod batch;
 pub mod custom;
 pub mod ledger;
+pub mod native;
+pub mod pace;
 pub mod projection;
+pub mod reservation;
+pub mod sources;
 pub mod triggers;
 pub mod usage;
 
@@ -25,6 +30,7 @@ pub const BY_TENANT: &str = "tenant";
 const ALL_NAMESPACES: &str = "*";
 
 /// The field that declares a budget.
+#[derive(Clone)]
 pub enum Source {
     /// A GlobalResourceQuota.
     Global,
@@ -39,27 +45,34 @@ pub enum Source {
 }
 
 /// A shared limit.
-pub struct Budget<'a> {
+#[derive(Clone)]
+pub struct Budget {
     pub source: Source,
     /// The quota or Tenant.
-    pub owner: &'a Value,
+    pub owner: Arc<Value>,
     /// The limits and scopes, in the form of a ResourceQuota.
     quota: Value,
     pub hard: Amounts,
 }
 
-impl<'a> Budget<'a> {
-    fn new(source: Source, owner: &'a Value, spec: Value) -> Self {
-        Budget { source, owner, hard: usage::amounts(spec.members("hard")), quota: map! { "spec" => spec }.into() }
+impl Budget {
+    fn new(source: Source, owner: &Arc<Value>, spec: Value) -> Self {
+        let hard = usage::amounts(spec.members("hard"));
+        Budget { source, owner: owner.clone(), hard, quota: map! { "spec" => spec }.into() }
     }
 
     /// Returns the budget of a GlobalResourceQuota.
-    pub fn global(quota: &'a Value) -> Self {
+    pub fn global(quota: &Arc<Value>) -> Self {
         Budget::new(Source::Global, quota, quota.sub("spec").sub("quota").clone())
     }
 
+    /// Returns a budget that measures what the `spec` of a ResourceQuota limits. It has no ledger.
+    pub fn detached(spec: &Value) -> Self {
+        Budget::new(Source::Global, &Arc::default(), spec.clone())
+    }
+
     /// Returns the budgets that a Tenant declares directly.
-    pub fn of_tenant(tenant: &'a Value) -> Vec<Self> {
+    pub fn of_tenant(tenant: &Arc<Value>) -> Vec<Self> {
         let count = |source, resource: &str, limit: &Value| {
             Budget::new(
                 source,
@@ -99,17 +112,28 @@ impl<'a> Budget<'a> {
     /// Returns the names of the namespaces that share the budget. A terminating one counts until it is gone.
     pub fn namespaces(&self, tenancy: &Tenancy) -> Vec<String> {
         let namespaces = match &self.source {
-            Source::Custom(_) if custom::covers_all(self.owner) => return vec![ALL_NAMESPACES.to_owned()],
+            Source::Custom(_) if custom::covers_all(&self.owner) => return vec![ALL_NAMESPACES.to_owned()],
             Source::Custom(_) if !self.owner.namespace().is_empty() => return vec![self.owner.namespace().to_owned()],
             Source::Global | Source::Custom(_) => {
-                let mut all = confined_to(self.owner)
+                let mut all = confined_to(&self.owner)
                     .map_or_else(|| tenancy.every_namespace(), |tenant| tenancy.all_namespaces(tenant));
-                all.retain(|namespace| covers(self.owner, namespace));
+                all.retain(|namespace| covers(&self.owner, namespace));
                 all
             }
             _ => tenancy.all_namespaces(self.owner.name()),
         };
         namespaces.iter().map(|namespace| namespace.name().to_owned()).collect()
+    }
+
+    /// Returns the field of the owner that declares the budget, for messages.
+    pub fn field(&self) -> String {
+        match &self.source {
+            Source::Global => "spec.quota".to_owned(),
+            Source::Item(i) => format!("spec.resourceQuotas.items[{i}]"),
+            Source::Count(resource) => format!("metadata.annotations[{}{resource}]", labels::COUNT_QUOTA),
+            Source::Namespaces => "spec.namespaceOptions.quota".to_owned(),
+            Source::Custom(_) => "spec.sources".to_owned(),
+        }
     }
 
     fn owner_resource(&self) -> Resource {
@@ -139,7 +163,12 @@ impl<'a> Budget<'a> {
 
 /// Returns the GlobalResourceQuotas that may select a namespace.
 pub fn candidates(quotas: &client::Cache, namespace: &Value) -> Vec<Arc<Value>> {
-    let tenant = namespace.label(TENANT_LABEL).filter(|tenant| !tenant.is_empty());
+    candidates_of(quotas, namespace.label(TENANT_LABEL).unwrap_or_default())
+}
+
+/// Returns the GlobalResourceQuotas that may select the namespaces of a tenant, or for an empty name those of none.
+pub fn candidates_of(quotas: &client::Cache, tenant: &str) -> Vec<Arc<Value>> {
+    let tenant = Some(tenant).filter(|tenant| !tenant.is_empty());
     tenant.into_iter().chain([""]).flat_map(|tenant| quotas.indexed(BY_TENANT, tenant)).collect()
 }
 

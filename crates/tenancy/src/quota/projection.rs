@@ -1,11 +1,14 @@
 //! Projects shared budgets onto ResourceQuotas: each namespace is limited to its own usage plus what is still available.
 
+use super::ledger::Settlement;
+use super::native::without_invalid_entries;
+use super::pace::Pauses;
 use super::usage::{Amounts, Usage, add, excess, get, to_map};
 use super::{Budget, Source, confined_to, covers, digest, ledger};
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
 use crate::generated::{Generated, QUOTA_ANNOTATIONS};
 use crate::shared::Shared;
-use crate::status::{ready_status, write_status};
+use crate::status::{ready_status, report_unenforced, write_status};
 use client::resources::RESOURCE_QUOTAS;
 use client::{Cache, Error, Patch, PatchParams, Queue};
 use kinds::read::Read;
@@ -15,10 +18,17 @@ use runtime::status::is_deleted;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The pause between two reconciliations of a quota whose ledger is busy.
+const BUSY_PAUSE: Duration = Duration::from_millis(400);
+/// How soon a budget is measured again while one of its resources cannot be counted.
+const RECHECK: Duration = Duration::from_secs(10);
+
 /// The GlobalResourceQuota controller.
 pub struct GlobalQuotas {
     shared: Arc<Shared>,
     projections: Generated,
+    reconciling: Pauses,
+    lowering: Pauses,
 }
 
 impl GlobalQuotas {
@@ -38,6 +48,8 @@ impl GlobalQuotas {
         });
         GlobalQuotas {
             projections: Generated::open(&shared.client, &RESOURCE_QUOTAS, labels::GLOBAL_QUOTA, queue),
+            reconciling: Pauses::default(),
+            lowering: Pauses::default(),
             shared,
         }
     }
@@ -53,26 +65,36 @@ impl Reconciler for GlobalQuotas {
     async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
         let shared = &self.shared;
         let Some(quota) = shared.global_quotas.get("", key).filter(|quota| !is_deleted(quota)) else { return Ok(None) };
+        if let Some(wait) = self.reconciling.remaining(&quota) {
+            return Ok(Some(wait));
+        }
         let budget = Budget::global(&quota);
-        let (usage, again) = ledger::settle(shared, &budget).await?;
+        let Settlement { usage, again, is_busy } = ledger::settle(shared, &budget).await?;
+        if is_busy {
+            self.reconciling.start(&quota, BUSY_PAUSE);
+        }
+        let template = without_invalid_entries(quota.sub("spec").sub("quota"));
         let name = format!("capsule-global-quota-{}", digest(key, 10));
         let mark = if object::names::label_value(key).is_empty() { key } else { &name };
         let project = |namespace: &String| {
             let mut object = self.projections.object((&GLOBAL_QUOTAS, &quota), namespace, &name, mark);
-            object.set_at(&["spec"], quota.sub("spec").sub("quota").clone());
-            object.set_at(&["spec", "hard"], share(&budget, &usage, namespace).into());
+            object.set_at(&["spec"], template.clone());
+            set_share(&mut object, &budget, &usage);
             // The total of a quota that several tenants may share would reveal their usage to each other.
             if confined_to(&quota).is_some() {
                 annotate(&mut object, &budget, &usage);
             }
             object
         };
-        let desired: Vec<Value> = usage.by_namespace.keys().map(project).collect();
+        let mut desired: Vec<Value> = usage.by_namespace.keys().map(project).collect();
+        let deferred = self.lowering.defer_lowering(&quota, &self.projections.cache, &mut desired);
         let errors = self.projections.sync(&shared.tenancy, key, &desired).await;
         if errors.iter().any(Error::is_conflict) {
             return Ok(Some(Duration::from_millis(20)));
         }
-        let mut status = ready_status(shared, &quota, &errors, &[]);
+        let problems = budget.problems(&usage.unmeasured);
+        report_unenforced(shared, &quota, &problems);
+        let mut status = ready_status(shared, &quota, &errors, &problems);
         let total = map! { "hard" => to_map(&budget.hard), "used" => to_map(&usage.total), "available" => to_map(&available(&budget, &usage)) };
         let by_namespace =
             usage.by_namespace.iter().map(|(namespace, used)| (namespace.as_str(), map! { "used" => to_map(used) }));
@@ -81,26 +103,30 @@ impl Reconciler for GlobalQuotas {
         status.insert("namespaces", usage.by_namespace.keys().cloned().collect::<Vec<_>>());
         status.insert("namespaceCount", i64::try_from(desired.len()).unwrap_or(i64::MAX));
         write_status(&shared.client.api(&GLOBAL_QUOTAS), &quota, status).await?;
-        errors.into_iter().next().map_or(Ok(again), Err)
+        errors.into_iter().next().map_or(Ok(earliest([again, deferred, recheck(&usage)])), Err)
     }
 }
 
-/// Settles a Tenant's budgets and writes each namespace's share into `quotas`. Returns when to do so again.
+/// Settles a Tenant's budgets, writes each namespace's share into `quotas`, and adds what is not enforced to `problems`.
+/// Returns when to do so again.
 pub async fn reconcile_tenant(
     shared: &Shared,
-    tenant: &Value,
+    tenant: &Arc<Value>,
     quotas: &mut [Value],
+    problems: &mut Vec<String>,
 ) -> Result<Option<Duration>, Error> {
     let mut next = None;
     for budget in Budget::of_tenant(tenant) {
-        let (usage, again) = ledger::settle(shared, &budget).await?;
-        next = again.or(next);
+        let Settlement { usage, again, .. } = ledger::settle(shared, &budget).await?;
+        next = earliest([next, again, recheck(&usage)]);
+        problems.extend(budget.problems(&usage.unmeasured).iter().map(|it| format!("{}: {it}", budget.field())));
         match &budget.source {
             Source::Item(i) => {
                 for quota in
                     quotas.iter_mut().filter(|quota| quota.label(labels::RESOURCE_QUOTA) == Some(&i.to_string()))
                 {
-                    quota.set_at(&["spec", "hard"], share(&budget, &usage, quota.namespace()).into());
+                    quota.set_at(&["spec"], without_invalid_entries(quota.sub("spec")));
+                    set_share(quota, &budget, &usage);
                     annotate(quota, &budget, &usage);
                 }
             }
@@ -119,15 +145,28 @@ pub async fn reconcile_tenant(
     Ok(next)
 }
 
-fn available(budget: &Budget<'_>, usage: &Usage) -> Amounts {
+/// Returns the shortest of some delays.
+pub fn earliest<const N: usize>(delays: [Option<Duration>; N]) -> Option<Duration> {
+    delays.into_iter().flatten().min()
+}
+
+fn recheck(usage: &Usage) -> Option<Duration> {
+    (!usage.unmeasured.is_empty()).then_some(RECHECK)
+}
+
+fn available(budget: &Budget, usage: &Usage) -> Amounts {
     let left = excess(&budget.hard, &usage.total);
     budget.hard.keys().map(|name| (name.clone(), get(&left, name))).collect()
 }
 
-fn share(budget: &Budget<'_>, usage: &Usage, namespace: &str) -> Map {
+/// Replaces the limits of a ResourceQuota with the share of its namespace.
+fn set_share(quota: &mut Value, budget: &Budget, usage: &Usage) {
     let mut share = available(budget, usage);
-    add(&mut share, usage.by_namespace.get(namespace).unwrap_or(&Amounts::new()));
-    to_map(&share)
+    add(&mut share, usage.by_namespace.get(quota.namespace()).unwrap_or(&Amounts::new()));
+    share.retain(|name, _| quota.sub("spec").sub("hard").has(name));
+    if !share.is_empty() {
+        quota.set_at(&["spec", "hard"], to_map(&share).into());
+    }
 }
 
 /// Returns the annotation of a ResourceQuota with the tenant's total for a resource. `part` is `hard` or `used`.
@@ -136,7 +175,7 @@ pub fn total_annotation(part: &str, resource: &str) -> String {
 }
 
 /// Reports the totals of a budget on a ResourceQuota, where owners can read them.
-fn annotate(quota: &mut Value, budget: &Budget<'_>, usage: &Usage) {
+fn annotate(quota: &mut Value, budget: &Budget, usage: &Usage) {
     for (part, amounts) in [("hard", &budget.hard), ("used", &usage.total)] {
         for (name, amount) in amounts {
             let key = total_annotation(part, name);

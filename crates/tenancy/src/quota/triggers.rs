@@ -55,8 +55,8 @@ impl Triggers {
         loop {
             tokio::time::sleep(SWEEP).await;
             let (tenants, quotas) = (self.shared.tenancy.tenants(), self.shared.global_quotas.list());
-            let mut budgets: Vec<_> = tenants.iter().flat_map(|tenant| Budget::of_tenant(tenant)).collect();
-            budgets.extend(quotas.iter().map(|quota| Budget::global(quota)));
+            let mut budgets: Vec<_> = tenants.iter().flat_map(Budget::of_tenant).collect();
+            budgets.extend(quotas.iter().map(Budget::global));
             self.shared.usage_watches.retain(|view @ View { resource, .. }| match view.detail {
                 Detail::Amounts => budgets.iter().any(|budget| budget.limits(&resource.group, &resource.plural)),
                 Detail::Labels | Detail::Content => custom::controller::needs(&self.shared, view),
@@ -73,7 +73,7 @@ impl Drop for Triggers {
 
 fn enqueue(shared: &Shared, resource: &Resource, namespace: &str, tenants: &Queue, global_quotas: &Queue) {
     let Some(namespace) = shared.tenancy.namespace(namespace) else { return };
-    let limits = |budget: &Budget<'_>| budget.limits(&resource.group, &resource.plural);
+    let limits = |budget: &Budget| budget.limits(&resource.group, &resource.plural);
     let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenant(name));
     if let Some(tenant) = tenant.filter(|tenant| Budget::of_tenant(tenant).iter().any(limits)) {
         tenants.after(tenant.name().to_owned(), DEBOUNCE);

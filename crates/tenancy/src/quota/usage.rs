@@ -1,15 +1,11 @@
 //! Measures how much of a budget objects use.
 
+use super::sources::Sources;
 use super::{ALL_NAMESPACES, Budget, Source, custom};
-use crate::api::discovery;
-use crate::index::TENANT_LABEL;
 use crate::shared::Shared;
-use crate::shared::watches::{Detail, View, Watch};
-use client::resources::{
-    CONFIG_MAPS, NAMESPACES, PERSISTENT_VOLUME_CLAIMS, PODS, REPLICATION_CONTROLLERS, RESOURCE_QUOTAS, SECRETS,
-    SERVICES,
-};
-use client::{Error, ListParams, Resource};
+use crate::shared::watches::Watch;
+use client::resources::PODS;
+use client::{Error, Resource};
 use jiff::Timestamp;
 use kinds::admission::quota;
 use kinds::quantity::Quantity;
@@ -18,10 +14,6 @@ use object::{Map, Value};
 use runtime::runner::compute;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How long a controller waits for the first list of a counted resource.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Quantities by the resource names of a ResourceQuota.
 pub type Amounts = BTreeMap<String, Quantity>;
@@ -37,6 +29,29 @@ pub struct Usage {
     pub claims: Vec<Value>,
     /// The objects whose amount a custom quota cannot read.
     pub problems: Vec<String>,
+    /// The resources whose objects are missing from the amounts.
+    pub unmeasured: Vec<Unmeasured>,
+}
+
+/// A resource whose objects cannot be counted.
+#[derive(Clone)]
+pub struct Unmeasured {
+    /// `GROUP/PLURAL`, with which the [`object_id`] of its objects starts.
+    pub resource: String,
+    pub error: Error,
+}
+
+impl Unmeasured {
+    pub fn new(group: &str, plural: &str, error: Error) -> Self {
+        Unmeasured { resource: format!("{group}/{plural}"), error }
+    }
+}
+
+impl std::fmt::Display for Unmeasured {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (group, plural) = self.resource.split_once('/').unwrap_or_default();
+        write!(f, "failed to count {}: {}", format!("{plural}.{group}").trim_end_matches('.'), self.error)
+    }
 }
 
 /// One object in a measurement.
@@ -48,7 +63,7 @@ pub struct Counted {
     pub is_finished: bool,
 }
 
-impl Budget<'_> {
+impl Budget {
     /// Returns how much of the budget one object uses.
     pub fn usage_of(&self, group: &str, plural: &str, object: &Value, now: Timestamp) -> Amounts {
         if !self.limits(group, plural) || !quota::within_scopes(&self.quota, group, plural, object) {
@@ -70,28 +85,18 @@ impl Budget<'_> {
 
     /// Lists the objects in `namespaces` with consistent reads and adds up their usage.
     pub async fn list(&self, shared: &Shared, namespaces: &[String]) -> Result<Usage, Error> {
-        let mut usage = self.unused(namespaces);
-        let (namespaces, label_selector) = match self.source {
-            Source::Namespaces => (vec![String::new()], format!("{TENANT_LABEL}={}", self.owner.name())),
-            _ if namespaces == [ALL_NAMESPACES] => (vec![String::new()], String::new()),
-            _ => (namespaces.to_vec(), String::new()),
-        };
-        for view in self.views(shared).await? {
-            let metadata_only = view.is_metadata_only();
-            for namespace in &namespaces {
-                let params =
-                    ListParams { metadata_only, label_selector: label_selector.clone(), ..ListParams::default() };
-                let objects = discovery::list(&shared.client, &view.resource, namespace, params).await?;
-                self.count_all(&mut usage, &view.resource, objects.iter(), shared.now());
-            }
+        let Sources { readable, unmeasured } = self.list_objects(shared, namespaces).await?;
+        let mut usage = Usage { unmeasured, ..self.unused(namespaces) };
+        for (resource, objects) in &readable {
+            self.count_all(&mut usage, resource, objects.iter(), shared.now());
         }
         Ok(self.finish(usage))
     }
 
     /// Adds up the usage of the cached objects in `namespaces`.
-    pub fn tally(&self, watches: &[Arc<Watch>], namespaces: &[String], now: Timestamp) -> Usage {
-        let mut usage = self.unused(namespaces);
-        for watch in watches {
+    pub fn tally(&self, watches: &Sources<Arc<Watch>>, namespaces: &[String], now: Timestamp) -> Usage {
+        let mut usage = Usage { unmeasured: watches.unmeasured.clone(), ..self.unused(namespaces) };
+        for watch in &watches.readable {
             let objects = match namespaces == [ALL_NAMESPACES] {
                 true => watch.cache.list(),
                 false => namespaces.iter().flat_map(|namespace| watch.cache.in_namespace(namespace)).collect(),
@@ -99,28 +104,6 @@ impl Budget<'_> {
             self.count_all(&mut usage, &watch.resource, objects.iter().map(Arc::as_ref), now);
         }
         self.finish(usage)
-    }
-
-    /// Opens the watches of the limited resources and waits until they have synced.
-    pub async fn open_watches(&self, shared: &Shared) -> Result<Vec<Arc<Watch>>, Error> {
-        let mut watches = Vec::new();
-        for view in self.views(shared).await? {
-            let watch = shared.usage_watches.open(&shared.client, &view).await?;
-            tokio::time::timeout(SYNC_TIMEOUT, watch.cache.synced())
-                .await
-                .map_err(|_| Error::Content(format!("timed out waiting for the cache of {}", view.resource.plural)))?;
-            watches.push(watch);
-        }
-        Ok(watches)
-    }
-
-    /// Returns the watches of the limited resources if this process has all of them synced.
-    pub async fn synced_watches(&self, shared: &Shared) -> Result<Option<Vec<Arc<Watch>>>, Error> {
-        if !shared.usage_watches.is_started() {
-            return Ok(None);
-        }
-        let synced = |view: &View| shared.usage_watches.get(view).filter(|watch| watch.cache.is_synced());
-        Ok(self.views(shared).await?.iter().map(synced).collect())
     }
 
     fn unused(&self, namespaces: &[String]) -> Usage {
@@ -170,39 +153,6 @@ impl Budget<'_> {
     /// Returns whether objects of a resource use the budget.
     pub fn limits(&self, group: &str, plural: &str) -> bool {
         self.hard.keys().any(|name| quota::is_about(group, plural, name))
-    }
-
-    async fn views(&self, shared: &Shared) -> Result<Vec<View>, Error> {
-        if let Source::Custom(compiled) = &self.source {
-            return custom::views(&shared.client, self.owner, &compiled.spec).await;
-        }
-        let view = |resource| View { resource, namespace: String::new(), detail: Detail::Amounts };
-        Ok(self.resources(shared).await?.into_iter().map(view).collect())
-    }
-
-    async fn resources(&self, shared: &Shared) -> Result<Vec<Resource>, Error> {
-        if self.counts_namespaces() {
-            return Ok(vec![NAMESPACES]);
-        }
-        let mut resources = vec![
-            PODS,
-            SERVICES,
-            PERSISTENT_VOLUME_CLAIMS,
-            CONFIG_MAPS,
-            SECRETS,
-            REPLICATION_CONTROLLERS,
-            RESOURCE_QUOTAS,
-        ];
-        resources.retain(|resource| self.limits("", &resource.plural));
-        for name in self.hard.keys() {
-            let Some(counted) = name.strip_prefix("count/") else { continue };
-            let (plural, group) = counted.split_once('.').unwrap_or((counted, ""));
-            if !resources.iter().any(|known| known.group == group && known.plural == plural) {
-                resources
-                    .extend(discovery::find(&shared.client, group, plural).await?.filter(|found| found.namespaced));
-            }
-        }
-        Ok(resources)
     }
 }
 

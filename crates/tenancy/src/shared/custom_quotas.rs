@@ -1,22 +1,17 @@
 //! The caches of CustomQuotas and GlobalCustomQuotas, and their parsed specs.
 
+use super::limits::is_same;
 use super::watches::{isolated, synced_or_forbidden};
 use crate::api::custom_quota::{Evaluation, Spec};
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS};
-use client::cache::{Selection, key};
+use client::cache::Selection;
 use client::{Cache, Client};
 use object::Value;
 use parking_lot::Mutex;
 use runtime::runner::compute;
 use runtime::status::generation;
 use std::collections::HashMap;
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
-use tokio::sync::watch;
-use tokio::time::Instant;
-
-/// How long an admitted quota is expected to appear. API servers abandon a write after 34 seconds.
-const EXPECTED: Duration = Duration::from_secs(40);
+use std::sync::Arc;
 
 /// One generation of a quota.
 pub struct Compiled {
@@ -32,22 +27,8 @@ pub type Parsed = Result<Arc<Compiled>, String>;
 pub struct CustomQuotas {
     pub namespaced: Arc<Cache>,
     pub global: Arc<Cache>,
-    /// Set if this process maintains webhook configurations.
-    pub registration: OnceLock<Registration>,
     /// The generation and its result, by UID.
     parsed: Mutex<HashMap<String, (i64, Parsed)>>,
-    /// The quotas that this process has admitted and that the caches lack, by key.
-    expected: Mutex<HashMap<String, (Instant, Arc<Value>)>>,
-}
-
-/// How far the webhook configurations have followed the quotas.
-pub struct Registration {
-    /// Whether the tenancy webhooks select every kind in tenant namespaces.
-    pub covers_tenants: bool,
-    /// Grows whenever other webhooks may be needed.
-    pub wanted: watch::Sender<u64>,
-    /// The value of `wanted` for which the webhooks were last registered.
-    pub registered: watch::Sender<u64>,
 }
 
 impl CustomQuotas {
@@ -56,8 +37,7 @@ impl CustomQuotas {
         let client = isolated(client);
         let [namespaced, global] = [CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS]
             .map(|resource| Cache::open(client.api(&resource), Selection::default()));
-        let (registration, parsed, expected) = Default::default();
-        let quotas = Arc::new(CustomQuotas { namespaced, global, registration, parsed, expected });
+        let quotas = Arc::new(CustomQuotas { namespaced, global, parsed: Mutex::default() });
         for cache in quotas.caches() {
             let weak = Arc::downgrade(&quotas);
             cache.subscribe(move |change| {
@@ -66,7 +46,6 @@ impl CustomQuotas {
                 if let Some(old) = change.old.as_ref().filter(|old| Some(old.meta_str("uid")) != uid) {
                     quotas.parsed.lock().remove(old.meta_str("uid"));
                 }
-                quotas.expected.lock().retain(|_, (_, expected)| !is_same(expected, change.object()));
             });
         }
         quotas
@@ -100,7 +79,7 @@ impl CustomQuotas {
             return parsed.clone();
         }
         let parsed =
-            compute(|| Spec::read(quota)).map(|spec| Arc::new(Compiled { spec, evaluations: Mutex::default() }));
+            compute(|| Spec::read_stored(quota)).map(|spec| Arc::new(Compiled { spec, evaluations: Mutex::default() }));
         let mut all = self.parsed.lock();
         if self.holds(quota) {
             all.insert(uid.to_owned(), (generation(quota), parsed.clone()));
@@ -112,20 +91,4 @@ impl CustomQuotas {
     pub fn holds(&self, quota: &Value) -> bool {
         self.cache(quota.namespace()).get(quota.namespace(), quota.name()).is_some_and(|cached| is_same(&cached, quota))
     }
-
-    /// Notes that a write of a quota was admitted.
-    pub fn expect(&self, quota: &Value) {
-        self.expected.lock().insert(key(quota), (Instant::now(), Arc::new(quota.clone())));
-    }
-
-    /// Returns the admitted quotas that the caches lack. Their writes may have failed.
-    pub fn expected(&self) -> Vec<Arc<Value>> {
-        let mut expected = self.expected.lock();
-        expected.retain(|_, (since, _)| since.elapsed() < EXPECTED);
-        expected.values().map(|(_, quota)| quota.clone()).collect()
-    }
-}
-
-fn is_same(left: &Value, right: &Value) -> bool {
-    left.meta_str("uid") == right.meta_str("uid") && left.get("spec") == right.get("spec")
 }

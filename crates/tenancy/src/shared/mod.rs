@@ -2,6 +2,7 @@
 
 pub(crate) mod classes;
 pub(crate) mod custom_quotas;
+pub(crate) mod limits;
 mod locks;
 pub(crate) mod pending;
 pub(crate) mod rules;
@@ -19,6 +20,7 @@ use client::{Cache, Client, Clock, Queue};
 use custom_quotas::CustomQuotas;
 use keeper::Keeper;
 use kinds::read::Read;
+use limits::Limits;
 use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
@@ -54,6 +56,7 @@ pub(crate) struct Shared {
     pub custom_quotas: Arc<CustomQuotas>,
     /// The ResourcePools. A missing CRD or permission does not make the manager unready.
     pub pools: Arc<Cache>,
+    pub limits: Limits,
     pub cluster_role_bindings: Arc<Cache>,
     /// ServiceAccounts that are labelled as owners.
     pub promoted_owners: Arc<Cache>,
@@ -64,7 +67,9 @@ pub(crate) struct Shared {
     /// By `NAMESPACE/NAME` of a ledger, or by the namespace of a CustomQuota.
     pub ledger_locks: Locks,
     /// The QuantityLedgers as this process last saw them and when, by namespace and name.
-    pub known_ledgers: Mutex<HashMap<String, (Instant, Value)>>,
+    pub known_ledgers: Mutex<HashMap<String, (Instant, Arc<Value>)>>,
+    /// By the namespace of an admitted write that is being examined.
+    pub follow_up_locks: Locks,
     pub usage_watches: Watches,
     /// Opened by the first write that a shared quota or a pool covers.
     pub resource_quotas: OnceLock<Arc<Cache>>,

@@ -16,6 +16,8 @@ use tokio::time::Instant;
 const REMEMBERED: Duration = Duration::from_secs(60);
 /// How long a cache may take to sync before its permission is checked.
 const PERMISSION_CHECK: Duration = Duration::from_millis(500);
+/// The group and the plural of the only resource outside the core group whose usage is more than a count.
+pub const DEVICE_CLAIMS: (&str, &str) = ("resource.k8s.io", "resourceclaims");
 const STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 
 /// Is called with the view and the namespace of an object whose usage may have changed.
@@ -45,7 +47,10 @@ impl View {
     /// Returns whether the metadata of the objects is sufficient.
     pub fn is_metadata_only(&self) -> bool {
         match self.detail {
-            Detail::Amounts => ![PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(&self.resource),
+            Detail::Amounts => {
+                ![PODS, SERVICES, PERSISTENT_VOLUME_CLAIMS].contains(&self.resource)
+                    && (&*self.resource.group, &*self.resource.plural) != DEVICE_CLAIMS
+            }
             Detail::Labels => self.resource != PODS,
             Detail::Content => false,
         }
@@ -138,9 +143,12 @@ impl Watch {
             metadata_only: view.is_metadata_only(),
             ..Selection::default()
         };
-        // A tenant chooses the resources of its custom quotas.
+        // A resource that one quota names, and that then fails, must not make the manager unready.
         let cache = match view.detail {
-            Detail::Amounts => Cache::open_reduced(client.api(&view.resource), selection, reduce),
+            Detail::Amounts if view.resource.group.is_empty() => {
+                Cache::open_reduced(client.api(&view.resource), selection, reduce)
+            }
+            Detail::Amounts => Cache::open_reduced(isolated(client).api(&view.resource), selection, reduce),
             Detail::Labels => Cache::open_reduced(isolated(client).api(&view.resource), selection, reduce_to_labels),
             Detail::Content => Cache::open(isolated(client).api(&view.resource), selection),
         };
@@ -193,7 +201,7 @@ fn reduce(object: &mut Value) {
         object,
         "spec",
         "containers initContainers overhead resources activeDeadlineSeconds priorityClassName affinity \
-         storageClassName type ports allocateLoadBalancerNodePorts",
+         storageClassName type ports allocateLoadBalancerNodePorts devices",
     );
     keep(object, "status", "phase qosClass containerStatuses initContainerStatuses allocatedResources");
     for (part, lists) in

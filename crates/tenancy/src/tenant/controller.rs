@@ -1,11 +1,12 @@
 //! The Tenant controller.
 
 use super::applied::Applied;
-use super::{bindings, is_declared_anew, metadata, owners, rule_status};
+use super::{bindings, is_declared_anew, limits, metadata, owners, rule_status};
 use crate::api::labels::FINALIZER;
 use crate::api::{GLOBAL_QUOTAS, RULE_STATUSES, TENANTS, discovery, labels, unenforced};
 use crate::generated::{Generated, delete_unchanged, ignore_gone};
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
+use crate::quota::pace::Pauses;
 use crate::quota::{self, projection};
 use crate::shared::{Shared, rules};
 use crate::status::{ready_status, write_status};
@@ -32,6 +33,7 @@ pub(crate) struct Tenants {
     resource_quotas: Generated,
     global_quotas: Generated,
     rule_statuses: Generated,
+    lowering: Pauses,
     applied: Applied,
 }
 
@@ -75,12 +77,13 @@ impl Reconciler for Tenants {
             .iter()
             .flat_map(|n| bindings::desired(shared, &self.bindings, &tenant, n, &owners, &promotions))
             .collect();
+        let mut problems = limits::problems(shared, &tenant, &namespaces);
         if is_deleted(&tenant) {
             errors.extend(self.bindings.prune(key, &desired.iter().map(client::cache::key).collect()).await);
             errors.extend(self.finalize(&tenant).await.err());
         } else {
             // Limits come first, so that owners never have access to a namespace without them.
-            again = self.reconcile_limits(&tenant, &namespaces, &mut errors).await;
+            again = self.reconcile_limits(&tenant, &namespaces, &mut errors, &mut problems).await;
             errors.extend(self.bindings.sync(&shared.tenancy, key, &desired).await);
             let statuses =
                 namespaces.iter().map(|namespace| format!("{}/{}", namespace.name(), rule_status::NAME)).collect();
@@ -92,7 +95,7 @@ impl Reconciler for Tenants {
         if errors.iter().any(Error::is_conflict) {
             return Ok(Some(Duration::from_millis(20)));
         }
-        let mut status = self.status(&tenant, &namespaces, &errors);
+        let mut status = self.status(&tenant, &namespaces, &errors, problems);
         status.insert("spaces", spaces);
         status.insert("owners", owners::to_status(&owners));
         let promotions = promotions.into_iter().map(|((account, targets), roles)| {
@@ -108,6 +111,7 @@ impl Tenants {
     /// Creates the controller and connects it to `queue`.
     pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
         subscribe(&shared, queue);
+        limits::subscribe(&shared, queue);
         let open = |resource: &Resource, marker| Generated::open(&shared.client, resource, marker, queue);
         Tenants {
             bindings: open(&ROLE_BINDINGS, labels::ROLE_BINDING),
@@ -116,6 +120,7 @@ impl Tenants {
             resource_quotas: open(&RESOURCE_QUOTAS, labels::RESOURCE_QUOTA),
             global_quotas: open(&GLOBAL_QUOTAS, labels::RULE_QUOTA),
             rule_statuses: open(&RULE_STATUSES, labels::RULE_STATUS),
+            lowering: Pauses::default(),
             applied: Applied::default(),
             shared,
         }
@@ -156,9 +161,10 @@ impl Tenants {
     /// Reconciles LimitRanges, NetworkPolicies and quotas. Returns when usage should be counted again.
     async fn reconcile_limits(
         &self,
-        tenant: &Value,
+        tenant: &Arc<Value>,
         namespaces: &[Arc<Value>],
         errors: &mut Vec<Error>,
+        problems: &mut Vec<String>,
     ) -> Option<Duration> {
         let (tenancy, name) = (&self.shared.tenancy, tenant.name());
         let items = |generated: &Generated, field: &str| {
@@ -188,9 +194,10 @@ impl Tenants {
         let global: Vec<Value> = global.collect();
         errors.extend(self.global_quotas.sync(tenancy, name, &global).await);
         let mut quotas = items(&self.resource_quotas, "resourceQuotas");
-        let again = projection::reconcile_tenant(&self.shared, tenant, &mut quotas).await;
+        let again = projection::reconcile_tenant(&self.shared, tenant, &mut quotas, problems).await;
+        let deferred = self.lowering.defer_lowering(tenant, &self.resource_quotas.cache, &mut quotas);
         errors.extend(self.resource_quotas.sync(tenancy, name, &quotas).await);
-        again.map_err(|error| errors.push(error)).unwrap_or_default()
+        projection::earliest([again.map_err(|error| errors.push(error)).unwrap_or_default(), deferred])
     }
 
     /// Deletes the namespaces that the Tenant owns, and removes the finalizer once they are gone.
@@ -232,8 +239,9 @@ impl Tenants {
         ignore_gone(self.shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await)
     }
 
-    fn status(&self, tenant: &Value, namespaces: &[Arc<Value>], errors: &[Error]) -> Map {
+    fn status(&self, tenant: &Value, namespaces: &[Arc<Value>], errors: &[Error], problems: Vec<String>) -> Map {
         let mut unenforced = unenforced::of_tenant(tenant);
+        unenforced.extend(problems);
         unenforced.extend(self.shared.lacks_admission().then(|| NO_ADMISSION.to_owned()));
         let mut status = ready_status(&self.shared, tenant, errors, &unenforced);
         let cordoned = Condition::cordoned(tenant.sub("spec").flag("cordoned"));

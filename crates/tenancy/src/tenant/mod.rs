@@ -5,6 +5,7 @@ mod bindings;
 pub(crate) mod controller;
 pub(crate) mod fairness;
 pub(crate) mod identity;
+mod limits;
 pub(crate) mod metadata;
 pub(crate) mod narrowing;
 pub(crate) mod owners;

@@ -1,5 +1,6 @@
 //! Finds the custom quotas that cover a write, and what it adds to each.
 
+use super::super::Context;
 use super::super::autoscaling::AUTOSCALER_USERS;
 use super::super::protection::is_part_of_the_cluster;
 use super::super::rejection::Rejection;
@@ -16,22 +17,23 @@ use client::{Client, Error};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::Value;
-use runtime::admission::{Request, wait_until};
-use runtime::status::{generation, is_deleted};
+use runtime::admission::Request;
+use runtime::status::is_deleted;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 /// A quota and its parsed spec.
 pub(super) type Quota = (Arc<Value>, Arc<Compiled>);
 
-/// Returns the quotas that a write is charged to, the one with the least room first.
-pub(super) async fn covering(
+/// Returns the quotas that a write is charged to, the one with the least room first. Warns of those that are invalid.
+pub(super) fn covering(
     shared: &Shared,
     request: &Request<'_>,
     namespace: &Value,
-) -> Result<Vec<Quota>, Rejection> {
+    context: &mut Context<'_>,
+) -> Vec<Quota> {
     if is_exempt(shared, request) {
-        return Ok(Vec::new());
+        return Vec::new();
     }
     let quotas = &shared.custom_quotas;
     // No ledger can be created in a terminating namespace, and neither can any other object.
@@ -41,20 +43,26 @@ pub(super) async fn covering(
             && !is_deleted(quota)
             && (quota.namespace().is_empty() || !is_terminating(namespace))
     };
-    for expected in quotas.expected().into_iter().filter(applies) {
-        Box::pin(catch_up(shared, &expected)).await?;
+    let mut found = Vec::new();
+    for quota in quotas.list("").into_iter().chain(quotas.list(request.namespace)).filter(applies) {
+        let name = quota.name();
+        match quotas.parse(&quota) {
+            Err(problem) => context.warnings.push(format!("the quota {name} is not enforced: {problem}")),
+            Ok(compiled) => {
+                let problem = compiled.spec.problems.first();
+                context.warnings.extend(problem.map(|it| format!("the quota {name} is not fully enforced: {it}")));
+                if compiled.spec.sources_of(request.group, request.kind).next().is_some() {
+                    found.push((quota, compiled));
+                }
+            }
+        }
     }
-    let mut found: Vec<Quota> = (quotas.list("").into_iter().chain(quotas.list(request.namespace)))
-        .filter(applies)
-        .filter_map(|quota| Some((quota.clone(), quotas.parse(&quota).ok()?)))
-        .filter(|(_, compiled)| compiled.spec.sources_of(request.group, request.kind).next().is_some())
-        .collect();
     found.sort_by(|left, right| room(left).partial_cmp(&room(right)).unwrap_or(Ordering::Equal));
-    Ok(found)
+    found
 }
 
 /// The objects that the manager needs to run are never rejected.
-fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
+pub(super) fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
     is_counted_afterwards(request)
         || shared.is_controller(request.user) && request.namespace == ledger::namespace(shared)
 }
@@ -66,35 +74,18 @@ pub(in crate::admission) fn is_counted_afterwards(request: &Request<'_>) -> bool
         || request.old.is_some() && is_part_of_the_cluster(request.user) && !is_autoscaler
 }
 
-/// Waits until the cache holds a quota that this process has admitted, if it was stored.
-async fn catch_up(shared: &Shared, expected: &Value) -> Result<(), Rejection> {
-    let (namespace, name) = (expected.namespace(), expected.name());
-    let cache = shared.custom_quotas.cache(namespace);
-    let Some(api) = cache.api().filter(|_| cache.is_synced()) else { return Ok(()) };
-    let live = api.find(namespace, name).await;
-    let live = live.map_err(|error| Rejection::Unavailable(format!("failed to get the quota {name}: {error}")))?;
-    let Some(live) = live else { return Ok(()) };
-    let is_current =
-        |cached: Arc<Value>| cached.meta_str("uid") == live.meta_str("uid") && generation(&cached) >= generation(&live);
-    let is_pending = || shared.custom_quotas.expected().iter().any(|it| **it == *expected);
-    match wait_until(|| cache.get(namespace, name).is_some_and(is_current) || !is_pending()).await {
-        true => Ok(()),
-        false => Err(Rejection::Unavailable(format!("the manager has not observed the quota {name} yet; try again"))),
-    }
-}
-
 fn room((quota, compiled): &Quota) -> Quantity {
     let used = quantity(quota.sub("status").sub("usage").sub("used"));
     used.map_or(compiled.spec.limit, |used| compiled.spec.limit.minus(used))
 }
 
 /// Returns what a write adds to each quota. Rejects an object whose amount cannot be read, unless that was so before.
-pub(super) async fn charges<'a>(
+pub(super) async fn charges(
     shared: &Shared,
     request: &Request<'_>,
     object: &Value,
-    quotas: &'a [Quota],
-) -> Result<Vec<Charge<'a>>, Rejection> {
+    quotas: &[Quota],
+) -> Result<Vec<Charge>, Rejection> {
     let mut charges = Vec::new();
     for (quota, compiled) in quotas {
         let spec = &compiled.spec;
@@ -150,12 +141,12 @@ async fn scale(
 }
 
 /// Returns the message that rejects a write.
-pub(super) fn exceeded(budget: &Budget<'_>, request: &Request<'_>, current: &Amounts, delta: &Amounts) -> String {
+pub(super) fn exceeded(budget: &Budget, request: &Request<'_>, current: &Amounts, delta: &Amounts) -> String {
     let [limit, used, requested] = [&budget.hard, current, delta].map(|amounts| get(amounts, AMOUNT));
     format!(
         "{} resource exceeds limit for {} (requested={requested}, currentUsed={used}, available={}, limit={limit})",
         if request.old.is_some() { "updating" } else { "creating" },
-        describe(budget.owner),
+        describe(&budget.owner),
         at_least_zero(limit.minus(used)),
     )
 }

@@ -1,37 +1,45 @@
 //! Charges writes to the budgets that cover them.
 
+mod charge;
 pub(super) mod custom;
 pub(super) mod pools;
+mod rejected;
+pub(crate) mod selection;
 pub(super) mod unmanaged;
 pub(crate) mod webhooks;
 
 use super::rejection::Rejection;
-use super::{Context, is, namespaces};
-use crate::api::LEDGERS;
+use super::{Context, catch_up, is, namespaces};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
 use crate::api::subject::is_superuser;
 use crate::index::TENANT_LABEL;
-use crate::quota::ledger::{self, Claim, Reservation};
-use crate::quota::usage::{Amounts, excess, get, object_id};
-use crate::quota::{Budget, Source, candidates, covers};
+use crate::limits::{Kind, Limit};
+use crate::quota::batch::Batches;
+use crate::quota::reservation::{Claim, Write};
+use crate::quota::usage::{Amounts, excess, object_id};
+use crate::quota::{Budget, candidates, covers, of_rules};
 use crate::shared::Shared;
+use crate::status::unenforced_message;
+use client::Cache;
 use client::cache::Selection;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
-use client::{Cache, Error};
 use kinds::admission::quota as native;
 use kinds::read::Read;
 use object::{Value, map};
-use runtime::admission::Request;
+use runtime::admission::{Request, wait_until};
+use runtime::status::{generation, is_observed};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 const TOO_MANY_NAMESPACES: &str = "Cannot exceed Namespace quota: please, reach out to the system administrators";
-/// The time that watches get to report a deletion before a write is rejected.
-const WATCH_LAG: Duration = Duration::from_millis(100);
+/// How long a webhook may take. After ten seconds, the API server fails the write with a status that clients do not retry.
+const DEADLINE: Duration = Duration::from_secs(8);
 /// How long the first write waits for the cache of ResourceQuotas.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A budget and what a write adds to it.
-type Charge<'a> = (Budget<'a>, Claim);
+type Charge = (Budget, Claim);
 
 /// Rejects a namespace that joins a tenant whose cached namespaces already fill `namespaceOptions.quota`.
 pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
@@ -50,7 +58,8 @@ pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, obje
 
 /// Reserves the share of a write in each budget, or rejects it.
 pub(super) async fn admit(
-    shared: &Shared,
+    shared: &Arc<Shared>,
+    batches: &Batches,
     request: &Request<'_>,
     object: Option<&Value>,
     context: &mut Context<'_>,
@@ -62,67 +71,100 @@ pub(super) async fn admit(
     {
         return Ok(());
     }
+    let deadline = Instant::now() + DEADLINE;
+    if !request.namespace.is_empty() && !custom::is_exempt(shared, request) {
+        Box::pin(observe_limits(shared, request)).await?;
+    }
     let cached = shared.tenancy.namespace(request.namespace);
     let Some(namespace) = (if is_namespace { Some(object) } else { cached.as_deref() }) else { return Ok(()) };
     if !is_namespace && !shared.pools.is_empty() {
         Box::pin(pools::await_quotas(shared, request, object, namespace)).await?;
     }
-    let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace).await? };
     let mut charges = Vec::new();
-    let (tenant, global);
     if matches!(request.subresource, "" | "resize") {
-        tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
-        global = candidates(&shared.global_quotas, namespace);
-        let mut budgets = tenant.as_deref().map(Budget::of_tenant).unwrap_or_default();
-        budgets.extend(global.iter().filter(|quota| covers(quota, namespace)).map(|quota| Budget::global(quota)));
+        let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
+        let mut budgets = tenant.as_ref().map(Budget::of_tenant).unwrap_or_default();
+        let global = candidates(&shared.global_quotas, namespace);
+        budgets.extend(global.iter().filter(|quota| covers(quota, namespace)).map(Budget::global));
         for budget in budgets.into_iter().filter(|budget| budget.counts_namespaces() == is_namespace) {
+            context.warnings.extend(warning(&budget, request));
             let usage_of = |object| budget.usage_of(request.group, request.resource, object, request.now);
             let claim = claim(request, object, &request.old.map(usage_of).unwrap_or_default(), usage_of(object));
             charges.extend(claim.map(|claim| (budget, claim)));
         }
     }
+    let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace, context) };
     if !custom.is_empty() {
         charges.extend(Box::pin(custom::charges(shared, request, object, &custom)).await?);
     }
     if charges.is_empty() {
         return Ok(());
     }
-    Box::pin(charge(shared, request, object, charges, context)).await
+    let charged = Box::pin(charge::charge(shared, batches, request, object, charges, context));
+    if shared.limits.registration.get().is_none() {
+        return charged.await;
+    }
+    let timed_out = |_| Rejection::Unavailable("timed out reserving quota; try again".to_owned());
+    tokio::time::timeout_at(deadline, charged).await.map_err(timed_out)?
 }
 
-/// A write that is going to be rejected must not hold a share of any budget.
-async fn charge(
-    shared: &Shared,
-    request: &Request<'_>,
-    object: &Value,
-    mut charges: Vec<Charge<'_>>,
-    context: &mut Context<'_>,
-) -> Result<(), Rejection> {
-    let native = if context.dry_run { Ok(()) } else { check_resource_quotas(shared, request, object).await };
-    let is_final = context.dry_run || native.is_err();
-    if is_final || charges.len() > 1 {
-        for charge in &charges {
-            if reserve(shared, request, charge, true, context).await? == Outcome::NameTaken {
-                return Ok(());
-            }
+/// Waits until the caches have the limits that were written just before a request, and the labels by which they select.
+async fn observe_limits(shared: &Shared, request: &Request<'_>) -> Result<(), Rejection> {
+    let tenant = shared.tenancy.tenant_of(request.namespace);
+    let applies = |limit: &Limit| shared.tenancy.namespace(request.namespace).is_some_and(|it| limit.selects(&it));
+    if tenant.is_none() && shared.limits.registration.get().is_some() {
+        // The API server may have selected the webhook by a label that the cache lacks.
+        let limits = Limit::cluster_scoped(shared, "");
+        if !limits.is_empty() && !limits.iter().any(applies) {
+            let caught_up = catch_up(shared, &shared.tenancy.namespaces, &NAMESPACES, request.namespace).await;
+            caught_up.map_err(Rejection::Unavailable)?;
         }
     }
-    if is_final {
-        return Ok(native?);
+    if let Some(name) = tenant {
+        // The Tenant controller generates these quotas, or reports why it cannot.
+        let is_generated = |tenant: Arc<Value>| {
+            is_observed(&tenant)
+                || of_rules(&tenant).iter().all(|it| shared.global_quotas.get("", &it.object_name).is_some())
+        };
+        let _ =
+            tokio::time::timeout(SYNC_TIMEOUT, wait_until(|| shared.tenancy.tenant(&name).is_none_or(is_generated)))
+                .await;
     }
-    // A CustomQuota comes first, so that its failure costs no other namespace anything.
-    charges.sort_by_key(|(budget, _)| budget.owner.namespace().is_empty());
-    for (done, charge) in charges.iter().enumerate() {
-        let outcome = reserve(shared, request, charge, false, context).await;
-        if outcome != Ok(Outcome::Fits) {
-            for (budget, claim) in charges.iter().take(done) {
-                // Otherwise the reservation expires.
-                let _ = ledger::release(shared, budget, claim).await;
-            }
-            return outcome.map(drop);
+    for expected in Limit::expected(shared).iter().filter(|limit| applies(limit)) {
+        let is_custom = matches!(expected.kind, Kind::CustomQuota | Kind::GlobalCustomQuota);
+        if !is_custom || crate::quota::custom::mentions(&expected.object, request.kind) {
+            observe(shared, expected).await?;
         }
     }
     Ok(())
+}
+
+/// Waits until the cache holds a limit that this process has admitted, if it was stored.
+async fn observe(shared: &Shared, expected: &Limit) -> Result<(), Rejection> {
+    let (namespace, name, cache) = (expected.object.namespace(), expected.object.name(), expected.kind.cache(shared));
+    let Some(api) = cache.api().filter(|_| cache.is_synced()) else { return Ok(()) };
+    let live = api.find(namespace, name).await;
+    let live = live.map_err(|error| Rejection::Unavailable(format!("failed to get {expected}: {error}")))?;
+    let Some(live) = live else { return Ok(()) };
+    let is_current =
+        |cached: Arc<Value>| cached.meta_str("uid") == live.meta_str("uid") && generation(&cached) >= generation(&live);
+    let is_pending = || Limit::expected(shared).iter().any(|it| Arc::ptr_eq(&it.object, &expected.object));
+    match wait_until(|| cache.get(namespace, name).is_some_and(is_current) || !is_pending()).await {
+        true => Ok(()),
+        false => Err(Rejection::Unavailable(format!("the manager has not observed {expected} yet; try again"))),
+    }
+}
+
+/// Returns the warning for a create that a quota counts, if some of its entries have no effect.
+fn warning(budget: &Budget, request: &Request<'_>) -> Option<String> {
+    if request.old.is_some() || !budget.limits(request.group, request.resource) {
+        return None;
+    }
+    let problem = match budget.source {
+        crate::quota::Source::Global => unenforced_message(&budget.owner)?.to_owned(),
+        _ => budget.problems(&[]).into_iter().next()?,
+    };
+    Some(format!("the quota {} is not fully enforced: {problem}", budget.owner.name()))
 }
 
 /// Returns what a write adds to the usage of a budget, if anything.
@@ -134,61 +176,12 @@ fn claim(request: &Request<'_>, object: &Value, before: &Amounts, usage: Amounts
         "apiVersion" => api_version, "kind" => request.kind, "namespace" => request.namespace, "name" => request.name, "uid" => uid,
     };
     let id = object_id(request.group, request.resource, request.namespace, request.name);
-    Some(Claim { id, object: reference.into(), usage, delta, is_create: request.old.is_none() && !uid.is_empty() })
-}
-
-#[derive(PartialEq)]
-enum Outcome {
-    Fits,
-    /// The write does not fit, but the server is going to respond with AlreadyExists.
-    NameTaken,
-}
-
-async fn reserve(
-    shared: &Shared,
-    request: &Request<'_>,
-    (budget, claim): &Charge<'_>,
-    dry_run: bool,
-    context: &mut Context<'_>,
-) -> Result<Outcome, Rejection> {
-    let mut result = ledger::reserve(shared, budget, claim, dry_run).await;
-    if matches!(result, Ok(Reservation::Exceeded(_))) && !budget.counts_namespaces() {
-        tokio::time::sleep(WATCH_LAG).await;
-        result = ledger::reserve(shared, budget, claim, dry_run).await;
-    }
-    let name = budget.owner.name();
-    match result {
-        Ok(Reservation::Granted) => Ok(Outcome::Fits),
-        // Like a ResourceQuota, a custom quota is checked before the name.
-        Ok(Reservation::Exceeded(_))
-            if request.old.is_none() && !budget.is_custom() && exists(shared, request, claim).await =>
-        {
-            Ok(Outcome::NameTaken)
-        }
-        Ok(Reservation::Exceeded(current)) => Err(exceeded(budget, request, &current, &claim.delta).into()),
-        // A quota that is older than the manager's permissions must not block its kind.
-        Err(error) if budget.is_custom() && is_source_forbidden(&error) => {
-            let warning = format!("the quota {name} is not enforced: {error}");
-            context.warnings.retain(|earlier| *earlier != warning);
-            context.warnings.push(warning);
-            Ok(Outcome::Fits)
-        }
-        Err(error) => Err(Rejection::Unavailable(format!("failed to reserve quota of {name}: {error}"))),
-    }
-}
-
-/// Returns whether the manager may not list the objects that a quota counts.
-fn is_source_forbidden(error: &Error) -> bool {
-    let details = error.status().and_then(|status| status.details.as_ref());
-    error.is_forbidden()
-        && details.is_some_and(|it| it.name.is_empty() && it.kind != LEDGERS.plural && it.kind != NAMESPACES.plural)
-}
-
-async fn exists(shared: &Shared, request: &Request<'_>, claim: &Claim) -> bool {
-    let Ok(Some(resource)) = shared.client.resource_of(claim.object.text("apiVersion"), request.kind).await else {
-        return false;
+    let write = match request.old {
+        _ if uid.is_empty() => Write::Unknown,
+        None => Write::Create,
+        Some(old) => old.meta_str("resourceVersion").parse().map_or(Write::Unknown, Write::Update),
     };
-    shared.client.api(&resource).get_metadata(request.namespace, request.name).await.is_ok()
+    Some(Claim { id, object: reference.into(), usage, delta, write })
 }
 
 /// Returns the error with which the ResourceQuota admission plugin, which runs last, is going to reject a write.
@@ -218,21 +211,4 @@ pub(super) fn native_request<'a>(request: &Request<'a>, object: &'a Value) -> na
 /// Returns the cache of all ResourceQuotas, which the first call opens.
 fn resource_quotas(shared: &Shared) -> &Cache {
     shared.resource_quotas.get_or_init(|| Cache::open(shared.client.api(&RESOURCE_QUOTAS), Selection::default()))
-}
-
-fn exceeded(budget: &Budget<'_>, request: &Request<'_>, current: &Amounts, delta: &Amounts) -> String {
-    let details = delta.iter().filter_map(|(name, requested)| {
-        let (current, hard) = (get(current, name), get(&budget.hard, name));
-        let projected = requested.plus(current);
-        let over = projected.minus(hard);
-        (projected > hard).then(|| format!("{name} (requested={requested}, current={current}, projected={projected}, hard={hard}, exceededBy={over})"))
-    });
-    let (name, details) = (budget.owner.name(), details.collect::<Vec<_>>().join("; "));
-    match &budget.source {
-        Source::Global => format!("resource exceeds GlobalResourceQuota {name:?}: {details}"),
-        Source::Item(i) => format!("exceeded quota: capsule-{name}-{i}, shared by the tenant's namespaces: {details}"),
-        Source::Count(resource) => format!("resource {resource} has reached quota limit: {details}"),
-        Source::Namespaces => TOO_MANY_NAMESPACES.to_owned(),
-        Source::Custom(_) => custom::exceeded(budget, request, current, delta),
-    }
 }

@@ -1,20 +1,21 @@
-//! The webhooks that follow from the sources of custom quotas.
+//! The webhooks that follow from quotas and pools.
 //!
-//! The tenancy webhooks already select every kind in tenant namespaces, so a tenant's quota normally needs none. Any other
-//! CustomQuota gets a webhook that selects its namespace by name.
+//! The tenancy webhooks already select every kind in tenant namespaces, so a tenant's limit normally needs none. Any other
+//! gets a webhook that selects its resources in its namespaces.
 
 use super::super::{Admission, Context, webhooks};
-use crate::api::custom_quota::{Kind, Spec};
+use crate::api::custom_quota::{self, Kind};
 use crate::api::labels::NAME;
 use crate::index::TENANT_LABEL;
-use crate::quota::custom::covers;
-use crate::quota::ledger;
+use crate::limits::{self, Limit};
+use crate::pool::spec::Pool;
+use crate::quota::native::quota_spec;
+use crate::quota::{Budget, confined_to, ledger};
 use crate::shared::Shared;
-use crate::shared::custom_quotas::Registration;
+use crate::shared::limits::Registration;
 use client::{Change, Error, Resource};
 use kinds::read::Read;
 use object::{Value, json, map};
-use runtime::status::is_deleted;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,7 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time that API servers get to observe a changed webhook configuration.
 const PROPAGATION: Duration = Duration::from_millis(100);
 
-/// Derives the validating webhooks for custom quotas.
+/// Derives the validating webhooks for quotas and pools.
 pub struct QuotaWebhooks {
     shared: Arc<Shared>,
     wanted: watch::Receiver<u64>,
@@ -35,6 +36,8 @@ pub struct QuotaWebhooks {
     revision: u64,
     /// The last result of discovery, which is used while discovery fails.
     resources: HashMap<Kind, Resource>,
+    /// The same for the resources that a ResourceQuota names, by `GROUP/PLURAL`.
+    counted: HashMap<String, Resource>,
 }
 
 /// The resources to select in some namespaces.
@@ -42,7 +45,7 @@ pub struct QuotaWebhooks {
 struct Scopes {
     /// The namespaces whose CustomQuotas limit a resource.
     by_resource: BTreeMap<Resource, BTreeSet<String>>,
-    /// The requirements of a GlobalCustomQuota's selector, by their JSON.
+    /// The requirements of a cluster-scoped limit's selector, by their JSON.
     by_selector: BTreeMap<String, (Vec<Value>, BTreeSet<Resource>)>,
     /// The resources that are limited in the system namespaces.
     system: BTreeSet<Resource>,
@@ -55,16 +58,20 @@ impl QuotaWebhooks {
         let shared = admission.shared.get()?.clone();
         let [wanted, registered] = [0, 0].map(watch::Sender::new);
         let registration = Registration { covers_tenants, wanted, registered };
-        let wanted = shared.custom_quotas.registration.get_or_init(|| registration).wanted.subscribe();
-        let caches = shared.custom_quotas.caches().map(|cache| (cache, quota_changed as fn(&Shared, &Change) -> bool));
-        for (cache, matters) in caches.into_iter().chain([(&*shared.tenancy.namespaces, namespace_changed as _)]) {
+        let wanted = shared.limits.registration.get_or_init(|| registration).wanted.subscribe();
+        let subscribe = |cache: &client::Cache, kind: Option<limits::Kind>| {
             let weak = Arc::downgrade(&shared);
             cache.subscribe(move |change| {
-                let Some(shared) = weak.upgrade().filter(|shared| matters(shared, change)) else { return };
-                shared.custom_quotas.registration.get().into_iter().for_each(|it| it.wanted.send_modify(|n| *n += 1));
+                let Some(shared) = weak.upgrade() else { return };
+                if kind.map_or_else(|| namespace_changed(&shared, change), |kind| limit_changed(&shared, kind, change))
+                {
+                    shared.limits.registration.get().into_iter().for_each(|it| it.wanted.send_modify(|n| *n += 1));
+                }
             });
-        }
-        Some(QuotaWebhooks { shared, wanted, revision: 0, resources: HashMap::new() })
+        };
+        limits::Kind::ALL.into_iter().for_each(|kind| subscribe(kind.cache(&shared), Some(kind)));
+        subscribe(&shared.tenancy.namespaces, None);
+        Some(QuotaWebhooks { shared, wanted, revision: 0, resources: HashMap::new(), counted: HashMap::new() })
     }
 
     /// Waits until other webhooks may be needed than those last derived.
@@ -73,40 +80,51 @@ impl QuotaWebhooks {
         let _ = self.wanted.changed().await;
     }
 
-    /// Returns the webhooks for the present quotas, and for those that are being written.
+    /// Returns the webhooks for the present limits, and for those that are being written.
     pub async fn derive(&mut self) -> Vec<Value> {
         self.revision = *self.wanted.borrow_and_update();
         let (shared, mut scopes) = (self.shared.clone(), Scopes::default());
-        let quotas = &shared.custom_quotas;
-        // A quota moves from the first list to the second.
-        let expected = quotas.expected().into_iter().map(|quota| (quota, false));
-        let cached = quotas.caches().into_iter().flat_map(|cache| cache.list()).map(|quota| (quota, true));
-        let all: Vec<_> =
-            expected.chain(cached).filter(|(it, _)| !is_deleted(it) && needs_webhook(&shared, it)).collect();
+        // A limit moves from the first list to the second.
+        let mut all = Limit::expected(&shared);
+        all.extend(limits::Kind::ALL.into_iter().flat_map(|kind| kind.limits(kind.cache(&shared).list())));
+        all.retain(|limit| needs_webhook(&shared, limit.kind, &limit.object));
         let mut resolved = HashSet::new();
-        for (quota, is_cached) in all {
-            let kinds = |spec: &Spec| spec.kinds().into_iter().cloned().collect::<Vec<_>>();
-            let kinds = match is_cached {
-                true => quotas.parse(&quota).map(|compiled| kinds(&compiled.spec)),
-                false => Spec::read(&quota).map(|spec| kinds(&spec)),
+        for limit in all {
+            let resources = match limit.kind {
+                limits::Kind::GlobalQuota => self.counted_by(&Budget::global(&limit.object)).await,
+                // The ResourceQuota enforces a grant. Admission only has to wait for its first version.
+                limits::Kind::Pool => {
+                    let defaults = Pool::read(&limit.object).unwrap_or_default().defaults;
+                    self.counted_by(&Budget::detached(&quota_spec(&Value::Null, &defaults))).await
+                }
+                limits::Kind::CustomQuota | limits::Kind::GlobalCustomQuota => {
+                    let kinds = custom_quota::named_kinds(&limit.object);
+                    for kind in &kinds {
+                        if resolved.insert(kind.clone()) {
+                            self.resolve(kind).await;
+                        }
+                    }
+                    kinds.iter().filter_map(|kind| self.resources.get(kind).cloned()).collect()
+                }
             };
-            for kind in kinds.unwrap_or_default() {
-                if resolved.insert(kind.clone()) {
-                    self.resolve(&kind).await;
-                }
-                if let Some(resource) = self.resources.get(&kind) {
-                    scopes.insert(&shared, &quota, resource.clone());
-                }
-            }
+            resources.into_iter().for_each(|resource| scopes.insert(&shared, &limit, resource));
         }
         scopes.into_webhooks(&shared)
     }
 
     /// Notes that the webhooks last derived are registered.
     pub fn set_registered(&self) {
-        if let Some(registration) = self.shared.custom_quotas.registration.get() {
+        if let Some(registration) = self.shared.limits.registration.get() {
             registration.registered.send_replace(self.revision);
         }
+    }
+
+    async fn counted_by(&mut self, budget: &Budget) -> Vec<Resource> {
+        let found = tokio::time::timeout(DISCOVERY_TIMEOUT, budget.resources(&self.shared)).await;
+        for resource in found.map_or_else(|_| budget.core_resources(), |found| found.readable) {
+            self.counted.insert(format!("{}/{}", resource.group, resource.plural), resource);
+        }
+        self.counted.values().filter(|resource| budget.limits(&resource.group, &resource.plural)).cloned().collect()
     }
 
     async fn resolve(&mut self, kind: &Kind) {
@@ -119,10 +137,15 @@ impl QuotaWebhooks {
     }
 }
 
-/// Prepares admission for a quota that is about to be stored, so that it holds as soon as its write returns.
-pub(in crate::admission) async fn expect(shared: &Shared, quota: &Value, context: &mut Context<'_>) {
-    shared.custom_quotas.expect(quota);
-    let Some(registration) = shared.custom_quotas.registration.get().filter(|_| needs_webhook(shared, quota)) else {
+/// Prepares admission for a limit that is about to be stored, so that it holds as soon as its write returns.
+pub(in crate::admission) async fn expect(
+    shared: &Shared,
+    kind: limits::Kind,
+    limit: &Value,
+    context: &mut Context<'_>,
+) {
+    shared.limits.expect(&kind.resource().plural, limit);
+    let Some(registration) = shared.limits.registration.get().filter(|_| needs_webhook(shared, kind, limit)) else {
         return;
     };
     let (mut registered, mut revision) = (registration.registered.subscribe(), 0);
@@ -140,16 +163,21 @@ pub(in crate::admission) async fn expect(shared: &Shared, quota: &Value, context
 }
 
 impl Scopes {
-    fn insert(&mut self, shared: &Shared, quota: &Value, resource: Resource) {
+    fn insert(&mut self, shared: &Shared, limit: &Limit, resource: Resource) {
         let system = system_namespaces(shared);
-        if system.iter().filter_map(|name| shared.tenancy.namespace(name)).any(|namespace| covers(quota, &namespace)) {
+        if system.iter().filter_map(|name| shared.tenancy.namespace(name)).any(|namespace| limit.selects(&namespace)) {
             self.system.insert(resource.clone());
         }
-        match quota.namespace() {
+        match limit.object.namespace() {
             "" => {
-                let selectors = quota.sub("spec").list("namespaceSelectors");
-                for selector in selectors.iter().chain(selectors.is_empty().then_some(&Value::Null)) {
-                    let requirements = requirements(selector);
+                // The API server would reject the whole configuration for one invalid selector.
+                for selector in limit.selectors().into_iter().filter(|it| custom_quota::labels("", it).is_ok()) {
+                    // The limits of all tenants share one webhook.
+                    let requirements = match selector.str_at(&["matchLabels", TENANT_LABEL]) {
+                        Some(_) if covers_tenants(shared) => continue,
+                        Some(_) => vec![requirement(TENANT_LABEL, "Exists", Vec::new())],
+                        None => requirements(selector),
+                    };
                     let key = json::to_string(&requirements.clone().into());
                     self.by_selector.entry(key).or_insert((requirements, BTreeSet::new())).1.insert(resource.clone());
                 }
@@ -187,23 +215,32 @@ fn system_namespaces(shared: &Shared) -> [&str; 2] {
 }
 
 fn covers_tenants(shared: &Shared) -> bool {
-    shared.custom_quotas.registration.get().is_some_and(|registration| registration.covers_tenants)
+    shared.limits.registration.get().is_some_and(|registration| registration.covers_tenants)
 }
 
-fn needs_webhook(shared: &Shared, quota: &Value) -> bool {
-    !covers_tenants(shared) || shared.tenancy.tenant_of(quota.namespace()).is_none()
+fn needs_webhook(shared: &Shared, kind: limits::Kind, limit: &Value) -> bool {
+    let is_in_a_tenant = match kind {
+        limits::Kind::CustomQuota => shared.tenancy.tenant_of(limit.namespace()).is_some(),
+        limits::Kind::GlobalQuota | limits::Kind::GlobalCustomQuota => confined_to(limit).is_some(),
+        limits::Kind::Pool => {
+            limit.sub("spec").list("selectors").iter().all(|it| it.sub("matchLabels").has(TENANT_LABEL))
+        }
+    };
+    !(is_in_a_tenant && covers_tenants(shared))
 }
 
-/// `status.targets` changes when a kind is first served.
-fn quota_changed(shared: &Shared, change: &Change) -> bool {
-    let paths: [&[&str]; 3] = [&["spec"], &["metadata", "deletionTimestamp"], &["status", "targets"]];
-    needs_webhook(shared, change.object()) && paths.iter().any(|path| differs(change, path))
+/// `status.targets` or a condition changes when a kind is first served.
+fn limit_changed(shared: &Shared, kind: limits::Kind, change: &Change) -> bool {
+    let paths: [&[&str]; 4] =
+        [&["spec"], &["metadata", "deletionTimestamp"], &["status", "targets"], &["status", "conditions"]];
+    [&change.old, &change.new].into_iter().flatten().any(|limit| needs_webhook(shared, kind, limit))
+        && paths.iter().any(|path| differs(change, path))
 }
 
 fn namespace_changed(shared: &Shared, change: &Change) -> bool {
     let (quotas, name) = (&shared.custom_quotas, change.object().name());
     match system_namespaces(shared).contains(&name) {
-        true => !quotas.global.is_empty() && differs(change, &["metadata", "labels"]),
+        true => differs(change, &["metadata", "labels"]),
         false => differs(change, &["metadata", "labels", TENANT_LABEL]) && !quotas.list(name).is_empty(),
     }
 }

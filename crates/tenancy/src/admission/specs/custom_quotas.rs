@@ -11,6 +11,7 @@ use client::Resource;
 use kinds::read::Read;
 use object::{Value, map};
 use runtime::admission::Request;
+use runtime::runner::compute;
 
 /// The most CustomQuotas in one namespace. Each write there is evaluated for all of them.
 const MAX_PER_NAMESPACE: usize = 64;
@@ -69,8 +70,10 @@ async fn check_watchable(shared: &Shared, kind: &Kind, resource: &Resource) -> R
 fn check_change(old: &Value, new: &Value, spec: &Spec) -> Result<(), String> {
     let used = quantity(old.sub("status").sub("usage").sub("used"));
     let Some(used) = used.filter(|used| used.sign().is_gt()) else { return Ok(()) };
-    let (old, new) = (old.sub("spec"), new.sub("spec"));
-    if let Some(field) = ["sources", "scopeSelectors"].into_iter().find(|field| old.list(field) != new.list(field)) {
+    let (stored, old, new) = (old, old.sub("spec"), new.sub("spec"));
+    let changed = ["sources", "scopeSelectors"].into_iter().find(|field| old.list(field) != new.list(field));
+    // An invalid source can always be corrected.
+    if let Some(field) = changed.filter(|_| compute(|| Spec::read(stored)).is_ok()) {
         return Err(format!(
             "spec.{field} cannot be changed while usage is recorded (usage: {used}); create a new quota instead"
         ));

@@ -6,10 +6,11 @@ mod replications;
 mod rules;
 mod tenants;
 
-use super::{Context, is};
+use super::Context;
 use crate::api::matching::regex;
 use crate::api::subject::split_account;
-use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, labels, unenforced};
+use crate::api::{labels, unenforced};
+use crate::limits::Kind;
 use crate::permit::template::PermitTemplate;
 use crate::shared::Shared;
 use kinds::read::Read;
@@ -67,10 +68,15 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         }
         "tenants" => tenants::validate(object)
             .and_then(|()| rules::validate(object))
-            .and_then(|()| quotas::validate_rules(shared, object)),
+            .and_then(|()| quotas::validate_rules(shared, object, request.old)),
         "tenantowners" => check_subject("spec", object.sub("spec")),
         "capsuleconfigurations" => validate_configuration(object.sub("spec")),
-        "globalresourcequotas" => quotas::validate("spec.quota", object.sub("spec"), request.old),
+        "globalresourcequotas" => {
+            // A Tenant that was stored with an invalid entry still generates its quota.
+            let tolerated = if shared.is_controller(request.user) { Some(object) } else { request.old };
+            quotas::check_entries("spec.quota", object.sub("spec"), tolerated.map(|quota| quota.sub("spec")))?;
+            quotas::validate("spec.quota", object.sub("spec"), request.old)
+        }
         _ => Ok(()),
     }
 }
@@ -86,8 +92,13 @@ pub(super) async fn review(
         return Ok(());
     }
     context.warnings.extend(shared.schema_warnings.get().and_then(|all| all.get(request.resource)).cloned());
+    if !is_spec_unchanged(request, object) {
+        quotas::warn(shared, request, object, context).await;
+    }
     match request.resource {
-        _ if changes_custom_quota(request, object) => custom_quotas::review(shared, request, object, context).await?,
+        "customquotas" | "globalcustomquotas" if !is_spec_unchanged(request, object) => {
+            custom_quotas::review(shared, request, object, context).await?;
+        }
         "tenants" => {
             context.warnings.extend(unenforced::of_tenant(object));
             if !is_spec_unchanged(request, object) {
@@ -103,11 +114,10 @@ pub(super) async fn review(
     Ok(())
 }
 
-/// Returns whether a write creates a custom quota or changes its `spec`.
-pub(super) fn changes_custom_quota(request: &Request<'_>, object: &Value) -> bool {
-    (is(request, &CUSTOM_QUOTAS) || is(request, &GLOBAL_CUSTOM_QUOTAS))
-        && request.subresource.is_empty()
-        && !is_spec_unchanged(request, object)
+/// Returns the kind of the quota or pool that a write creates, or whose `spec` it changes.
+pub(super) fn changed_limit(request: &Request<'_>, object: &Value) -> Option<Kind> {
+    Kind::of(request.group, request.resource)
+        .filter(|_| request.subresource.is_empty() && !is_spec_unchanged(request, object))
 }
 
 /// A stored object that is no longer valid can still have its labels and finalizers changed.

@@ -1,16 +1,26 @@
 //! Validation of GlobalResourceQuotas, and of the `rules[].quota` entries that generate them.
 
+use super::super::Context;
+use super::super::quota::selection;
 use super::{check_selector, each, require};
 use crate::index::is_owned_by;
-use crate::quota::of_rules;
+use crate::limits::{Kind, Limit};
+use crate::quota::native::check_entry;
 use crate::quota::usage::{amounts, get};
+use crate::quota::{Budget, of_rules};
 use crate::shared::Shared;
 use kinds::read::Read;
 use object::Value;
+use runtime::admission::Request;
 use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
 
-pub(super) fn validate_rules(shared: &Shared, tenant: &Value) -> Result<(), String> {
-    let mut names = HashMap::new();
+/// How long the write of a quota waits to learn whether the manager can count its resources.
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value>) -> Result<(), String> {
+    let (mut names, stored) = (HashMap::new(), old.map(of_rules).unwrap_or_default());
     for quota in of_rules(tenant) {
         if let Some(first) = names.insert(quota.name, quota.path.clone()) {
             return Err(format!(
@@ -20,8 +30,46 @@ pub(super) fn validate_rules(shared: &Shared, tenant: &Value) -> Result<(), Stri
         }
         let live = shared.global_quotas.get("", &quota.object_name).filter(|live| is_owned_by(live, tenant));
         validate(&quota.path, &quota.spec, live.as_deref())?;
+        check_entries(&quota.path, &quota.spec, stored.iter().find(|it| it.name == quota.name).map(|it| &it.spec))?;
     }
     Ok(())
+}
+
+/// Rejects the entries that a ResourceQuota cannot have, except those that were already invalid in the `stored` spec.
+pub(super) fn check_entries(path: &str, spec: &Value, stored: Option<&Value>) -> Result<(), String> {
+    let (path, quota, stored) = (format!("{path}.hard"), spec.sub("quota"), stored.map(|spec| spec.sub("quota")));
+    let was_invalid =
+        |name: &str| stored.is_some_and(|it| it.sub("hard").has(name) && check_entry(&path, it, name).is_err());
+    let is_quantity = |name: &str| amounts(quota.members("hard")).get(name).is_some_and(|limit| limit.sign().is_ge());
+    let mut names = quota.members("hard").keys().filter(|name| is_quantity(name) && !was_invalid(name));
+    names.try_for_each(|name| check_entry(&path, quota, name))
+}
+
+/// Warns of what a Tenant, a quota or a pool with a new `spec` is not going to enforce.
+pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value, context: &mut Context<'_>) {
+    let (mut limits, mut budgets) = (Vec::new(), Vec::new());
+    if let Some(kind) = Kind::of(request.group, request.resource) {
+        let limit = Limit { kind, object: Arc::new(object.clone()) };
+        budgets.extend((kind == Kind::GlobalQuota).then(|| Budget::global(&limit.object)).map(|it| (it.field(), it)));
+        limits.push(limit);
+    } else if request.resource == "tenants" {
+        budgets.extend(Budget::of_tenant(&Arc::new(object.clone())).into_iter().map(|it| (it.field(), it)));
+        for rule in of_rules(object) {
+            budgets.push((rule.path.clone(), Budget::detached(rule.spec.sub("quota"))));
+            limits.push(Limit::of_rule(rule));
+        }
+    }
+    for limit in &limits {
+        context.warnings.extend(selection::warning(shared, limit).await);
+    }
+    let inspect = async {
+        for (path, budget) in budgets.iter().filter(|(_, budget)| !budget.counts_namespaces()) {
+            // After a passing failure, the conditions still report a lasting one.
+            let problems = budget.inspect(shared).await.unwrap_or_default();
+            context.warnings.extend(problems.iter().map(|problem| format!("{path} is not fully enforced: {problem}")));
+        }
+    };
+    let _ = tokio::time::timeout(INSPECTION_TIMEOUT, inspect).await;
 }
 
 /// Checks the `spec` of a GlobalResourceQuota. A limit of the `live` object cannot be lowered below its usage.

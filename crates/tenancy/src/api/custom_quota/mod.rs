@@ -26,10 +26,14 @@ pub struct Spec {
     pub sources: Vec<Source>,
     /// An object must match one of these, if there are any.
     scopes: Vec<Labels>,
+    /// Why some entries of a stored quota are left out.
+    pub problems: Vec<String>,
 }
 
 /// An entry of `sources`.
 pub struct Source {
+    /// The position in `spec.sources`.
+    pub index: usize,
     pub kind: Kind,
     amount: Amount,
     is_subtracted: bool,
@@ -71,8 +75,21 @@ pub fn validate(quota: &Value) -> Result<(), String> {
     Spec::read(quota).map(drop)
 }
 
+/// Returns the kinds that the sources of a quota name, even if it is otherwise invalid.
+pub fn named_kinds(quota: &Value) -> Vec<Kind> {
+    quota.sub("spec").list("sources").iter().take(MAX_SOURCES).filter_map(|source| Kind::read(source).ok()).collect()
+}
+
 impl Spec {
+    /// Reads a `spec` in which every entry has to be valid.
     pub fn read(quota: &Value) -> Result<Self, String> {
+        let spec = Spec::read_stored(quota)?;
+        spec.problems.first().cloned().map_or(Ok(spec), Err)
+    }
+
+    /// Reads a `spec` that admission may not have checked. Invalid sources and namespace selectors are left out, as long as
+    /// one source remains.
+    pub fn read_stored(quota: &Value) -> Result<Self, String> {
         let spec = quota.sub("spec");
         if budget::size(spec) > MAX_BYTES {
             return Err(format!("spec: must be smaller than {} KiB", MAX_BYTES >> 10));
@@ -88,9 +105,18 @@ impl Spec {
                 "spec.sources: must have 1 to {MAX_SOURCES} items, with at most {MAX_TESTS} selectors and expressions in all"
             ));
         }
-        each("spec", spec, "namespaceSelectors", labels)?;
-        let scopes = each("spec", spec, "scopeSelectors", labels)?;
-        Ok(Spec { limit, scopes, sources: each("spec", spec, "sources", Source::read)? })
+        let mut problems = Vec::from_iter(each("spec", spec, "namespaceSelectors", labels).err());
+        let (scopes, mut sources) = (each("spec", spec, "scopeSelectors", labels)?, Vec::new());
+        for (index, source) in spec.list("sources").iter().enumerate() {
+            match Source::read(index, source) {
+                Ok(source) => sources.push(source),
+                Err(problem) => problems.push(problem),
+            }
+        }
+        match problems.first().filter(|_| sources.is_empty()) {
+            Some(problem) => Err(problem.clone()),
+            None => Ok(Spec { limit, sources, scopes, problems }),
+        }
     }
 
     /// Returns the sources of a kind, in any version.
@@ -136,7 +162,8 @@ impl Spec {
 }
 
 impl Source {
-    fn read(path: &str, source: &Value) -> Result<Self, String> {
+    fn read(index: usize, source: &Value) -> Result<Self, String> {
+        let path = &format!("spec.sources[{index}]");
         let kind = Kind::read(source).map_err(|why| format!("{path}: {why}"))?;
         let amount = match (source.text("op"), source.text("path"), source.text("cel")) {
             ("count", "", "") => Amount::One,
@@ -154,7 +181,7 @@ impl Source {
         let mut tests = (source.list("selectors").iter())
             .flat_map(|selector| [selector.strings("fieldSelectors"), selector.strings("celExpressions")].concat());
         let tests_phase = tests.any(|text| text.contains("status.phase"));
-        Ok(Source { kind, amount, is_subtracted: source.text("op") == "sub", selectors, tests_phase })
+        Ok(Source { index, kind, amount, is_subtracted: source.text("op") == "sub", selectors, tests_phase })
     }
 
     /// Returns the signed amount of an object, or `None` if the source does not select it.
@@ -243,7 +270,7 @@ impl Selector {
 }
 
 /// Reads a label selector as strictly as the API server does, because a webhook configuration may have to hold it.
-fn labels(path: &str, selector: &Value) -> Result<Labels, String> {
+pub fn labels(path: &str, selector: &Value) -> Result<Labels, String> {
     let pairs = selector.members("matchLabels").iter().map(|(key, value)| (key, "In", Vec::from_iter(value.as_str())));
     let terms =
         selector.list("matchExpressions").iter().map(|it| (it.text("key"), it.text("operator"), it.strings("values")));

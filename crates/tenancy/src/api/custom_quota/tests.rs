@@ -151,3 +151,15 @@ fn invalid_specs_name_their_field() {
     }
     assert!(read("limit: 0, sources: [{kind: Pod, op: count}]").err().unwrap().starts_with("spec.limit:"));
 }
+
+#[test]
+fn a_stored_quota_keeps_its_valid_sources() {
+    let quota = |sources: &str| yaml::parse(format!("spec: {{limit: 1, sources: [{sources}]}}").as_bytes()).unwrap();
+    let mixed = quota("{kind: Event, op: count}, {kind: Secret, op: count}, {kind: Pod, path: spec}");
+    let spec = Spec::read_stored(&mixed).unwrap();
+    assert_eq!(spec.sources.iter().map(|source| source.index).collect::<Vec<_>>(), [1]);
+    assert!(spec.problems[0].starts_with("spec.sources[0]: ") && spec.problems[1].starts_with("spec.sources[2].path"));
+    assert_eq!(Spec::read(&mixed).err(), spec.problems.first().cloned());
+    assert_eq!(named_kinds(&mixed).iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>(), ["Secret", "Pod"]);
+    assert!(Spec::read_stored(&quota("{kind: Event, op: count}")).is_err());
+}

@@ -4,11 +4,12 @@ use super::{AMOUNT, at_least_zero, covers, covers_all, detail, mentions};
 use crate::api::custom_quota::Spec;
 use crate::api::{CUSTOM_QUOTAS, LEDGERS};
 use crate::index::is_terminating;
-use crate::quota::usage::get;
+use crate::quota::ledger::Settlement;
+use crate::quota::usage::{Unmeasured, get};
 use crate::quota::{Budget, ledger};
 use crate::shared::Shared;
 use crate::shared::watches::{View, isolated};
-use crate::status::{ready_status, write_status};
+use crate::status::{ready_status, report_unenforced, write_status};
 use client::cache::{Selection, key};
 use client::{Cache, Error, Queue};
 use kinds::read::Read;
@@ -83,6 +84,8 @@ struct Controller {
 struct Report {
     status: Map,
     problems: Vec<String>,
+    /// The problems that leave a source or the whole quota without effect.
+    unenforced: Vec<String>,
     again: Option<Duration>,
 }
 
@@ -107,8 +110,10 @@ impl Reconciler for Controller {
         let mut report = Report { status: quota.members("status").clone(), ..Report::default() };
         report.status.get_or_insert("targets", || Value::Array(Vec::new()));
         let outcome = self.measure(&quota, &mut report).await;
-        let errors: Vec<Error> = report.problems.into_iter().map(Error::Content).chain(outcome.clone().err()).collect();
-        for (field, value) in ready_status(shared, &quota, &errors, &[]).iter() {
+        let problems = report.unenforced.iter().cloned().chain(report.problems);
+        let errors: Vec<Error> = problems.map(Error::Content).chain(outcome.clone().err()).collect();
+        report_unenforced(shared, &quota, &report.unenforced);
+        for (field, value) in ready_status(shared, &quota, &errors, &report.unenforced).iter() {
             report.status.insert(field, value.clone());
         }
         write_status(api, &quota, report.status).await?;
@@ -130,22 +135,24 @@ impl Controller {
         ledgers
     }
 
-    async fn measure(&self, quota: &Value, report: &mut Report) -> Result<(), Error> {
+    async fn measure(&self, quota: &Arc<Value>, report: &mut Report) -> Result<(), Error> {
         let shared = &self.shared;
         let compiled = match shared.custom_quotas.parse(quota) {
             Ok(compiled) => compiled,
             Err(problem) => {
                 // Recorded usage would keep the sources from being corrected.
                 report.status.retain(|field, _| !matches!(field, "usage" | "claims"));
-                report.problems.push(format!("the quota is not enforced: {problem}"));
+                report.unenforced.push(format!("the quota is not enforced: {problem}"));
                 return Ok(());
             }
         };
+        report.unenforced.extend(compiled.spec.problems.iter().cloned());
         self.describe_sources(quota, &compiled.spec, report).await?;
         let budget = Budget::custom(quota, compiled.clone());
-        let (usage, again) = ledger::settle(shared, &budget).await?;
-        report.problems.extend(budget.open_watches(shared).await?.iter().flat_map(|watch| watch.problems()));
-        report.again = again.or((!report.problems.is_empty()).then_some(RECHECK));
+        let Settlement { usage, again, .. } = ledger::settle(shared, &budget).await?;
+        report.unenforced.extend(usage.unmeasured.iter().map(Unmeasured::to_string));
+        report.problems.extend(budget.open_watches(shared).await?.readable.iter().flat_map(|watch| watch.problems()));
+        report.again = again.or((!report.problems.is_empty() || !usage.unmeasured.is_empty()).then_some(RECHECK));
         report.problems.extend(usage.problems);
         let used = get(&usage.total, AMOUNT);
         let available = at_least_zero(compiled.spec.limit.minus(used));
@@ -159,7 +166,8 @@ impl Controller {
 
     /// Reports the sources as `targets`, and the kinds that cannot be counted as problems.
     async fn describe_sources(&self, quota: &Value, spec: &Spec, report: &mut Report) -> Result<(), Error> {
-        let mut targets = quota.sub("spec").list("sources").to_vec();
+        let declared = quota.sub("spec").list("sources");
+        let mut targets: Vec<Value> = spec.sources.iter().filter_map(|it| declared.get(it.index).cloned()).collect();
         for (target, source) in targets.iter_mut().zip(&spec.sources) {
             let kind = &source.kind;
             target.remove_at(&["apiVersion"]);
@@ -167,7 +175,7 @@ impl Controller {
             target.set_at(&["version"], kind.version.as_str().into());
             match kind.resolve(&self.shared.client).await? {
                 Some(resource) if resource.namespaced => target.set_at(&["scope"], "namespace".into()),
-                Some(_) => report.problems.push(format!("{kind} is not namespaced, and is not limited")),
+                Some(_) => report.unenforced.push(format!("{kind} is not namespaced, and is not limited")),
                 None => report.problems.push(format!("{kind} is not served")),
             }
         }

@@ -24,11 +24,11 @@ const MAX_CLAIMS: usize = 500;
 const MAX_PROBLEMS: usize = 5;
 const MAX_PROBLEM_LENGTH: usize = 1500;
 
-impl<'a> Budget<'a> {
+impl Budget {
     /// Returns the budget of a CustomQuota or GlobalCustomQuota.
-    pub fn custom(quota: &'a Value, compiled: Arc<Compiled>) -> Self {
+    pub fn custom(quota: &Arc<Value>, compiled: Arc<Compiled>) -> Self {
         let hard = amounts(Some(compiled.spec.limit));
-        Budget { source: Source::Custom(compiled), owner: quota, quota: Value::Null, hard }
+        Budget { source: Source::Custom(compiled), owner: quota.clone(), quota: Value::Null, hard }
     }
 }
 
