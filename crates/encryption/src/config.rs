@@ -48,6 +48,8 @@ pub(crate) enum Provider {
 pub struct Config {
     /// Resource patterns with their providers. The first match applies.
     rules: Vec<(String, Vec<Provider>)>,
+    /// The providers of the resources that keep copies of Secrets. They take precedence over `rules`.
+    copies: Vec<(String, Vec<Provider>)>,
 }
 
 impl Config {
@@ -79,7 +81,21 @@ impl Config {
                 config.add(name, &providers, &path)?;
             }
         }
+        config.copies = confidential::HOLDERS.map(|(group, resource)| config.follow_secrets(group, resource)).into();
         Ok(config)
+    }
+
+    /// Returns the rule for a resource that keeps copies of Secrets. It is written like Secrets, unless `*.*` encrypts it
+    /// or a rule names it or its group. The other providers remain readable, so that either choice can be reversed.
+    fn follow_secrets(&self, group: &str, resource: &str) -> (String, Vec<Provider>) {
+        let holder = GroupResource { group, resource };
+        let (own, secrets) = (self.providers(holder), self.providers(GroupResource { group: "", resource: "secrets" }));
+        let is_named = self.resources().any(|pattern| pattern.group != "*" && pattern.covers(holder));
+        let providers = match own.first() {
+            Some(Provider::Identity) if !is_named => [secrets, own].concat(),
+            _ => own.iter().chain(secrets.iter().filter(|it| **it != Provider::Identity)).cloned().collect(),
+        };
+        (format!("{resource}.{group}"), providers)
     }
 
     /// Returns the resource patterns that the configuration names.
@@ -89,14 +105,15 @@ impl Config {
 
     /// Returns a resource whose values, as `previous` writes them, this configuration cannot read.
     pub fn unreadable<'a>(&'a self, previous: &'a Config) -> Option<&'a str> {
-        self.rules.iter().chain(&previous.rules).map(|(name, _)| name.as_str()).find(|name| {
+        let all = self.rules.iter().chain(&previous.rules).chain(&previous.copies);
+        all.map(|(name, _)| name.as_str()).find(|name| {
             let resource = GroupResource::parse(name);
             previous.providers(resource).first().is_some_and(|writer| !self.providers(resource).contains(writer))
         })
     }
 
     pub(crate) fn providers(&self, resource: GroupResource<'_>) -> &[Provider] {
-        let rule = self.rules.iter().find(|(name, _)| GroupResource::parse(name).covers(resource));
+        let rule = self.copies.iter().chain(&self.rules).find(|(name, _)| GroupResource::parse(name).covers(resource));
         rule.map_or(&[Provider::Identity], |(_, providers)| providers)
     }
 

@@ -72,6 +72,31 @@ fn invalid_configurations_name_the_problem() {
 }
 
 #[test]
+fn copies_of_secrets_are_encrypted_like_secrets_unless_a_rule_names_them() {
+    const TRACKER: &str = "core.oam.dev/resourcetrackers";
+    let (first, second) = (provider("aesgcm", 1, 32), provider("aesgcm", 2, 32));
+    let with = |rule: Option<(&str, &str)>| {
+        Encryption::new(parse(&[&[("secrets", first.as_str())], rule.as_slice()].concat()).unwrap(), LAYOUT)
+    };
+    let implied = with(None).encode(TRACKER, PLAIN).unwrap();
+    for (rule, start) in [
+        (None, "k8s:enc:aesgcm:v1:key1:"),
+        (Some(("'*.*'", IDENTITY)), "k8s:enc:aesgcm:v1:key1:"),
+        (Some(("'*.*'", second.as_str())), "k8s:enc:aesgcm:v1:key2:"),
+        (Some(("resourcetrackers.core.oam.dev", second.as_str())), "k8s:enc:aesgcm:v1:key2:"),
+        (Some(("'*.core.oam.dev'", IDENTITY)), "a confidential"),
+    ] {
+        assert!(with(rule).encode(TRACKER, PLAIN).unwrap().starts_with(start.as_bytes()), "{rule:?}");
+        let decoded = with(rule).decode(TRACKER, implied.clone()).unwrap();
+        assert_eq!((decoded.value, decoded.stale), (PLAIN, !start.contains("key1")), "{rule:?}");
+    }
+    // Earlier releases stored them unencrypted under the same configuration.
+    assert!(with(None).decode(TRACKER, PLAIN).unwrap().stale);
+    assert!(with(None).decode("/secrets", PLAIN).is_err());
+    assert!(!with(None).encrypts("core.oam.dev/traitdefinitions"));
+}
+
+#[test]
 fn dropping_the_key_in_use_is_detected() {
     let (old, new) = (provider("aesgcm", 1, 32), provider("aesgcm", 2, 32));
     let [before, both, after] =

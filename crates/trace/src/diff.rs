@@ -1,7 +1,8 @@
 //! Finds the changed fields of an object.
 
-use crate::mask::{Exposure, Masker, mentions_secret};
+use crate::mask::Masker;
 use crate::record::Change;
+use confidential::{Exposure, mentions_secret};
 use object::{Map, Value, json};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -39,9 +40,9 @@ impl Differ {
     }
 
     /// Lists the fields of a new object, two levels deep.
-    pub fn created(&self, object: &Value, exposure: Exposure) -> Changes {
+    pub fn created(&self, object: &Value, exposure: impl Into<Exposure>) -> Changes {
         let mut walk = Walk::new(&self.0);
-        let exposure = exposure.of_value(Some(object));
+        let exposure = exposure.into().of_value(Some(object));
         for (key, value) in fields(Some(object)).iter().filter(|(key, _)| !is_type(key)) {
             walk.at_field(key, |walk| {
                 let exposure = exposure.of_field(key).of_value(Some(value));
@@ -58,9 +59,9 @@ impl Differ {
     }
 
     /// Lists the fields in which two states of an object differ.
-    pub fn updated(&self, old: &Value, new: &Value, exposure: Exposure) -> Changes {
+    pub fn updated(&self, old: &Value, new: &Value, exposure: impl Into<Exposure>) -> Changes {
         let mut walk = Walk::new(&self.0);
-        let exposure = exposure.of_value(Some(new));
+        let exposure = exposure.into().of_value(Some(new));
         for (key, old, new) in fields(Some(old)).join(fields(Some(new))).filter(|(key, ..)| !is_type(key)) {
             let exposure = exposure.of_field(key);
             walk.at_field(key, |walk| match key {

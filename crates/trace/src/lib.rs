@@ -7,13 +7,15 @@
 
 pub mod analysis;
 mod diff;
+mod exposure;
 mod mask;
 mod reader;
 pub mod record;
 mod segment;
 mod writer;
 
+pub use confidential::mentions_secret;
 pub use diff::{Changes, Differ};
-pub use mask::{Exposure, mentions_secret};
+pub use exposure::Exposure;
 pub use reader::{Entry, ReadError, Reader};
 pub use writer::{WriteError, Writer};

@@ -1,6 +1,6 @@
 //! Renders values for a trace, and masks the confidential ones.
 
-pub use confidential::{Exposure, mentions_secret};
+use confidential::{Exposure, mentions_secret};
 use object::{Value, json};
 use ring::hmac;
 use std::fmt::Write;

@@ -28,6 +28,8 @@ kubeClient:
 authentication:
   # Deploy each Application with the permissions of the user who wrote it. Those of tenant members are always confined.
   enabled: false
+# The meaning of Applications without the annotation app.stanchion.dev/semantics: "0.3", or "0.2" for that of release 0.2.
+applicationSemantics: "0.3"
 # Limits for all Applications.
 allowCrossNamespaceResource: true
 # For example whitelist:Deployment.v1.apps,Service.v1 or blacklist:Secret.v1. Empty allows all types.

@@ -1,11 +1,12 @@
 //! The trace of a server, and the record of the current request, to which any layer may add.
 
+use confidential::Exposure;
 use parking_lot::Mutex;
 use std::cell::RefCell;
 use std::sync::Arc;
 use tokio::time::Instant;
 use trace::record::Request;
-use trace::{Differ, Exposure, Writer};
+use trace::{Differ, Writer};
 
 /// The status of a request whose client stopped waiting.
 const ABANDONED: u16 = 499;

@@ -6,8 +6,8 @@ use crate::api::response::Failure;
 use crate::api::tracer;
 use crate::auth::UserInfo;
 use crate::registry::Registry;
+use confidential::Exposure;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use trace::Exposure;
 use trace::record::PatchType;
 
 /// The length in bytes at which a text from a client or an error message is cut.

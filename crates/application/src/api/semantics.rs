@@ -40,13 +40,21 @@ impl FromStr for Semantics {
 }
 
 impl Semantics {
+    /// Returns the value of the annotation and the flag.
+    pub fn name(self) -> &'static str {
+        match self {
+            Semantics::V0_2 => "0.2",
+            Semantics::V0_3 => "0.3",
+        }
+    }
+
     /// Makes these the semantics of Applications without the annotation. Only the first call in a process has an effect.
     pub fn make_default(self) {
         DEFAULT.get_or_init(|| self);
     }
 
     /// Returns the default of this process, if it has one.
-    pub(crate) fn configured() -> Option<Semantics> {
+    pub fn configured() -> Option<Semantics> {
         DEFAULT.get().copied()
     }
 

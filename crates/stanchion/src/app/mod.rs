@@ -14,6 +14,7 @@ mod wait;
 
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{Document, Output, Wait, note};
+use application::internal::Semantics;
 use application::internal::operations::{RollbackRequest, Seen};
 use application::multicluster::names::NAMESPACE;
 use application::ops::adopt::Mode;
@@ -34,6 +35,10 @@ pub struct Args {
     /// Namespace of the Secrets of managed clusters
     #[arg(long, value_name = "NAME", default_value = NAMESPACE, global = true)]
     cluster_namespace: String,
+
+    /// The manager's --application-semantics, 0.2 or 0.3 [default: as recorded in the live Application, or 0.3]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS", global = true)]
+    application_semantics: Option<Semantics>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -328,6 +333,7 @@ enum Shown {
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
+    args.application_semantics.into_iter().for_each(Semantics::make_default);
     let signals_differences = matches!(args.command, Command::Cluster(Action::Diff { exit_code: true, .. }));
     match tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(execute(args)) {
         Err(error) if signals_differences => {

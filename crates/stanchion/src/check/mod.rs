@@ -10,6 +10,7 @@ use crate::terminal::{Colour, Style, escape, note, print, print_error};
 use ::check::input::{self, Input};
 use ::check::internal::{Configuration, Settings};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
+use application::internal::Semantics;
 use clap::{Args as ClapArgs, ValueEnum};
 use object::internal::version::Version;
 use std::collections::{BTreeSet, HashSet};
@@ -34,6 +35,10 @@ pub struct Args {
     /// Feature gates of the cluster, for example HPAScaleToZero=true
     #[arg(long, value_name = "NAME=BOOL,...", value_delimiter = ',', value_parser = gates::parse)]
     feature_gates: Vec<gates::Switch>,
+
+    /// The manager's --application-semantics, 0.2 or 0.3 [default: 0.3]
+    #[arg(long, value_name = "RELEASE", env = "STANCHION_APPLICATION_SEMANTICS")]
+    application_semantics: Option<Semantics>,
 
     /// Validate the objects that a parent process sends, for one of its versions
     #[arg(long, hide = true)]
@@ -103,6 +108,7 @@ impl Args {
 
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
+    args.application_semantics.into_iter().for_each(Semantics::make_default);
     if args.worker {
         gates::select(&args.kubernetes_version, &args.feature_gates, false)?;
         internal::serve(std::io::stdin(), std::io::stdout())?;
@@ -168,6 +174,7 @@ fn validate(
         let mut command = Command::new(&program);
         command.args(["check", "--worker", "--kubernetes-version", &version.to_string()]);
         command.args(switches.iter().map(gates::flag));
+        command.args(Semantics::configured().map(|it| format!("--application-semantics={}", it.name())));
         command
     };
     let comparison = internal::compare(input, previous, settings, worker)?;

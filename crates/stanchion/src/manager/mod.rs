@@ -124,7 +124,10 @@ async fn work(args: &Args, client: Client, stop: impl Future<Output = ()>) -> Re
         .admission()
         .with_explicit_rules(explicit_rules)
         .with_families(Families { tenancy: enabled(Family::Tenancy), applications: enabled(Family::Applications) });
-    args.election.namespace().into_iter().for_each(|namespace| admission.reserve(namespace));
+    if let Some(namespace) = args.election.namespace() {
+        admission.reserve(namespace);
+        runtime::internal::sealing::set_namespace(namespace);
+    }
     let metrics = manager::Metrics::default();
     let _probes = match args.metrics_listen {
         Some(address) => Some(probes::serve(address, metrics.clone(), admission.clone()).await?),

@@ -4,7 +4,7 @@ use super::failures::Failures;
 use super::{Replication, Scope};
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use crate::resources::block::{Block, Generator};
-use crate::resources::load::Loader;
+use crate::resources::load::{Loader, redactor_of};
 use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
@@ -289,10 +289,14 @@ impl<'a> Collector<'a> {
             let context = self.loader.context(&block.context, &names, namespace, &may_read).await?;
             for (i, generator) in block.generators.iter().enumerate() {
                 let data = self.data(turn, &context);
-                let mut made = self.generate((number, i), generator, &data)?;
+                let mut made = self
+                    .generate((number, i), generator, &data)
+                    .map_err(|error| redactor_of(&context).redact(&error))?;
                 // A CRD without the field prunes the policy that would have preserved a generated key.
                 if self.lacks_policy.get(number) == Some(&true) {
-                    let again = self.generate((number, i), generator, &data)?;
+                    let again = self
+                        .generate((number, i), generator, &data)
+                        .map_err(|error| redactor_of(&context).redact(&error))?;
                     for (target, _) in made.iter_mut().zip(again).filter(|(target, again)| **target != *again) {
                         target.origin += inventory::RANDOM;
                     }

@@ -209,6 +209,13 @@ fn selector_text(selector: &Labels) -> String {
     terms.collect::<Vec<_>>().join(",")
 }
 
+/// Returns the values of the Secrets in a loaded context, which the error of a template can quote.
+pub(crate) fn redactor_of(context: &Map) -> confidential::Redactor {
+    let mut redactor = confidential::Redactor::default();
+    context.values().for_each(|loaded| redactor.note_secrets(loaded));
+    redactor
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

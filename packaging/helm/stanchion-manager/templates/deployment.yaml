@@ -73,6 +73,7 @@ spec:
         - --informer-sync-period={{ .Values.controllerArgs.informerSyncPeriod }}
         - --kube-api-qps={{ .Values.kubeClient.qps }}
         - --kube-api-burst={{ int .Values.kubeClient.burst }}
+        - --application-semantics={{ .Values.applicationSemantics | default "0.3" }}
         - --cluster-namespace={{ .Values.multicluster.namespace }}
         - --allow-cross-namespace-resource={{ ne (toString .Values.allowCrossNamespaceResource) "false" }}
         - --ref-objects-available-scope={{ .Values.refObjectsAvailableScope | default "global" }}

@@ -70,6 +70,7 @@ rules:
 - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [{{ $read }}, create, update]}
 - {apiGroups: [""], resources: [secrets], verbs: [create]}
 - {apiGroups: [""], resources: [secrets], resourceNames: [stanchion-manager-webhook], verbs: [{{ $read }}, update]}
+- {apiGroups: [""], resources: [secrets], resourceNames: [stanchion-sealing-key], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

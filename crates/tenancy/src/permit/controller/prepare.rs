@@ -10,12 +10,11 @@ use crate::replication::{is_global, spare};
 use crate::resources::block;
 use crate::resources::boundary::{Reach, declares};
 use crate::resources::executor::Executor;
-use crate::resources::load::Loader;
+use crate::resources::load::{Loader, redactor_of};
 use crate::resources::render::Moment;
 use crate::tenant::identity;
 use client::resources::SERVICE_ACCOUNTS;
 use client::{Client, Error};
-use confidential::Redactor;
 use keeper::{Extent, Policy, Run, tracking};
 use object::{Map, Value, json, map};
 use runtime::internal::confinement::is_confined;
@@ -118,8 +117,7 @@ impl Step<'_> {
         }
         let out_of_reach = self.out_of_reach(&snapshot.blocks, reach, &loader).await;
         snapshot.problems.extend(out_of_reach);
-        let mut redactor = Redactor::default();
-        context.values().for_each(|loaded| redactor.note_secrets(loaded));
+        let redactor = redactor_of(&context);
         let recorded =
             if redactor.has_read_secret() { self.seal(&snapshot.blocks).await } else { Ok(snapshot.blocks.clone()) };
         match recorded {
