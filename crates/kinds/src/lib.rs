@@ -69,6 +69,11 @@ pub use resource::{
 pub mod internal {
     pub use crate::gostruct::shown_metadata;
 
+    /// The rules that compare the resize of a Pod with its Node.
+    pub mod node_fit {
+        pub use crate::admission::node_fit::{Misfit, misfit, required_features};
+    }
+
     /// The Kubernetes versions that have what the selected one lacks.
     pub mod other_versions {
         pub use crate::other_versions::{of_field, of_kind, of_resource, resources};

@@ -438,6 +438,9 @@ impl Resource {
         }
         errors.extend((self.strategy.validate_update)(object, old));
         self.validate_gated(object, old, &mut errors);
+        if let Some(template) = old.at(self.strategy.template).filter(|_| !self.strategy.template.is_empty()) {
+            crate::pod::tolerate_stored_images(&mut errors, template.get("spec").unwrap_or(&Value::Null));
+        }
         crate::net::tolerate_stored(&mut errors, old);
         errors
     }

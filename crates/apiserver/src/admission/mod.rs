@@ -30,6 +30,7 @@ use crate::auth::UserInfo;
 use crate::registry;
 use crate::registry::catalogue::Resource;
 use jiff::Timestamp;
+use object::internal::version::Behavior;
 use object::{Status, Value};
 use plugins::{Plugin, Plugins};
 use std::future::Future;
@@ -108,7 +109,11 @@ pub(crate) async fn check_namespace(
 
 /// Rejects an update in a missing namespace. Objects outlive a namespace that was finalized by force.
 pub(crate) async fn check_presence(context: &Context, resource: &Resource, namespace: &str) -> Outcome<()> {
-    if !resource.namespaced || !requires_namespace(context.plugins) {
+    let is_required = match Behavior::UpdatesWithoutNamespace.is_active() {
+        true => context.plugins.has(Plugin::NamespaceExists),
+        false => requires_namespace(context.plugins),
+    };
+    if !resource.namespaced || !is_required {
         return Ok(());
     }
     let key = format!("{NAMESPACES}{namespace}");
@@ -116,6 +121,21 @@ pub(crate) async fn check_presence(context: &Context, resource: &Resource, names
         return Err(namespace_not_found(namespace));
     }
     Ok(())
+}
+
+/// Returns whether a resource is one of the reviews that clients need for access, which are never stored.
+fn is_review(resource: &Resource) -> bool {
+    matches!(
+        (resource.group.as_str(), resource.plural.as_str()),
+        ("authentication.k8s.io", "selfsubjectreviews" | "tokenreviews")
+            | (
+                "authorization.k8s.io",
+                "localsubjectaccessreviews"
+                    | "selfsubjectaccessreviews"
+                    | "selfsubjectrulesreviews"
+                    | "subjectaccessreviews"
+            )
+    )
 }
 
 fn requires_namespace(plugins: Plugins) -> bool {

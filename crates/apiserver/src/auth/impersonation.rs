@@ -1,5 +1,7 @@
 //! Impersonation with the `Impersonate-…` headers.
 
+pub(crate) mod constrained;
+
 use super::authorize::{Attributes, Authorizer, Decision};
 use super::{ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED, UserInfo};
 use crate::api::response::Failure;
@@ -48,6 +50,11 @@ pub async fn user(
         allow(authorizer, &sender, identity).await?;
     }
     Ok(become_user(identities, headers.contains_key(GROUP)))
+}
+
+/// Returns whether the headers name any identity.
+pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
+    !requested_identities(headers).is_empty()
 }
 
 fn text(value: &HeaderValue) -> Option<String> {

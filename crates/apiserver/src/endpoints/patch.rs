@@ -10,6 +10,7 @@ use crate::rest::generic::write::{self, Change};
 use crate::rest::generic::{decode, encode};
 use kinds::Issue;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Map, Status, Value, go, json, yaml};
 use patch::json_patch::JsonPatch;
 use patch::strategic::ErrorKind;
@@ -53,6 +54,9 @@ pub(crate) async fn patch(request: &mut Request<'_>, part: Part) -> Outcome<Resp
     }
     let options = WriteOptions::read(request.query, options::Write::Patch)?;
     let text = request.body.clone();
+    if Behavior::EarlyPatchSyntax.is_active() && serde_json::from_slice::<serde::de::IgnoredAny>(&text).is_err() {
+        return Err(Status::bad_request("invalid JSON patch").into());
+    }
     let validation = options.validation;
     let change = Change::new(part, &options);
     let (code, versioned) = write::change(request, change, |request, live| {
@@ -298,12 +302,16 @@ fn unconvertible(request: &Request<'_>, config: &Value, error: &str) -> Failure 
 /// The configuration of an apply: YAML (or JSON, which is YAML too).
 pub(crate) fn read_configuration(request: &mut Request<'_>, validation: FieldValidation) -> Outcome<Value> {
     let bad = |prefix: &str, why: &str| -> Failure { Status::bad_request(format!("{prefix}: {why}")).into() };
-    let (value, issues) = yaml::parse_strict(&request.body)
-        .map_err(|e| bad("error decoding YAML", &format!("error converting YAML to JSON: {e}")))?;
+    let is_early = Behavior::EarlyPatchSyntax.is_active();
+    let subject = if is_early { "patch" } else { "YAML" };
+    let (value, issues) = yaml::parse_strict(&request.body).map_err(|error| match is_early {
+        true => bad("error encoding patch", &error.to_string()),
+        false => bad("error decoding YAML", &format!("error converting YAML to JSON: {error}")),
+    })?;
     match validation {
         FieldValidation::Strict if !issues.is_empty() => {
             let why = format!("error converting YAML to JSON: yaml: unmarshal errors:\n  {}", issues.join("\n  "));
-            return Err(bad("error strict decoding YAML", &why));
+            return Err(bad(&format!("error strict decoding {subject}"), &why));
         }
         FieldValidation::Warn => issues.into_iter().for_each(|issue| request.warnings.add(issue)),
         _ => {}
@@ -316,7 +324,7 @@ pub(crate) fn read_configuration(request: &mut Request<'_>, validation: FieldVal
             let why = format!(
                 "error unmarshaling JSON: while decoding JSON: json: cannot unmarshal {word} into Go value of type map[string]interface {{}}"
             );
-            Err(bad("error decoding YAML", &why))
+            Err(bad(&format!("error decoding {subject}"), &why))
         }
     }
 }

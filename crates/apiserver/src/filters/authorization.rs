@@ -7,6 +7,12 @@ use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
 use crate::auth::authorize::{Authorizer, Decision};
 use crate::auth::request::{attributes, forbidden};
+use std::borrow::Cow;
+
+/// Returns the verb for which a request is authorized.
+pub(super) fn verb(info: &RequestInfo) -> Cow<'_, str> {
+    if info.is_resource { info.verb.name().into() } else { info.method.as_str().to_ascii_lowercase().into() }
+}
 
 /// Returns 403 unless the request is allowed, and records the decision in the audit annotations and the metrics.
 pub(super) async fn authorize(
@@ -15,8 +21,8 @@ pub(super) async fn authorize(
     info: &RequestInfo,
     user: &UserInfo,
 ) -> Outcome<()> {
-    let method = info.method.as_str().to_ascii_lowercase();
-    let attributes = attributes(info, user, if info.is_resource { info.verb.name() } else { &method });
+    let verb = verb(info);
+    let attributes = attributes(info, user, &verb);
     let evaluation = authorizer.evaluate(attributes).await;
     match evaluation.decision {
         Decision::Allow(reason) => {

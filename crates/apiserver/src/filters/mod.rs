@@ -13,6 +13,8 @@ use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Failure, Outcome, Response, Warnings};
 use crate::api::tracer;
 use crate::auth::authorize::Authorizer;
+use crate::auth::impersonation::constrained::{self, Mode};
+use crate::auth::request::attributes;
 use crate::auth::{UserInfo, impersonation};
 use crate::endpoints;
 use crate::registry::Registry;
@@ -22,6 +24,7 @@ use flow_control::{FlowControl, Seat};
 use http::Request;
 use http::header::HeaderName;
 use http::request::Parts;
+use object::internal::version::gate_enabled;
 use parking_lot::Mutex;
 use std::sync::{Arc, OnceLock};
 use tokio::time::Instant;
@@ -50,6 +53,9 @@ pub(crate) enum Origin {
     /// The server itself.
     Loopback,
 }
+
+/// Receives the impersonated user of an audited request, and the constraint that permitted it.
+type Impersonation = Mutex<Option<(UserInfo, Option<Mode>)>>;
 
 /// The parsed head of a request.
 #[derive(Clone, Copy)]
@@ -87,8 +93,11 @@ impl Filters {
                 let impersonated = Mutex::default();
                 let responding = self.respond(host, head, body, user, Some(&impersonated));
                 let mut response = Box::pin(entry.during(responding)).await;
-                if let Some(user) = impersonated.into_inner() {
+                if let Some((user, mode)) = impersonated.into_inner() {
                     entry.acts_as(&user);
+                    if let Some(mode) = mode {
+                        entry.constrained_by(&mode.verb());
+                    }
                 }
                 Box::pin(entry.complete(&info, &mut response)).await;
                 response
@@ -108,7 +117,7 @@ impl Filters {
         head: Head<'_>,
         body: Bytes,
         sender: UserInfo,
-        impersonated: Option<&Mutex<Option<UserInfo>>>,
+        impersonated: Option<&Impersonation>,
     ) -> Response {
         let traced_body = tracer::is_recording().then(|| body.clone());
         let (result, warnings) = match (self.enter(head, sender, impersonated).await, self.faults.get()) {
@@ -132,15 +141,20 @@ impl Filters {
         &self,
         Head { parts, info, .. }: Head<'_>,
         sender: UserInfo,
-        impersonated: Option<&Mutex<Option<UserInfo>>>,
+        impersonated: Option<&Impersonation>,
     ) -> Outcome<(UserInfo, Seat)> {
         let target = parts.uri.path_and_query().map_or(parts.uri.path(), |target| target.as_str());
         let audited = impersonated.map(|impersonated| (impersonated, sender.clone()));
-        let user = impersonation::user(&*self.authorizer, sender, &parts.headers, target).await?;
+        let (user, mode) = if impersonation::is_requested(&parts.headers) && gate_enabled("ConstrainedImpersonation") {
+            let verb = authorization::verb(info);
+            Box::pin(constrained::user(&*self.authorizer, attributes(info, &sender, &verb), &parts.headers)).await?
+        } else {
+            (impersonation::user(&*self.authorizer, sender, &parts.headers, target).await?, None)
+        };
         if let Some((impersonated, sender)) = audited
             && sender != user
         {
-            *impersonated.lock() = Some(user.clone());
+            *impersonated.lock() = Some((user.clone(), mode));
         }
         recording::effective_user(&user);
         let seat = self.flow_control.enter(info, &user).await.ok_or(Failure::Busy)?;

@@ -1,7 +1,7 @@
 //! The entry points of the request pipeline.
 
 use super::listener::Handler;
-use super::{Server, debug, health, metrics};
+use super::{Server, debug, health, metrics, pages};
 use crate::admission::Pipeline;
 use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Body, Response};
@@ -41,6 +41,7 @@ impl Host for Server {
         health::respond(self, info, parts)
             .or_else(|| debug::respond(self.options.verbosity.as_ref(), info, body))
             .or_else(|| metrics::respond(self, info))
+            .or_else(|| pages::respond(self, info, &parts.headers))
     }
 }
 

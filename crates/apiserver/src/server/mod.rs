@@ -9,6 +9,7 @@ pub(crate) mod health;
 pub(crate) mod listener;
 pub(crate) mod metrics;
 mod options;
+mod pages;
 mod process;
 pub(crate) mod settings;
 mod startup;
@@ -28,6 +29,7 @@ use store::Store;
 /// An API server without a listener.
 pub struct Server {
     options: Options,
+    facts: pages::Facts,
     registry: Arc<Registry>,
     pub(crate) rest: Arc<Rest>,
     pub(crate) filters: Filters,

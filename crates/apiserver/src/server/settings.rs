@@ -2,6 +2,7 @@
 
 use crate::admission::plugins;
 use crate::rest::config::{FrontProxy, PortRange, RuntimeConfig, ServiceCidrs};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Settings for [`Server::with_settings`](super::Server::with_settings). Start from the default and assign fields.
@@ -25,6 +26,9 @@ pub struct Settings {
     pub external_address: Option<String>,
     /// The size of the cache of encoded list items, if not [`LIST_CACHE_MIB`]. Zero disables the cache.
     pub list_cache_bytes: Option<usize>,
+    /// The flags and values that `/flagz` shows.
+    #[doc(hidden)]
+    pub flags: BTreeMap<String, String>,
 }
 
 /// The default size of the cache of encoded list items, in MiB.

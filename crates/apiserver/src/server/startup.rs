@@ -105,7 +105,8 @@ impl Server {
             authorizer: options.authorizer.clone(),
             endpoints: endpoints::Context { rest: rest.clone(), external_address },
         };
-        Server { options, registry, rest, filters }
+        let facts = super::pages::Facts { started: (options.clock)(), flags: settings.flags };
+        Server { options, facts, registry, rest, filters }
     }
 
     async fn bootstrap(&self) -> Outcome<()> {

@@ -113,6 +113,10 @@ pub fn finish(finished: Option<&Condition>, terminating: i64, status: &mut Statu
         return false;
     }
     status.ensure(condition, true, now);
+    // A suspension clears the start time, but a finished Job needs one.
+    if status.start_time.is_none() && (status.succeeded > 0 || status.failed > 0 || condition.kind == "Failed") {
+        status.start_time = Some(seconds(now));
+    }
     if condition.kind == "Complete" {
         status.completion_time = Some(seconds(now));
     }

@@ -119,6 +119,8 @@ impl Work<'_> {
             if !suspended {
                 // The time that the deadline counts from.
                 self.status.start_time = Some(pods::seconds(self.now));
+            } else if object::internal::version::gate_enabled("MutableSchedulingDirectivesForSuspendedJobs") {
+                self.status.start_time = None;
             }
         }
         changed

@@ -78,9 +78,15 @@ fn endpoint(service: &Value, pod: &Value, node: Option<&Value>, family: Family) 
     for (field, text) in texts.into_iter().filter(|(_, text)| !text.is_empty()) {
         out.insert(field, text);
     }
-    let close = service.sub("spec").text("trafficDistribution") == "PreferClose";
-    if close && ready && !zone.is_empty() {
-        out.insert("hints", map! { "forZones" => vec![map! { "name" => zone }] });
+    let preference = service.sub("spec").text("trafficDistribution");
+    let hints = [
+        ("forZones", zone, matches!(preference, "PreferClose" | "PreferSameZone" | "PreferSameNode")),
+        ("forNodes", pod.sub("spec").text("nodeName"), preference == "PreferSameNode"),
+    ];
+    let hints = hints.into_iter().filter(|(_, name, is_preferred)| ready && *is_preferred && !name.is_empty());
+    let hints: Map = hints.map(|(field, name, _)| (field, vec![map! { "name" => name }])).collect();
+    if !hints.is_empty() {
+        out.insert("hints", hints);
     }
     Some(out.into())
 }

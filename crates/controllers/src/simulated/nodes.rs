@@ -7,6 +7,7 @@ use apiserver::internal::simulated::NODE_LABEL;
 use client::resources::NODES;
 use client::{Cache, DeleteParams, Result};
 use kinds::read::Read;
+use object::internal::version::gate_enabled;
 use object::{Map, Value, map};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,10 @@ pub struct Nodes {
     context: Context,
     nodes: Arc<Cache>,
 }
+
+/// The features that admission requires of a Node for some resizes. Each has a feature gate of the same name.
+const DECLARED_FEATURES: [&str; 2] =
+    ["InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers"];
 
 impl Controller for Nodes {
     const NAME: &'static str = "simulated-nodes";
@@ -84,6 +89,10 @@ impl Nodes {
         if pods::condition(&node, "Ready").is_none() {
             let time = pods::seconds(self.context.now());
             node.set_at(&["status"], status(node.name(), &time).into());
+            if gate_enabled("NodeDeclaredFeatures") {
+                let features: Vec<&str> = DECLARED_FEATURES.into_iter().filter(|gate| gate_enabled(gate)).collect();
+                node.set_at(&["status", "declaredFeatures"], features.into());
+            }
             node = api.update_status(&node).await?;
         }
         let taints = self.taints(&node);

@@ -5,7 +5,8 @@ use crate::{Context, Controller, Wiring, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS};
 use client::{Cache, ListParams, Resource, Result};
 use kinds::read::Read;
-use object::Value;
+use object::internal::version::gate_enabled;
+use object::{Value, map};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,7 +44,7 @@ impl Controller for ClaimProtection {
                 (Some(old), Some(new)) => old.meta_str("uid") != new.meta_str("uid"),
                 _ => false,
             };
-            if gone || replaced {
+            if gone || replaced || change.old.is_none() && tracks_use() {
                 let before = change.old.as_deref().map(claims_of_pod).unwrap_or_default();
                 let after = change.new.as_deref().map(claims_of_pod).unwrap_or_default();
                 before.into_iter().chain(after).for_each(|key| queue.add(key));
@@ -54,12 +55,46 @@ impl Controller for ClaimProtection {
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some(claim) = self.claims.get_key(key) else { return Ok(None) };
+        if let Some(updated) = self.with_unused_condition(&claim) {
+            // The write queues the claim again.
+            return self.context.api(&PERSISTENT_VOLUME_CLAIMS).update_status(&updated).await.map(|_| None);
+        }
         let in_use = !needs_release(&claim, CLAIM_FINALIZER) || self.is_used(&claim).await?;
         protect(&self.context, &PERSISTENT_VOLUME_CLAIMS, &claim, CLAIM_FINALIZER, in_use).await
     }
 }
 
+fn tracks_use() -> bool {
+    gate_enabled("PersistentVolumeClaimUnusedSinceTime")
+}
+
 impl ClaimProtection {
+    /// Returns a bound claim with a new `Unused` condition, unless it already has the right one.
+    fn with_unused_condition(&self, claim: &Value) -> Option<Value> {
+        const UNUSED: &str = "Unused";
+        if !tracks_use() || pods::is_deleting(claim) || pods::phase(claim) != "Bound" {
+            return None;
+        }
+        let users = self.pods.indexed(BY_CLAIM, &client::cache::key(claim));
+        let (status, reason, message) = match users.iter().any(|pod| !pods::is_terminal(pod)) {
+            true => ("False", "PodUsingPVC", "A pod is currently referencing this PVC"),
+            false => ("True", "NoPodsUsingPVC", "No pods are currently referencing this PVC"),
+        };
+        if pods::condition(claim, UNUSED).is_some_and(|condition| condition.text("status") == status) {
+            return None;
+        }
+        let mut conditions = claim.sub("status").list("conditions").to_vec();
+        conditions.retain(|condition| condition.text("type") != UNUSED);
+        let since = pods::seconds(self.context.now());
+        let condition = map! {
+            "type" => UNUSED, "status" => status, "reason" => reason, "message" => message, "lastTransitionTime" => since,
+        };
+        conditions.push(condition.into());
+        let mut claim = claim.clone();
+        claim.set_at(&["status", "conditions"], conditions.into());
+        Some(claim)
+    }
+
     /// Whether a pod that has a node uses a claim: by the cache, and, if not, by the server.
     async fn is_used(&self, claim: &Value) -> Result<bool> {
         let key = client::cache::key(claim);

@@ -3,6 +3,7 @@
 
 pub mod additions;
 pub mod limits;
+pub(crate) mod node_fit;
 pub mod pod_security;
 pub mod quota;
 mod quota_usage;

@@ -32,7 +32,7 @@ pub(crate) use gated::{claim_statuses, restricted_values};
 pub(crate) use qos::qos_class;
 pub(crate) use security::container_user;
 pub(crate) use spec::{validate_pod, validate_template, validate_template_metadata};
-pub(crate) use volumes::{TOO_LONG, csi_driver_name, one_source, shown as shown_source};
+pub(crate) use volumes::{TOO_LONG, csi_driver_name, one_source, shown as shown_source, tolerate_stored_images};
 pub(crate) use warnings::{
     changed_template_warnings, fraction, name_warning, old_label, old_sources, pod_status_warnings, pod_warnings,
     pod_warnings_before, selector_terms, template_warnings, template_warnings_at, warnings_of, workload_warnings,

@@ -4,6 +4,7 @@ use crate::check::quantity;
 use crate::quantity::Quantity;
 use crate::read::Read;
 use object::Value;
+use object::internal::version::gate_enabled;
 
 /// `Guaranteed` where all containers limit and request the same of CPU and memory, `BestEffort` where none says
 /// anything, `Burstable` otherwise.
@@ -13,7 +14,11 @@ pub(crate) fn qos_class(spec: &Value) -> &'static str {
     let mut totals: [[Option<Quantity>; 2]; 2] = [[None; 2]; 2];
     let containers = spec.list("containers").iter().chain(spec.list("initContainers"));
     // Pod-level resources take the place of all containers.
-    let is_pod_level = spec.has("resources");
+    let is_pod_level = if gate_enabled("PodLevelResourcesFixKubeletQOSClass") {
+        super::level::is_set(spec)
+    } else {
+        spec.has("resources")
+    };
     for container in containers.filter(|_| !is_pod_level).chain(is_pod_level.then_some(spec)) {
         let resources = container.sub("resources");
         let positive = |part: &str, name: &str| quantity(resources.sub(part).sub(name)).filter(|q| q.sign().is_gt());

@@ -7,6 +7,7 @@ use crate::gostruct;
 use crate::read::Read;
 use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use std::collections::HashSet;
 
 const ID_RANGE: &str = "must be between 0 and 2147483647, inclusive";
@@ -202,7 +203,11 @@ pub(crate) fn container_user(status: &Value, spec: &Value, path: &Path<'_>, out:
     if !user.is_null() && spec.sub("os").text("name") == "windows" {
         return out.push(FieldError::forbidden(&at, "cannot be set for a windows pod"));
     }
-    id(user, "uid", &at, out);
+    if !Behavior::UnsignedStatusUids.is_active() {
+        id(user, "uid", &at, out);
+    } else if let Some(uid) = user.opt_int("uid").filter(|uid| u32::try_from(*uid).is_err()) {
+        out.push(FieldError::invalid(&at.child("uid"), uid, "must be between 0 and 4294967295, inclusive"));
+    }
     id(user, "gid", &at, out);
     supplemental_groups(user, &at, out);
 }

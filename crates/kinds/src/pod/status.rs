@@ -27,6 +27,20 @@ pub(crate) fn keep_observed_generations(pod: &mut Value, old: &Value) {
     }
 }
 
+/// Keeps the statuses of ResourceClaims that a client omits, because the kubelet needs them to stop the Pod.
+pub(crate) fn keep_claim_statuses(pod: &mut Value, old: &Value) {
+    if !Behavior::PreservedClaimStatuses.is_active() {
+        return;
+    }
+    let is_set = |value: &Value| !value.is_null() && value.as_array().is_none_or(|items| !items.is_empty());
+    for field in ["resourceClaimStatuses", "extendedResourceClaimStatus"] {
+        let stored = old.sub("status").sub(field);
+        if is_set(stored) && !is_set(pod.sub("status").sub(field)) {
+            pod.set_at(&["status", field], stored.clone());
+        }
+    }
+}
+
 pub(crate) fn validate(pod: &Value, old: &Value, out: &mut Errors) {
     let (spec, status, path) = (pod.sub("spec"), pod.sub("status"), Path::ROOT.child("status"));
     observed_generation(status, &path, out);

@@ -57,8 +57,8 @@ pub(super) fn volumes<'v>(
         let at = path.index(i);
         let name = volume.text("name");
         let before = out.len();
-        // A template may leave the reference to an admission webhook.
-        if !pod.is_empty() && volume.has("image") {
+        // In earlier versions, a template may leave the reference to an admission webhook.
+        if volume.has("image") && (!pod.is_empty() || Behavior::TemplateImageReferences.is_active()) {
             check::required(volume.sub("image"), "reference", &at.child("image"), out);
         }
         source(volume, &made(volume), &at, out);
@@ -546,5 +546,13 @@ pub(super) fn local_path(value: &str, path: &Path<'_>, out: &mut Errors) {
 pub(super) fn no_parent(value: &str, path: &Path<'_>, out: &mut Errors) {
     if value.split('/').any(|part| part == "..") {
         out.push(FieldError::invalid(path, value, "must not contain '..'"));
+    }
+}
+
+/// Drops the errors about missing image references if the stored Pod spec already lacks one.
+pub(crate) fn tolerate_stored_images(errors: &mut Errors, old: &Value) {
+    if old.list("volumes").iter().any(|volume| volume.has("image") && volume.sub("image").text("reference").is_empty())
+    {
+        errors.retain(|error| !error.field.ends_with("].image.reference"));
     }
 }

@@ -137,6 +137,42 @@ behaviors! {
     DetailedNodeAndClassTables = 36,
     /// `http` of an IngressRule has a description.
     DescribedIngressRuleValue = 37,
+    /// An `image` volume needs a `reference` in a Pod template too.
+    TemplateImageReferences = 37,
+    /// The user that a container status reports can have any unsigned 32-bit ID.
+    UnsignedStatusUids = 37,
+    /// A status write of a Pod that omits the statuses of its ResourceClaims keeps them.
+    PreservedClaimStatuses = 37,
+    /// The target of a Binding must be a valid Node name.
+    BindingTargetNames = 37,
+    /// ResourceSlices have the field selector `spec.pool.name`.
+    PoolNameSelector = 37,
+    /// The error about a long message in a VolumeAttachment names the limit that applies.
+    AttachmentMessageLimit = 37,
+
+    // Requests and admission.
+    /// A body that is not valid DeleteOptions gets 400 instead of 500.
+    BadDeleteOptions = 35,
+    /// A blocked eviction reports the condition of its PodDisruptionBudget.
+    EvictionConditionCauses = 35,
+    /// In an audit policy, the group `*` matches every API group.
+    AuditGroupWildcard = 36,
+    /// An eviction that an invalid PodDisruptionBudget status forbids has a cause.
+    ForbiddenEvictionCauses = 37,
+    /// The NamespaceLifecycle plugin admits updates of objects whose namespace is gone.
+    UpdatesWithoutNamespace = 37,
+    /// An apply that creates an object ignores its deletion fields, like any other create.
+    AppliedCreatesWipeMetadata = 37,
+    /// The syntax of a patch is checked before the object is read, and errors call it a patch.
+    EarlyPatchSyntax = 37,
+    /// The audit annotation of ValidatingAdmissionPolicies lists all failures instead of the first.
+    AllAuditedFailures = 37,
+
+    // Controllers.
+    /// The Events about the start of a container do not repeat its name.
+    UnnamedContainerEvents = 35,
+    /// A StatefulSet with the `OnDelete` strategy advances its current revision when all Pods are replaced.
+    OnDeleteCompletes = 37,
 }
 
 impl Behavior {

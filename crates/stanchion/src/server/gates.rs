@@ -10,18 +10,21 @@ const GROUPS: [(&str, Stage); 2] = [("AllAlpha", Stage::Alpha), ("AllBeta", Stag
 pub(super) const MUTATING_POLICIES: &str = "MutatingAdmissionPolicy";
 
 /// The gates that the server implements in both positions, besides those of [`Gate`].
-const IMPLEMENTED: &str = "CRDObservedGenerationTracking CSIServiceAccountTokenSecrets \
-    ClearingNominatedNodeNameAfterBinding ContainerRestartRules DRAAdminAccess DRAConsumableCapacity \
-    DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList \
-    DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization DeploymentReplicaSetTerminatingReplicas \
-    EnvFiles HPAConfigurableTolerance HPAGeneration HPAScaleToZero HostnameOverride \
+const IMPLEMENTED: &str = "\
+    AuthorizePodWebsocketUpgradeCreatePermission CRDObservedGenerationTracking CSIServiceAccountTokenSecrets \
+    ClearingNominatedNodeNameAfterBinding ComponentFlagz ComponentStatusz ConstrainedImpersonation \
+    ContainerRestartRules DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints \
+    DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus \
+    DRAResourceClaimGranularStatusAuthorization DeploymentReplicaSetTerminatingReplicas EnvFiles \
+    ExcludeAdmissionWebhookVirtualResources HPAConfigurableTolerance HPAGeneration HPAScaleToZero HostnameOverride \
     InPlacePodLevelResourcesVerticalScaling InPlacePodVerticalScalingInitContainers \
     MatchLabelKeysInPodTopologySpreadSelectorMerge MaxUnavailableStatefulSet MutableCSINodeAllocatableCount \
     MutablePodResourcesForSuspendedJobs MutableSchedulingDirectivesForSuspendedJobs MutatingAdmissionPolicy \
-    NodeDeclaredFeatures PodLevelResources PodLevelResourcesFixDefaulting PodObservedGenerationTracking \
-    PodTopologyLabelsAdmission PreferSameTrafficDistribution RelaxedServiceNameValidation ResourceHealthStatus \
-    ResourceHealthStatusMessage RestartAllContainersOnContainerExits ServiceCIDRStatusFieldWiping \
-    StrictIPCIDRValidation TokenRequestServiceAccountUIDValidation VolumeLimitScaling WatchList";
+    NodeDeclaredFeatures PersistentVolumeClaimUnusedSinceTime PodLevelResources PodLevelResourcesFixDefaulting \
+    PodLevelResourcesFixKubeletQOSClass PodObservedGenerationTracking PodTopologyLabelsAdmission \
+    PreferSameTrafficDistribution RelaxedServiceNameValidation ResourceHealthStatus ResourceHealthStatusMessage \
+    RestartAllContainersOnContainerExits ServiceCIDRStatusFieldWiping StrictIPCIDRValidation \
+    TokenRequestServiceAccountUIDValidation VolumeLimitScaling WatchList";
 
 /// Returns whether the server implements both positions of a gate.
 fn is_supported(name: &str) -> bool {
@@ -132,6 +135,29 @@ mod tests {
     fn every_implemented_gate_exists() {
         for name in IMPLEMENTED.split(' ').chain(Gate::ALL.iter().map(|(name, _)| *name)) {
             assert!(version::gate(name).is_some(), "{name}");
+        }
+    }
+
+    #[test]
+    fn every_default_gate_is_implemented_or_listed_as_missing() {
+        let reviewed = include_str!("gates_reviewed.txt").lines().filter(|line| !line.starts_with('#'));
+        let reviewed: Vec<&str> = reviewed.flat_map(str::split_whitespace).collect();
+        let page = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/compatibility.md");
+        let page = std::fs::read_to_string(page).unwrap();
+        let section = page.split("\n#").find(|section| section.starts_with("## Missing features")).unwrap();
+        let cells = section.lines().filter_map(|row| row.strip_prefix("| ")?.split(" | ").next());
+        let missing: Vec<&str> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+
+        let is_default = |gate: &&version::FeatureGate| Version::all().any(|version| gate.default_in(version));
+        let defaults: Vec<&str> = version::gates().iter().filter(is_default).map(|gate| gate.name()).collect();
+        let is_open = |name: &&&str| !is_supported(name) && !reviewed.contains(*name) && !missing.contains(*name);
+        let open: Vec<_> = defaults.iter().filter(is_open).collect();
+        assert!(open.is_empty(), "neither implemented nor listed as missing: {open:?}");
+        for name in reviewed.iter().chain(&missing) {
+            assert!(defaults.contains(name), "no version enables {name} by default");
+        }
+        for name in &reviewed {
+            assert!(!is_supported(name) && !missing.contains(name), "{name} is listed twice");
         }
     }
 

@@ -6,6 +6,7 @@ mod authorization;
 pub mod authorization_config;
 mod chain;
 mod controllers;
+mod effective;
 mod ending;
 mod features;
 pub mod flag_values;
@@ -61,6 +62,9 @@ const DRAIN: Duration = Duration::from_secs(10);
 /// The flags of `stanchion server`.
 #[derive(Debug, ClapArgs)]
 pub struct Args {
+    #[command(flatten)]
+    effective: effective::Effective,
+
     /// YAML file of flag values, such as `in-memory: true`; flags and environment variables take precedence
     #[arg(long, value_name = "FILE", env = "STANCHION_CONFIG")]
     config: Option<PathBuf>,
@@ -413,6 +417,7 @@ fn cluster_settings(args: &Args) -> Result<(Plugins, apiserver::settings::Settin
     settings.front_proxy = args.front_proxy.read()?;
     settings.list_cache_bytes = Some(args.list_cache_size.saturating_mul(1 << 20));
     settings.event_ttl = Some(args.event_ttl);
+    settings.flags = args.effective.values::<Args>();
     Ok((plugins, settings))
 }
 

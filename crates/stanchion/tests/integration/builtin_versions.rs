@@ -39,13 +39,16 @@ fn flags(minor: u8) -> Vec<String> {
 }
 
 /// Sends a step, and returns the status code, the warnings and the body as one text.
-async fn send(client: &mut Client, step: &Value) -> String {
+pub async fn send(client: &mut Client, step: &Value) -> String {
     let (method, path) = step.str_at(&["send"]).unwrap().split_once(' ').unwrap();
     let token = format!("Bearer {}token", step.str_at(&["as"]).unwrap_or("admin"));
     let mut request = Request { headers: vec![("Authorization".to_owned(), token)], ..Request::new(method, path) };
-    if let Some(body) = step.get("body") {
+    for (name, value) in step.get("headers").and_then(Value::as_object).into_iter().flat_map(|headers| headers.iter()) {
+        request = request.header(name, value.as_str().unwrap());
+    }
+    if let Some(body) = step.get("body").map(json::to_vec).or(step.str_at(&["text"]).map(Vec::from)) {
         let media_type = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
-        request = request.body(media_type, json::to_vec(body));
+        request = request.body(step.str_at(&["type"]).unwrap_or(media_type), body);
     }
     let response = client.send(&request).await.unwrap();
     let warnings = response.headers.get_all("Warning").iter().map(|warning| warning.to_str().unwrap());
@@ -108,6 +111,12 @@ async fn objects_that_a_later_version_rejects_stay_updatable() {
         spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c}]}}}
     - send: POST /apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers
       body: {metadata: {name: old}, spec: {maxReplicas: 2, scaleTargetRef: {kind: Deployment, name: web}}}
+    - send: POST /apis/apps/v1/namespaces/default/deployments
+      body:
+        metadata: {name: old}
+        spec:
+          selector: {matchLabels: {a: b}}
+          template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: app}], volumes: [{name: v, image: {}}]}}
     - send: POST /api/v1/namespaces/default/pods
       body:
         metadata: {name: old}
@@ -116,7 +125,8 @@ async fn objects_that_a_later_version_rejects_stay_updatable() {
           initContainers: [{name: i, image: app, resizePolicy: [{resourceName: cpu, restartPolicy: RestartContainer}]}]
           containers: [{name: c, image: app}]
     ";
-    let [oldest, newest] = [33, 37].map(flags);
+    let [mut oldest, newest] = [33, 37].map(flags);
+    oldest.push("--feature-gates=ImageVolume=true".to_owned());
     let [oldest, newest] = [&oldest, &newest].map(|flags| flags.iter().map(String::as_str).collect::<Vec<_>>());
     let mut server = Server::start_durable(Path::new(env!("CARGO_BIN_EXE_stanchion")), &oldest).unwrap();
     let objects = yaml::parse(OBJECTS.as_bytes()).unwrap();

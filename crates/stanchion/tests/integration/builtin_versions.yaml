@@ -2,6 +2,7 @@
 #
 # `vNN` is the response from 1.NN on: the status code, and a text that the warnings or the body contain. Quotes are ignored,
 # and `without` negates the text. Earlier versions skip the step. Steps run in order on one server.
+# A step can have `headers`, the media `type` of its body, and a raw `text` in place of the `body`.
 
 # Pods
 - send: &pod POST /api/v1/namespaces/default/pods?dryRun=All
@@ -309,3 +310,174 @@
   body: {metadata: {name: a, labels: {b: c}}, spec: {nonResourceAttributes: {path: /, verb: get}}}
   v33: "422 v1.ObjectMeta{Name:a,"
   v34: "422 Invalid value: {name:a,labels:{b:c},managedFields:[{manager:"
+
+# Image volumes, quality of service and statuses
+- send: POST /apis/apps/v1/namespaces/default/deployments?dryRun=All
+  body:
+    metadata: *name
+    spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: &unnamed {containers: *containers, volumes: [{name: v, image: {}}]}}}
+  v35: "201"
+  v37: "422 spec.template.spec.volumes[0].image.reference: Required value"
+- send: POST /apis/batch/v1/namespaces/default/cronjobs?dryRun=All
+  body: {metadata: *name, spec: {schedule: "@daily", jobTemplate: {spec: {template: {spec: {<<: *unnamed, restartPolicy: Never}}}}}}
+  v35: "201"
+  v37: "422 image.reference: Required value"
+- send: *pod
+  body: {metadata: {name: qos}, spec: {resources: {}, containers: [{name: c, image: app, resources: {limits: {cpu: "1", memory: 1Gi}}}]}}
+  v33: "201 qosClass:Guaranteed"
+  v34: "201 qosClass:BestEffort"
+  v37: "201 qosClass:Guaranteed"
+- send: POST /api/v1/namespaces/default/pods
+  body: {metadata: {name: claims}, spec: {containers: *containers, resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}]}}
+  v33: "201"
+- send: &claims PATCH /api/v1/namespaces/default/pods/claims/status
+  body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 4294967295, gid: 0}}}]}}
+  v33: "422 user.linux.uid"
+  v37: "200 uid:4294967295"
+- {send: *claims, body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 4294967296, gid: 0}}}]}}, v33: "422 user.linux.uid"}
+- {send: *claims, body: {status: {resourceClaimStatuses: [{name: gpu, resourceClaimName: generated}]}}, v34: "200 generated"}
+- {send: *claims, body: {status: {resourceClaimStatuses: null}}, v34: "200 without generated", v37: "200 generated"}
+- send: POST /api/v1/namespaces/default/pods/claims/binding?dryRun=All
+  body: {metadata: {name: claims}, target: {name: Upper}}
+  v33: "201"
+  v37: "500 target.name: Invalid value"
+- {send: POST /api/v1/namespaces, body: {metadata: {name: sysctls, labels: {pod-security.kubernetes.io/enforce: baseline}}}, v33: "201"}
+- send: POST /api/v1/namespaces/sysctls/pods?dryRun=All
+  body: &sysctls
+    metadata: *name
+    spec:
+      containers: *containers
+      securityContext: {sysctls: [{name: net.ipv4.tcp_notsent_lowat, value: "1"}, {name: net.ipv4.tcp_slow_start_after_idle, value: "0"}]}
+  v33: "403 forbidden sysctls"
+  v37: "201"
+- {send: PATCH /api/v1/namespaces/sysctls, body: {metadata: {labels: {pod-security.kubernetes.io/enforce-version: v1.36}}}, v33: "200"}
+- {send: "POST /api/v1/namespaces/sysctls/pods?dryRun=All", body: *sysctls, v33: "403 forbidden sysctls"}
+
+# Selectors, deletes and patches
+- send: POST /apis/resource.k8s.io/v1/resourceslices
+  body: {metadata: {name: pooled}, spec: {driver: gpu.example.com, nodeName: node, pool: {name: east, generation: 1, resourceSliceCount: 1}}}
+  v34: "201"
+- {send: "GET /apis/resource.k8s.io/v1/resourceslices?fieldSelector=spec.pool.name%3Deast", v34: "400", v37: "200 name:pooled"}
+- {send: "GET /apis/resource.k8s.io/v1/resourceslices?fieldSelector=spec.pool.name%3Dwest", v37: "200 without name:pooled"}
+- {send: DELETE /api/v1/namespaces/default/pods/claims, body: {gracePeriodSeconds: soon}, v33: "500 cannot unmarshal", v35: "400 cannot unmarshal"}
+- {send: PATCH /api/v1/namespaces/default/pods/missing, type: application/merge-patch+json, text: "{", v33: "404", v37: "400 invalid JSON patch"}
+- send: PATCH /api/v1/namespaces/default/configmaps/applied?fieldManager=a
+  type: &apply application/apply-patch+yaml
+  text: "{"
+  v33: "400 error decoding YAML"
+  v37: "400 error encoding patch"
+- send: PATCH /api/v1/namespaces/default/configmaps/applied?fieldManager=a
+  type: *apply
+  body: {apiVersion: v1, kind: ConfigMap, metadata: {name: applied, finalizers: [example.com/a], deletionTimestamp: "2030-01-01T00:00:00Z"}}
+  v33: "201 deletionTimestamp:2030"
+  v37: "201 without deletionTimestamp:2030"
+
+# An object that outlives its namespace
+- {send: POST /api/v1/namespaces, body: {metadata: {name: gone}}, v33: "201"}
+- {send: POST /api/v1/namespaces/gone/configmaps, body: {metadata: *name}, v33: "201"}
+- {send: DELETE /api/v1/namespaces/gone, v33: "200"}
+- {send: PUT /api/v1/namespaces/gone/finalize, body: {metadata: {name: gone}, spec: {finalizers: []}}, v33: "200"}
+- {send: PATCH /api/v1/namespaces/gone/configmaps/a, body: {data: {a: b}}, v33: "404 namespaces gone not found", v37: "200"}
+- {send: POST /api/v1/namespaces/gone/configmaps, body: {metadata: {name: b}}, v33: "404"}
+
+# Jobs and evictions
+- send: POST /apis/batch/v1/namespaces/default/jobs
+  body: {metadata: {name: resumed}, spec: {template: {spec: {restartPolicy: Never, containers: *containers}}}}
+  v33: "201"
+- send: &resumed PATCH /apis/batch/v1/namespaces/default/jobs/resumed/status
+  body: {status: {startTime: "2030-01-01T00:00:00Z", conditions: [{type: Suspended, status: "True"}]}}
+  v33: "200"
+- {send: *resumed, body: {status: {startTime: "2030-01-02T00:00:00Z", conditions: [{type: Suspended, status: "False"}]}}, v33: "200"}
+- {send: *resumed, body: {status: {startTime: "2030-01-03T00:00:00Z"}}, v33: "422 status.startTime"}
+- {send: POST /api/v1/namespaces/default/pods, body: {metadata: {name: guarded, labels: {guarded: "yes"}}, spec: {containers: *containers}}, v33: "201"}
+- {send: PATCH /api/v1/namespaces/default/pods/guarded/status, body: {status: {phase: Running, conditions: [{type: Ready, status: "True"}]}}, v33: "200"}
+- send: POST /apis/policy/v1/namespaces/default/poddisruptionbudgets
+  body: {metadata: {name: guard}, spec: {selector: {matchLabels: {guarded: "yes"}}}}
+  v33: "201"
+- send: PATCH /apis/policy/v1/namespaces/default/poddisruptionbudgets/guard/status
+  body:
+    status:
+      observedGeneration: 1
+      conditions: [{type: DisruptionAllowed, status: "False", reason: SyncFailed, message: no scale, lastTransitionTime: "2030-01-01T00:00:00Z"}]
+  v33: "200"
+- send: POST /api/v1/namespaces/default/pods/guarded/eviction
+  body: {apiVersion: policy/v1, kind: Eviction, metadata: {name: guarded}}
+  v33: "429 needs 0 healthy pods"
+  v35: "429 because it failed sync: no scale"
+
+# Streams need `create`, even with GET
+- send: POST /apis/rbac.authorization.k8s.io/v1/namespaces/default/roles
+  body: {metadata: {name: streams}, rules: [{apiGroups: [""], resources: [pods/exec, pods/attach, pods/portforward], verbs: [get]}]}
+  v33: "201"
+- send: POST /apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings
+  body: {metadata: {name: streams}, roleRef: {kind: Role, name: streams}, subjects: [{kind: User, name: bob}]}
+  v33: "201"
+- {send: GET /api/v1/namespaces/default/pods/guarded/exec, as: bob, v33: &unbound "400 does not have a host", v35: "403"}
+- {send: GET /api/v1/namespaces/default/pods/guarded/attach, as: bob, v33: *unbound, v35: "403"}
+- {send: GET /api/v1/namespaces/default/pods/guarded/portforward, as: bob, v33: *unbound, v35: "403"}
+- {send: GET /api/v1/namespaces/default/pods/guarded/exec, v33: *unbound}
+
+# Constrained impersonation. Bob may list Pods as some identities, and do nothing else as them.
+- send: POST /apis/rbac.authorization.k8s.io/v1/clusterroles
+  body:
+    metadata: {name: deputy}
+    rules:
+    - {apiGroups: [authentication.k8s.io], resources: [users, groups], resourceNames: [carol, readers, "system:masters"], verbs: ["impersonate:user-info"]}
+    - {apiGroups: [authentication.k8s.io], resources: [userextras/example.com/team, userextras/team], verbs: ["impersonate:user-info"]}
+    - {apiGroups: [authentication.k8s.io], resources: [serviceaccounts], resourceNames: [robot], verbs: ["impersonate:serviceaccount"]}
+    - {apiGroups: [authentication.k8s.io], resources: [nodes], resourceNames: [node], verbs: ["impersonate:arbitrary-node"]}
+    - apiGroups: [""]
+      resources: [pods]
+      verbs: ["impersonate-on:user-info:list", "impersonate-on:serviceaccount:list", "impersonate-on:arbitrary-node:list"]
+  v33: "201"
+- send: &bind POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings
+  body: {metadata: {name: deputy}, roleRef: {kind: ClusterRole, name: deputy}, subjects: [{kind: User, name: bob}]}
+  v33: "201"
+- send: *bind
+  body:
+    metadata: {name: deputized}
+    roleRef: {kind: ClusterRole, name: cluster-admin}
+    subjects: [{kind: Group, name: readers}, {kind: Group, name: "system:nodes"}, {kind: ServiceAccount, namespace: default, name: robot}]
+  v33: "201"
+- {send: &list GET /api/v1/pods, as: bob, headers: &carol {Impersonate-User: carol, Impersonate-Group: readers}, v33: "403 cannot impersonate resource", v36: "200"}
+- {send: GET /api/v1/secrets, as: bob, headers: *carol, v36: "403 cannot impersonate-on:user-info:list resource secrets"}
+- {send: DELETE /api/v1/namespaces/default/pods/guarded, as: bob, headers: *carol, v36: "403 cannot impersonate-on:user-info:delete"}
+- {send: *list, as: bob, headers: {Impersonate-User: carol}, v36: "403 User carol cannot list"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-User: dave}, v36: "403 cannot impersonate:user-info resource users"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Group: writers}, v36: "403 cannot impersonate:user-info resource groups"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Group: "system:masters"}, v36: "403 the system:masters group is not allowed"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Uid: "7"}, v36: "403 resource uids"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Extra-example.com%2fteam: a}, v36: "200"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Extra-example.com%2fother: a}, v36: "403 resource userextras/example.com/other"}
+- {send: *list, as: bob, headers: {<<: *carol, Impersonate-Extra-team: a}, v36: "403 an invalid key in extra"}
+- {send: *list, as: bob, headers: &robot {Impersonate-User: "system:serviceaccount:default:robot"}, v33: "403", v36: "200"}
+- {send: *list, as: bob, headers: {<<: *robot, Impersonate-Group: readers}, v36: "403 cannot impersonate resource serviceaccounts"}
+- {send: *list, as: bob, headers: {Impersonate-User: "system:node:node"}, v33: "403", v36: "200"}
+- {send: *list, as: bob, headers: {Impersonate-User: "system:node:other"}, v36: "403 cannot impersonate:arbitrary-node"}
+- {send: *list, headers: {Impersonate-User: carol, Impersonate-Group: "system:masters"}, v33: "200"}
+- {send: *list, headers: {Impersonate-Group: readers}, v33: "500", v36: "400 Groups:[]string{readers}, Extra:map[string][]string(nil)}"}
+
+# The server's own pages
+- {send: GET /statusz, v33: "404", v36: "200 Paths: /debug /flagz /healthz"}
+- {send: GET /flagz, v33: "404", v36: "200 disable-admission-plugins: ServiceAccount"}
+- {send: GET /flagz, as: alice, v33: "403"}
+- {send: GET /statusz, headers: {Accept: "application/json;as=Statusz;g=config.k8s.io;v=v1beta1"}, v36: "200 kind:Statusz"}
+- {send: GET /flagz, headers: {Accept: "application/json;as=Flagz;g=config.k8s.io;v=v1beta1"}, v36: "200 in-memory:true"}
+- {send: GET /flagz, headers: {Accept: "application/yaml;as=Flagz;g=config.k8s.io;v=v1alpha1"}, v36: "200 endpoint is deprecated"}
+- {send: GET /statusz, headers: {Accept: application/json}, v36: "406"}
+- {send: GET /statusz, headers: {Accept: "application/json, */*"}, v36: "200 apiserver statusz"}
+
+# Webhooks skip reviews. This webhook fails, because its Service does not exist.
+- send: POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations
+  body:
+    metadata: {name: broken}
+    webhooks:
+    - name: broken.example.com
+      sideEffects: None
+      admissionReviewVersions: [v1]
+      clientConfig: {service: {namespace: default, name: missing}}
+      rules: [{apiGroups: [authentication.k8s.io, authorization.k8s.io], apiVersions: ["*"], operations: ["*"], resources: ["*"]}]
+  v33: "201"
+- {send: POST /apis/authentication.k8s.io/v1/selfsubjectreviews, body: {metadata: {}}, v33: &broken "500 broken.example.com", v37: "201"}
+- {send: POST /apis/authorization.k8s.io/v1/subjectaccessreviews, body: {spec: {user: a, resourceAttributes: {verb: get}}}, v33: *broken, v37: "201"}
+- {send: DELETE /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/broken, v33: "200"}

@@ -12,6 +12,7 @@ mod pod_security;
 mod pods;
 mod provision;
 mod quota;
+mod resize;
 mod restrictions;
 mod runtime_class;
 mod service_account;
@@ -127,6 +128,15 @@ fn gated_bit(name: &str) -> Option<u64> {
     GATED.iter().position(|known| *known == name).map(|index| 1 << (PLUGINS.len() + index))
 }
 
+/// The plugins that are off by default, and have no [`Plugin`] either. Their bits come last, and are set if they are enabled.
+const OPTIONAL: [&str; 2] = [DECLARED_FEATURES, RESIZE];
+const DECLARED_FEATURES: &str = "NodeDeclaredFeatureValidator";
+const RESIZE: &str = "PodResizeValidator";
+
+fn optional_bit(name: &str) -> Option<u64> {
+    OPTIONAL.iter().position(|known| *known == name).map(|index| 1 << (PLUGINS.len() + GATED.len() + index))
+}
+
 /// Upstream plugins that are disabled by default and not implemented.
 const ABSENT: [&str; 2] = ["ImagePolicyWebhook", "SecurityContextDeny"];
 
@@ -168,6 +178,9 @@ impl Plugins {
                     None if let Some(bit) = gated_bit(name) => {
                         plugins.0 = if on { plugins.0 & !bit } else { plugins.0 | bit }
                     }
+                    None if let Some(bit) = optional_bit(name) => {
+                        plugins.0 = if on { plugins.0 | bit } else { plugins.0 & !bit }
+                    }
                     None if ABSENT.contains(&name.as_str()) && !on => {}
                     None => return Err(format!("admission plugin {name:?} is unknown or not supported")),
                 }
@@ -190,6 +203,11 @@ impl Plugins {
     /// Returns whether one of the [`GATED`] plugins is enabled.
     fn has_gated(self, name: &str) -> bool {
         gated_bit(name).is_some_and(|bit| self.0 & bit == 0)
+    }
+
+    /// Returns whether one of the [`OPTIONAL`] plugins is enabled.
+    fn has_optional(self, name: &str) -> bool {
+        optional_bit(name).is_some_and(|bit| self.0 & bit != 0)
     }
 
     /// Whether a plugin is on.
@@ -340,6 +358,7 @@ pub(crate) async fn validate(
                 .await?;
             node_selector::check(attributes, object).await?;
             runtime_class::check(attributes, object)?;
+            resize::check(attributes, object).await?;
             tolerations::check(attributes, object).await
         }
         ("", "services") => restrictions::check_external_ips(attributes, object),

@@ -10,6 +10,7 @@ use crate::admission::matching::{Matching, Versions};
 use crate::admission::{Attributes, Context, forbidden};
 use crate::api::annotations;
 use crate::api::response::Outcome;
+use object::internal::version::Behavior;
 use object::{Status, Value, json, map};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,6 +27,8 @@ struct Findings<'w> {
     warnings: &'w mut Vec<String>,
     /// The audit annotations of the current policy: keys with their values.
     annotations: Vec<(String, Vec<String>)>,
+    /// The failed validations to record in the audit log.
+    audited: Vec<Value>,
 }
 
 type Bound = configured::Bound<Definition>;
@@ -40,12 +43,15 @@ pub(super) async fn dispatch(
 ) -> Outcome<()> {
     let mut matching = Matching::new(context, attributes);
     let mut versions = Versions::new(&matching, object);
-    let mut findings = Findings { denial: None, warnings, annotations: Vec::new() };
+    let mut findings = Findings { denial: None, warnings, annotations: Vec::new(), audited: Vec::new() };
     for bound in &configured.bound {
         one(context, bound, &mut matching, &mut versions, &mut findings).await?;
         for (key, values) in findings.annotations.drain(..) {
             annotations::annotate(&format!("{}/{key}", bound.policy.policy.name), || values.join(", "));
         }
+    }
+    if !findings.audited.is_empty() {
+        annotations::annotate(FAILURE, || json::to_string(&Value::Array(findings.audited)));
     }
     match findings.denial {
         Some(denial) => Err(rejection(attributes, object, denial).into()),
@@ -139,7 +145,8 @@ impl Findings<'_> {
                     Action::Warn => self.warnings.push(format!(
                         "Validation failed for ValidatingAdmissionPolicy '{policy}' with binding '{binding_name}': {message}"
                     )),
-                    Action::Audit => annotations::annotate(FAILURE, || failure(bound, binding, &violation)),
+                    Action::Audit if self.audited.len() < max_audited() => self.audited.push(failure(bound, binding, &violation)),
+                    Action::Audit => {}
                 }
             }
         }
@@ -169,8 +176,13 @@ impl Findings<'_> {
 /// The key under which a failed validation is recorded.
 const FAILURE: &str = "validation.policy.admission.k8s.io/validation_failure";
 
-/// A failed validation as it is recorded.
-fn failure(bound: &Bound, binding: &Binding, violation: &Violation) -> String {
+/// Returns how many failed validations of one request are recorded.
+fn max_audited() -> usize {
+    if Behavior::AllAuditedFailures.is_active() { 50 } else { 1 }
+}
+
+/// Returns the record of a failed validation.
+fn failure(bound: &Bound, binding: &Binding, violation: &Violation) -> Value {
     let actions: Vec<Value> = binding.actions.iter().map(|action| Value::from(action.name())).collect();
     let failure = map! {
         "message" => violation.message.as_str(),
@@ -179,7 +191,7 @@ fn failure(bound: &Bound, binding: &Binding, violation: &Violation) -> String {
         "expressionIndex" => violation.index as i64,
         "validationActions" => actions,
     };
-    json::to_string(&Value::Array(vec![Value::Object(failure)]))
+    failure.into()
 }
 
 /// Returns the status of a rejected request.

@@ -33,19 +33,12 @@ use crate::registry::catalogue::Resource;
 use object::Value;
 use std::sync::Arc;
 
-/// The resources that policies never see: policies themselves, so that they can be repaired, and the reviews that
-/// clients need for access.
-const EXEMPT: [(&str, &str); 10] = [
-    ("admissionregistration.k8s.io", "validatingadmissionpolicies"),
-    ("admissionregistration.k8s.io", "validatingadmissionpolicybindings"),
-    ("admissionregistration.k8s.io", "mutatingadmissionpolicies"),
-    ("admissionregistration.k8s.io", "mutatingadmissionpolicybindings"),
-    ("authentication.k8s.io", "selfsubjectreviews"),
-    ("authentication.k8s.io", "tokenreviews"),
-    ("authorization.k8s.io", "localsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectrulesreviews"),
-    ("authorization.k8s.io", "subjectaccessreviews"),
+/// The resources that policies never see, so that a broken policy can be repaired.
+const EXEMPT: [&str; 4] = [
+    "validatingadmissionpolicies",
+    "validatingadmissionpolicybindings",
+    "mutatingadmissionpolicies",
+    "mutatingadmissionpolicybindings",
 ];
 
 /// The bound policies of a sort, read again whenever one changes.
@@ -62,7 +55,8 @@ impl<S: Sort> PolicyCache<S> {
     /// Whether any might be about a resource.
     fn concern(&self, resource: &Resource) -> bool {
         self.0.peek().concern(&resource.group, &resource.plural)
-            && !EXEMPT.contains(&(resource.group.as_str(), resource.plural.as_str()))
+            && !(resource.group == "admissionregistration.k8s.io" && EXEMPT.contains(&resource.plural.as_str()))
+            && !super::is_review(resource)
     }
 
     /// The policies as they are now.

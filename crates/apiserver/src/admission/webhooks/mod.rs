@@ -19,6 +19,7 @@ use crate::api::response::Failure;
 use crate::api::webhooks::WebhookClient;
 use crate::registry;
 use crate::registry::catalogue::Resource;
+use object::internal::version::gate_enabled;
 use object::{Status, Value};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -107,6 +108,7 @@ impl Admit for Webhooks {
         let configured = self.configured.peek();
         !configured.is_empty()
             && !(resource.group == "admissionregistration.k8s.io" && EXEMPT.contains(&resource.plural.as_str()))
+            && !(super::is_review(resource) && gate_enabled("ExcludeAdmissionWebhookVirtualResources"))
             && configured.concern(&resource.group, &resource.plural)
     }
 

@@ -65,8 +65,7 @@ pub(crate) fn negotiate_among(
     offer: Offer,
     offers: impl Fn(Shape) -> bool,
 ) -> Outcome<Form> {
-    let accept: Vec<&str> = headers.get_all(header::ACCEPT).iter().filter_map(|v| v.to_str().ok()).collect();
-    let accept = accept.join(",");
+    let accept = accepted(headers);
     let pretty = match query.get("pretty") {
         Some(text) => !matches!(text, "" | "false" | "0"),
         None => wants_pretty(headers),
@@ -75,11 +74,9 @@ pub(crate) fn negotiate_among(
     if accept.trim().is_empty() {
         return Ok(form);
     }
-    let mut clauses: Vec<(f32, Clause<'_>)> = accept.split(',').filter_map(Clause::parse).collect();
-    // Stable: equal preferences keep the client's order.
-    clauses.sort_by(|a, b| b.0.total_cmp(&a.0));
+    let clauses = clauses(&accept);
     let mut known = false;
-    for (_, clause) in &clauses {
+    for clause in &clauses {
         let encoding = match clause.media_type {
             "application/json" | "*/*" | "application/*" => Encoding::Json,
             "application/yaml" if !offer.watch => Encoding::Yaml,
@@ -98,7 +95,7 @@ pub(crate) fn negotiate_among(
         let message = format!("406: Not Acceptable\n\nAvailable representations: {}", OFFERED.join(", "));
         return Err(Status { details: Some(Default::default()), ..Status::new(406, "NotAcceptable", message) }.into());
     }
-    if offer.watch && clauses.iter().any(|(_, clause)| clause.media_type == "application/yaml") {
+    if offer.watch && clauses.iter().any(|clause| clause.media_type == "application/yaml") {
         return Err(unsupported_form(&format!("application/json;stream=watch, {PROTOBUF};stream=watch")));
     }
     Err(unsupported_form(&OFFERED.join(", ")))
@@ -125,11 +122,24 @@ fn wants_pretty(headers: &HeaderMap) -> bool {
     ["curl", "Wget", "Mozilla/5.0"].iter().any(|a| agent.starts_with(a))
 }
 
-struct Clause<'a> {
-    media_type: &'a str,
-    target: &'a str,
-    group: &'a str,
-    version: &'a str,
+/// Returns all `Accept` headers as one list.
+pub(crate) fn accepted(headers: &HeaderMap) -> String {
+    Vec::from_iter(headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok())).join(",")
+}
+
+/// Returns the clauses of such a list, the preferred ones first. Equal preferences keep the client's order.
+pub(crate) fn clauses(accepted: &str) -> Vec<Clause<'_>> {
+    let mut weighted: Vec<(f32, Clause<'_>)> = accepted.split(',').filter_map(Clause::parse).collect();
+    weighted.sort_by(|a, b| b.0.total_cmp(&a.0));
+    weighted.into_iter().map(|(_, clause)| clause).collect()
+}
+
+/// A media type that the client accepts, with the kind, group and version that it requests.
+pub(crate) struct Clause<'a> {
+    pub media_type: &'a str,
+    pub target: &'a str,
+    pub group: &'a str,
+    pub version: &'a str,
 }
 
 impl<'a> Clause<'a> {

@@ -5,6 +5,7 @@ use crate::api::response::{Failure, Outcome};
 use bytes::Bytes;
 use http::HeaderMap;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
 use object::{Status, Value, go};
 
 /// The propagation policy for the dependents of a deleted object.
@@ -113,7 +114,13 @@ impl DeleteOptions {
 
     fn body(headers: &HeaderMap, text: &Bytes) -> Outcome<Value> {
         let language = body::language(headers)?;
-        let unknown = |why: String| Failure::from(Status::unknown(why));
+        let unknown = |why: String| {
+            Failure::from(if Behavior::BadDeleteOptions.is_active() {
+                Status::bad_request(why)
+            } else {
+                Status::unknown(why)
+            })
+        };
         let object = body::parse(text, language, false).map_err(unknown)?.value;
         let kind = object.str_at(&["kind"]).unwrap_or_default();
         if !matches!(kind, "" | "DeleteOptions") {

@@ -1,6 +1,6 @@
 //! Parsing requests: the path, options, body and accepted formats.
 
-mod accept;
+pub(crate) mod accept;
 pub mod body;
 pub mod deadline;
 pub mod delete;

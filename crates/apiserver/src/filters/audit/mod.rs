@@ -203,6 +203,11 @@ impl Entry {
         self.event.insert("impersonatedUser", user_value(user));
     }
 
+    /// Records the verb of the constrained permission that allowed the impersonation.
+    pub(crate) fn constrained_by(&mut self, verb: &str) {
+        self.event.insert("authenticationMetadata", map! { "impersonationConstraint" => verb });
+    }
+
     /// Records the response and sets the `Audit-Id` header. A streamed response is complete when its body is dropped.
     pub async fn complete(mut self, info: &RequestInfo, response: &mut Response) {
         if let Ok(value) = HeaderValue::from_str(&self.id) {

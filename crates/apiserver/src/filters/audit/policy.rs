@@ -2,6 +2,7 @@
 
 use object::Value;
 use object::internal::configuration;
+use object::internal::version::Behavior;
 
 /// How much is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -198,7 +199,8 @@ fn covers(pattern: &str, path: &str) -> bool {
 
 impl Resources {
     fn matches(&self, attributes: &RequestAttributes<'_>) -> bool {
-        if self.group != attributes.group {
+        let is_wildcard = self.group == "*" && Behavior::AuditGroupWildcard.is_active();
+        if self.group != attributes.group && !is_wildcard {
             return false;
         }
         if self.resources.is_empty() {

@@ -193,7 +193,8 @@ impl Strategy for Builtin {
     }
 
     fn knows_field(&self, field: &str) -> Result<(), String> {
-        if self.resource.selectable.iter().any(|f| f.name == field) {
+        let is_later = field == "spec.pool.name" && !object::internal::version::Behavior::PoolNameSelector.is_active();
+        if !is_later && self.resource.selectable.iter().any(|f| f.name == field) {
             return Ok(());
         }
         if self.resource.selectable.is_empty() {

@@ -13,6 +13,7 @@ use crate::registry::{self, Stored, Written};
 use crate::rest::Request;
 use crate::rest::hooks::Reservation;
 use futures_util::future::OptionFuture;
+use object::internal::version::Behavior;
 use object::{Status, Value};
 use store::{Expect, WriteError};
 
@@ -35,7 +36,7 @@ pub(crate) async fn store_new(
     let resource = request.resource.clone();
     if resource.definition.as_ref().is_some_and(|d| d.terminating) {
         let why = "create not allowed while custom resource definition is terminating";
-        if object::internal::version::Behavior::TerminatingCrdForbidsCreate.is_active() {
+        if Behavior::TerminatingCrdForbidsCreate.is_active() {
             return Err(Status::forbidden(resource.qualified(), object.name(), why).into());
         }
         let mut status = Status::method_not_supported(resource.qualified(), "create");
@@ -43,8 +44,8 @@ pub(crate) async fn store_new(
         return Err(status.into());
     }
     write::match_namespace(request, &mut object)?;
-    if owns {
-        // kube-apiserver clears these before admission, and not at all when an apply creates the object.
+    if owns || Behavior::AppliedCreatesWipeMetadata.is_active() {
+        // Earlier versions of kube-apiserver keep these when an apply creates the object.
         for key in ["deletionTimestamp", "deletionGracePeriodSeconds"] {
             object.remove_at(&["metadata", key]);
         }

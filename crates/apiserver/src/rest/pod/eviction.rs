@@ -12,6 +12,8 @@ use crate::rest::generic::read::read;
 use crate::rest::generic::subresource::{self, SubresourceKind};
 use crate::rest::generic::{delete, write};
 use http::Method;
+use kinds::read::Read;
+use object::internal::version::Behavior;
 use object::selector::Labels;
 use object::status::Qualified;
 use object::{Map, Status, Value, map};
@@ -175,26 +177,55 @@ async fn count_off(
     Ok(())
 }
 
+/// Returns the 403 status for a PodDisruptionBudget whose status forbids any eviction.
+fn invalid_budget(name: &str, why: &str, cause: &str) -> Status {
+    let status = Status::forbidden(Qualified { group: "policy", name: "poddisruptionbudget" }, name, why);
+    if !Behavior::ForbiddenEvictionCauses.is_active() {
+        return status;
+    }
+    let cause = format!("The disruption budget {name} does not allow evicting pods currently: {cause}");
+    status.with_cause("DisruptionBudget", "", cause)
+}
+
+/// Explains why a PodDisruptionBudget allows no disruption.
+fn exhaustion(budget: &Value) -> String {
+    let (name, status) = (budget.name(), budget.sub("status"));
+    let (wanted, current) = (status.int("desiredHealthy"), status.int("currentHealthy"));
+    let needs = format!("The disruption budget {name} needs {wanted} healthy pods and has {current} currently");
+    if !Behavior::EvictionConditionCauses.is_active() {
+        return needs;
+    }
+    let condition = status.list("conditions").iter().find(|condition| condition.text("type") == "DisruptionAllowed");
+    let failed =
+        condition.filter(|condition| condition.text("status") == "False" && !condition.text("message").is_empty());
+    let blocks = format!("The disruption budget {name} does not allow evicting pods currently");
+    match failed.map(|condition| (condition.text("reason"), condition.text("message"))) {
+        // After a failed reconciliation, the counts mean nothing.
+        Some(("SyncFailed", message)) => format!("{blocks} because it failed sync: {message}"),
+        _ if current <= wanted => needs,
+        Some((reason, message)) => format!("{blocks} ({reason}): {message}"),
+        None => blocks,
+    }
+}
+
 /// Records the disruption of a pod in a PodDisruptionBudget.
 fn take(budget: &mut Value, pod: &str, now: jiff::Timestamp) -> Outcome<()> {
+    const NEGATIVE: &str = "pdb disruptions allowed is negative";
     let name = budget.name().to_owned();
-    let qualified = Qualified { group: "policy", name: "poddisruptionbudget" };
     if number(budget, &["status", "observedGeneration"]) < number(budget, &["metadata", "generation"]) {
         return Err(later(&name).into());
     }
     let allowed = number(budget, &["status", "disruptionsAllowed"]);
     if allowed < 0 {
-        return Err(Status::forbidden(qualified, &name, "pdb disruptions allowed is negative").into());
+        return Err(invalid_budget(&name, NEGATIVE, NEGATIVE).into());
     }
     let disrupted = budget.at(&["status", "disruptedPods"]).and_then(Value::as_object);
     if disrupted.is_some_and(|d| d.len() > MAX_DISRUPTED) {
         let why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller";
-        return Err(Status::forbidden(qualified, &name, why).into());
+        return Err(invalid_budget(&name, why, "too many pending evictions not confirmed by PDB controller").into());
     }
     if allowed == 0 {
-        let (wanted, current) =
-            (number(budget, &["status", "desiredHealthy"]), number(budget, &["status", "currentHealthy"]));
-        let why = format!("The disruption budget {name} needs {wanted} healthy pods and has {current} currently");
+        let why = exhaustion(budget);
         let status = Status::new(429, "TooManyRequests", VIOLATION).with_cause("DisruptionBudget", "", why);
         return Err(status.into());
     }

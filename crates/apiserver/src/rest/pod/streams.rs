@@ -5,11 +5,14 @@ use super::log_options::LogOptions;
 use super::simulated_log;
 use crate::api::response::{Body, Outcome, Response};
 use crate::api::simulated::is_simulated;
+use crate::auth::authorize::Decision;
+use crate::auth::request::attributes;
 use crate::registry;
 use crate::rest::generic::encode;
 use crate::rest::generic::read::read;
 use crate::rest::{Request, connect};
 use bytes::Bytes;
+use object::internal::version::gate_enabled;
 use object::status::Qualified;
 use object::{Status, Value};
 
@@ -19,6 +22,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let log_options = (subresource == "log").then(|| LogOptions::of(request)).transpose()?;
     if log_options.is_none() {
         connect::admit(request).await?;
+        authorize_creation(request).await?;
     }
     let pod = encode::external(request, &read(request).await?).await?;
     if subresource != "portforward" {
@@ -52,6 +56,18 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
         return Err(Status::bad_request("Upgrade request required").into());
     }
     Err(Status::unknown(format!("error dialing backend: {why}")).into())
+}
+
+/// Requires the `create` permission for a stream that a WebSocket client opens with GET.
+async fn authorize_creation(request: &Request<'_>) -> Outcome<()> {
+    let info = request.info;
+    if info.verb.name() == "create" || !gate_enabled("AuthorizePodWebsocketUpgradeCreatePermission") {
+        return Ok(());
+    }
+    match request.rest.admission.authorizer.authorize(attributes(info, request.user, "create")).await {
+        Decision::Allow(_) => Ok(()),
+        Decision::Deny(reason) => Err(Status::forbidden(request.resource.qualified(), &info.name, &reason).into()),
+    }
 }
 
 /// Returns the address of a node's kubelet, or upstream's error. An empty port selects the node's own.

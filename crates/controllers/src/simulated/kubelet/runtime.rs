@@ -11,6 +11,7 @@ use client::events::EventType::{Normal, Warning};
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::go;
+use object::internal::version;
 
 /// The backoff before the first restart and the longest one, in seconds.
 const FIRST_BACKOFF: u64 = 10;
@@ -98,8 +99,13 @@ impl Runtime<'_> {
         container.status.restarts += i64::from(container.status.last.is_some());
         container.status.state = State::Running { since: self.second() };
         self.pulled(container);
-        self.plan.event(container, Normal, "Created", format!("Created container: {}", container.name()));
-        self.plan.event(container, Normal, "Started", format!("Started container {}", container.name()));
+        let name = container.name();
+        let (created, started) = match version::Behavior::UnnamedContainerEvents.is_active() {
+            true => ("Container created".to_owned(), "Container started".to_owned()),
+            false => (format!("Created container: {name}"), format!("Started container {name}")),
+        };
+        self.plan.event(container, Normal, "Created", created);
+        self.plan.event(container, Normal, "Started", started);
     }
 
     fn report(&mut self, container: &Container<'_>, obstacle: &Obstacle) {
@@ -129,8 +135,15 @@ impl Runtime<'_> {
     }
 
     fn restarts(&self, container: &Container<'_>, code: i64) -> bool {
-        match (container.kind, self.restart_policy()) {
+        let matches_rule = container.spec.list("restartPolicyRules").iter().any(|rule| {
+            let codes = rule.sub("exitCodes");
+            codes.list("values").contains(&code.into()) == (codes.text("operator") == "In")
+        });
+        let policy = container.spec.sub("restartPolicy").as_str().unwrap_or(self.restart_policy());
+        match (container.kind, policy) {
             (Kind::Sidecar, _) => true,
+            (Kind::Init, _) if code == 0 => false,
+            _ if matches_rule => true,
             (Kind::Ephemeral, _) | (_, "Never") => false,
             (Kind::Init, _) | (_, "OnFailure") => code != 0,
             (Kind::Regular, _) => true,

@@ -5,6 +5,7 @@ use crate::pods;
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::Value;
+use object::internal::version::gate_enabled;
 
 /// The condition that is true while the Pod has its sandbox, which includes its volumes and address.
 pub(super) const SANDBOX: &str = "PodReadyToStartContainers";
@@ -75,6 +76,8 @@ pub(super) fn render(pod: &Value, containers: &[Container<'_>], summary: Summary
     let containers_ready = containers_ready(containers, summary.phase);
     let mut ready = if containers_ready.holds { readiness_gates(pod) } else { containers_ready.clone() };
     ready.holds &= summary.node_is_ready;
+    let generation =
+        pod.sub("metadata").opt_int("generation").filter(|_| gate_enabled("PodObservedGenerationTracking"));
     for (name, condition) in [
         (SANDBOX, Condition::plain(summary.has_sandbox && !summary.phase.is_terminal())),
         ("Initialized", initialized(containers, summary.phase)),
@@ -83,8 +86,22 @@ pub(super) fn render(pod: &Value, containers: &[Container<'_>], summary: Summary
         ("PodScheduled", Condition::plain(true)),
     ] {
         condition.set(&mut status, name, now);
+        if let Some(generation) = generation {
+            observe(&mut status, name, generation);
+        }
+    }
+    if let Some(generation) = generation {
+        status.set_at(&["observedGeneration"], generation.into());
     }
     status
+}
+
+/// Records in a condition which generation of the Pod it describes.
+fn observe(status: &mut Value, name: &str, generation: i64) {
+    let conditions = status.get_mut("conditions").and_then(Value::as_array_mut).into_iter().flatten();
+    for condition in conditions.filter(|condition| condition.text("type") == name) {
+        condition.set_at(&["observedGeneration"], generation.into());
+    }
 }
 
 fn initialized(containers: &[Container<'_>], phase: Phase) -> Condition {

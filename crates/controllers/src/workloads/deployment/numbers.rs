@@ -58,6 +58,12 @@ pub(super) fn counted<S: AsRef<Value>>(sets: &[S], field: &str) -> i64 {
     sets.iter().map(|set| meta::status(set.as_ref()).int(field).clamp(0, i64::from(i32::MAX))).sum()
 }
 
+/// Returns the number of terminating Pods, unless a ReplicaSet that has been reconciled does not report its own.
+pub(super) fn terminating<S: AsRef<Value>>(sets: &[S]) -> Option<i64> {
+    let is_known = |status: &Value| status.has("terminatingReplicas") || status.int("observedGeneration") == 0;
+    sets.iter().all(|set| is_known(meta::status(set.as_ref()))).then(|| counted(sets, "terminatingReplicas"))
+}
+
 /// How many pods the new set should want now, of which it wants `now`, while all sets want `all`.
 pub(super) fn of_new_set(deployment: &Value, all: i64, now: i64) -> i64 {
     let wanted = meta::replicas(deployment);

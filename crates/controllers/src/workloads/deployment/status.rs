@@ -4,6 +4,7 @@ use super::super::{conditions, meta};
 use super::numbers;
 use jiff::{SignedDuration, Timestamp};
 use kinds::read::Read;
+use object::internal::version::gate_enabled;
 use object::{Map, Value};
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,6 +66,11 @@ pub(super) fn counts(deployment: &Value, all: &[Arc<Value>], new: Option<&Arc<Va
         ("unavailableReplicas", (numbers::wanted(all) - available).max(0)),
     ] {
         meta::set_count(&mut status, key, count);
+    }
+    if gate_enabled("DeploymentReplicaSetTerminatingReplicas")
+        && let Some(terminating) = numbers::terminating(all)
+    {
+        status.insert("terminatingReplicas", terminating);
     }
     for key in ["collisionCount", "conditions"] {
         if let Some(value) = old.get(key).filter(|v| !v.is_null()) {

@@ -13,6 +13,7 @@ use client::resources::{PODS, REPLICA_SETS, REPLICATION_CONTROLLERS};
 use client::{Cache, Resource, Result};
 use kinds::read::Read;
 use object::Value;
+use object::internal::version::gate_enabled;
 use object::selector::Labels;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -90,12 +91,23 @@ impl Sets {
         let Some(selector) = (self.read_selector)(&set) else { return Ok(None) };
         let in_step = self.expectations.satisfied(key, meta::uid(&set));
         let mut active = owned::candidates(&self.pods, &set);
+        let is_terminating = |pod: &Value| {
+            crate::pods::is_terminating(pod)
+                && meta::controller_uid(pod) == meta::uid(&set)
+                && selector.matches_object(pod)
+        };
+        let terminating = active.iter().filter(|pod| is_terminating(pod)).count();
         active.retain(|pod| pods::is_active(pod));
         let claimer = Claimer::new(&set, self.context.api(&self.resource), self.context.api(&PODS));
         let active = claimer.claim(active, |pod| selector.matches_object(pod)).await?;
         let managed = if in_step && !meta::is_deleting(&set) { self.manage(key, &set, &active).await } else { Ok(()) };
         let now = self.context.now();
-        let status = status::status(&set, &active, managed.as_ref().err(), now);
+        let mut status = status::status(&set, &active, managed.as_ref().err(), now);
+        if self.resource == REPLICA_SETS && gate_enabled("DeploymentReplicaSetTerminatingReplicas") {
+            status.set_at(&["terminatingReplicas"], i64::try_from(terminating).unwrap_or_default().into());
+        } else {
+            status.remove_at(&["terminatingReplicas"]);
+        }
         status::write(&self.context.api(&self.resource), &set, status).await?;
         managed?;
         let min_ready_seconds = meta::min_ready_seconds(&set);

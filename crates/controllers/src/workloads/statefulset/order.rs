@@ -1,6 +1,6 @@
 //! In which order a StatefulSet's pods come, go and change.
 
-use super::super::{meta, pods};
+use super::super::{meta, pods, share};
 use super::identity;
 use jiff::Timestamp;
 use kinds::read::Read;
@@ -115,6 +115,39 @@ pub(super) fn to_update(set: &Value, wanted: &BTreeMap<i64, Arc<Value>>, update:
     None
 }
 
+/// Returns the Pods to delete for an update that honors `maxUnavailable`, highest ordinal first.
+///
+/// With the `Parallel` policy, an outdated Pod that is already unavailable is replaced without using the budget.
+pub(super) fn batch_to_update(
+    set: &Value,
+    wanted: &BTreeMap<i64, Arc<Value>>,
+    update: &str,
+    now: Timestamp,
+) -> Vec<Arc<Value>> {
+    let strategy = meta::spec(set).sub("updateStrategy");
+    if strategy.text("type") == "OnDelete" {
+        return Vec::new();
+    }
+    let is_available = |pod: &Value| !meta::is_deleting(pod) && identity::is_running_and_available(set, pod, now);
+    let available = i64::try_from(wanted.values().filter(|pod| is_available(pod)).count()).unwrap_or_default();
+    let limit = share::of(strategy.sub("rollingUpdate").sub("maxUnavailable"), meta::replicas(set), false).max(1);
+    let mut budget = limit - (meta::replicas(set) - available);
+    let first = identity::start(set).saturating_add(identity::partition(set).unwrap_or_default());
+    let mut batch = Vec::new();
+    for pod in wanted.range(first..).rev().map(|(_, pod)| pod) {
+        if identity::revision(pod) == update || meta::is_deleting(pod) {
+            continue;
+        }
+        if !is_monotonic(set) && !is_available(pod) {
+            batch.push(pod.clone());
+        } else if budget > 0 {
+            budget -= 1;
+            batch.push(pod.clone());
+        }
+    }
+    batch
+}
+
 /// The old revisions that history does not need: those too many of which no pod and no status has the name.
 pub(super) fn outdated(set: &Value, revisions: &[Arc<Value>], live: &[&str]) -> Vec<Arc<Value>> {
     let mut history: Vec<Arc<Value>> = revisions.iter().filter(|r| !live.contains(&r.name())).cloned().collect();
@@ -207,6 +240,31 @@ mod tests {
         assert_eq!(wanted(&half, r#","updateStrategy":{"type":"OnDelete"}"#), None);
         let unready = [pod(0, "a", true, ""), pod(1, "a", true, ""), pod(2, "b", false, "")];
         assert_eq!(wanted(&unready, ""), None);
+    }
+
+    #[test]
+    fn a_batch_stays_within_max_unavailable() {
+        // An upper-case revision is an unready Pod.
+        for (revisions, rolling, policy, expected) in [
+            ("aaaa", "", "OrderedReady", "db-3"),
+            ("aaaa", r#""maxUnavailable":3"#, "OrderedReady", "db-3 db-2 db-1"),
+            ("aaaa", r#""maxUnavailable":"74%""#, "OrderedReady", "db-3 db-2"),
+            ("aaaa", r#""maxUnavailable":"1%""#, "OrderedReady", "db-3"),
+            ("aaaa", r#""maxUnavailable":3,"partition":2"#, "Parallel", "db-3 db-2"),
+            ("aaaB", r#""maxUnavailable":2"#, "Parallel", "db-2"),
+            ("aaBB", r#""maxUnavailable":2"#, "Parallel", ""),
+            ("AAaa", "", "Parallel", "db-1 db-0"),
+            ("Aaaa", r#""maxUnavailable":2"#, "Parallel", "db-3 db-0"),
+        ] {
+            let set = set(
+                4,
+                &format!(r#","podManagementPolicy":"{policy}","updateStrategy":{{"rollingUpdate":{{{rolling}}}}}"#),
+            );
+            let pods = (0..).zip(revisions.chars());
+            let pods: Vec<_> = pods.map(|(i, c)| pod(i, &c.to_lowercase().to_string(), c.is_lowercase(), "")).collect();
+            let batch = batch_to_update(&set, &sort(&set, &pods).wanted, "b", NOW);
+            assert_eq!(Vec::from_iter(batch.iter().map(|pod| pod.name())).join(" "), expected, "{revisions} {rolling}");
+        }
     }
 
     #[test]

@@ -5,6 +5,7 @@ use super::identity;
 use client::{Api, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
+use object::internal::version::Behavior;
 use object::{Map, Value, map};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -55,7 +56,8 @@ fn complete(set: &Value, status: &mut Map) {
     let count = |key: &str| status.get(key).and_then(Value::as_int).unwrap_or_default();
     let wanted = meta::replicas(set);
     let rolling = meta::spec(set).sub("updateStrategy").text("type") == "RollingUpdate";
-    if rolling && ["updatedReplicas", "readyReplicas", "replicas"].iter().all(|key| count(key) == wanted) {
+    let completes = rolling || Behavior::OnDeleteCompletes.is_active();
+    if completes && ["updatedReplicas", "readyReplicas", "replicas"].iter().all(|key| count(key) == wanted) {
         let (updated, revision) = (count("updatedReplicas"), status.get("updateRevision").cloned());
         meta::set_count(status, "currentReplicas", updated);
         status.insert("currentRevision", revision);

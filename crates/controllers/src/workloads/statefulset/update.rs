@@ -9,6 +9,7 @@ use client::events::EventType;
 use client::resources::PODS;
 use client::{DeleteParams, Error, Result};
 use jiff::Timestamp;
+use object::internal::version::gate_enabled;
 use object::{Map, Value};
 use std::sync::Arc;
 
@@ -75,15 +76,21 @@ impl<'s> Update<'s> {
             return (counted, Ok(()));
         }
         let mut counted = counted;
-        let Some(pod) = order::to_update(self.set, &sorted.wanted, &self.names.update) else {
-            return (counted, Ok(()));
+        let batch = match gate_enabled("MaxUnavailableStatefulSet") {
+            true => order::batch_to_update(self.set, &sorted.wanted, &self.names.update, self.now),
+            false => Vec::from_iter(order::to_update(self.set, &sorted.wanted, &self.names.update)),
         };
-        let outcome = self.delete(&pod).await;
-        if outcome.as_ref().err().is_none_or(Error::is_not_found) {
-            let left = counted.get("currentReplicas").and_then(Value::as_int).unwrap_or_default() - 1;
-            meta::set_count(&mut counted, "currentReplicas", left);
+        for pod in batch {
+            let outcome = self.delete(&pod).await;
+            if outcome.as_ref().err().is_none_or(Error::is_not_found) {
+                let left = counted.get("currentReplicas").and_then(Value::as_int).unwrap_or_default() - 1;
+                meta::set_count(&mut counted, "currentReplicas", left.max(0));
+            }
+            if outcome.is_err() {
+                return (counted, outcome);
+            }
         }
-        (counted, outcome)
+        (counted, Ok(()))
     }
 
     /// Looks at the wanted pods in order until one has to be waited for; says whether none had to be.

@@ -23,7 +23,7 @@ const CAPABILITIES: [&str; 13] = [
 ];
 
 /// Names of sysctls that are safe, with the first minor version that knows them so.
-const SYSCTLS: [(u32, &str); 12] = [
+const SYSCTLS: [(u32, &str); 14] = [
     (0, "kernel.shm_rmid_forced"),
     (0, "net.ipv4.ip_local_port_range"),
     (0, "net.ipv4.ip_unprivileged_port_start"),
@@ -36,6 +36,8 @@ const SYSCTLS: [(u32, &str); 12] = [
     (29, "net.ipv4.tcp_keepalive_time"),
     (32, "net.ipv4.tcp_rmem"),
     (32, "net.ipv4.tcp_wmem"),
+    (37, "net.ipv4.tcp_notsent_lowat"),
+    (37, "net.ipv4.tcp_slow_start_after_idle"),
 ];
 
 /// What a pod violates; where `restricted` asks the same more strictly, it is left to that.

@@ -120,7 +120,9 @@ fn times(new: &Value, old: &Value, path: &Path<'_>, out: &mut Errors) {
             check::detail("completionTime cannot be mutated", check::IMMUTABLE),
         ));
     }
-    if start_changed && before.has("startTime") && !new.sub("spec").flag("suspend") {
+    // The write that records a resumption restarts the clock.
+    let resumes = is(old, "Suspended") && !is(new, "Suspended");
+    if start_changed && before.has("startTime") && !new.sub("spec").flag("suspend") && !resumes {
         let at = path.child("startTime");
         out.push(if check::is_revised() {
             FieldError::invalid(&at, gostruct::time(start), "field is immutable for unsuspended job once set")

@@ -4,8 +4,9 @@ use crate::check::Errors;
 use crate::read::Read;
 use crate::resource::{Column, Resource, Strategy, Version};
 use jiff::Timestamp;
-use object::Value;
 use object::field::{FieldError, Path};
+use object::internal::version::Behavior;
+use object::{Value, names};
 
 /// What `bindings` takes, and `pods/binding`.
 pub(super) const BINDINGS: Resource = Resource {
@@ -22,6 +23,9 @@ fn validate(object: &Value) -> Errors {
         out.push(FieldError::not_supported(&path.child("kind"), kind, &["Node", "<empty>"]));
     }
     crate::check::required(target, "name", &path, &mut out);
+    if !target.text("name").is_empty() && Behavior::BindingTargetNames.is_active() {
+        crate::check::name(names::dns1123_subdomain, target.text("name"), &path.child("name"), &mut out);
+    }
     out
 }
 

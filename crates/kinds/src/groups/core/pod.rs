@@ -246,6 +246,7 @@ fn sync_app_armor(object: &mut Value) {
 
 fn prepare_status(object: &mut Value, old: &Value, _: &Context<'_>) {
     pod::status::keep_observed_generations(object, old);
+    pod::status::keep_claim_statuses(object, old);
     if object.sub("status").text("qosClass").is_empty() {
         object.set_at(&["status", "qosClass"], old.sub("status").text("qosClass").into());
     }

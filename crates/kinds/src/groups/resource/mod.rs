@@ -136,6 +136,10 @@ pub(crate) const RESOURCE_SLICES: Resource = Resource {
     selectable: &[
         SelectableField { name: "spec.nodeName", value: |object| object.sub("spec").text("nodeName").to_owned() },
         SelectableField { name: "spec.driver", value: |object| object.sub("spec").text("driver").to_owned() },
+        SelectableField {
+            name: "spec.pool.name",
+            value: |object| object.sub("spec").sub("pool").text("name").to_owned(),
+        },
     ],
     strategy: Strategy {
         generation: COUNTS_SPEC,

@@ -7,7 +7,7 @@ use crate::pod;
 use crate::read::Read;
 use crate::resource::Context;
 use object::field::{FieldError, Path};
-use object::internal::version::gate_enabled;
+use object::internal::version::{Behavior, gate_enabled};
 use object::{Value, names};
 
 /// Drops `errorCode` if its gate is off.
@@ -95,7 +95,8 @@ fn attachment_status(status: &Value, out: &mut Errors) {
     for part in ["attachError", "detachError"] {
         let (error, at) = (status.sub(part), path.child(part));
         if error.text("message").len() > MOST_MESSAGE {
-            out.push(FieldError::too_long(&at.child("message"), MOST_METADATA));
+            let shown = if Behavior::AttachmentMessageLimit.is_active() { MOST_MESSAGE as i64 } else { MOST_METADATA };
+            out.push(FieldError::too_long(&at.child("message"), shown));
         }
         if let Some(code) = error.opt_int("errorCode").filter(|code| *code < 0) {
             let why = "must be between 0 and 2147483647, inclusive";

@@ -2,7 +2,9 @@
 
 mod failures;
 mod installation;
+mod release_0_3;
+mod release_outputs;
 mod releases;
 mod simulated;
-mod support;
+pub mod support;
 mod versions;

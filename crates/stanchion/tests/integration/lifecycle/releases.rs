@@ -9,14 +9,17 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub fn directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/releases")
+}
+
 fn releases() -> Vec<PathBuf> {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat/releases");
-    let all: Vec<PathBuf> = directory.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    let all: Vec<PathBuf> = directory().read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
     assert!(!all.is_empty());
     all
 }
 
-fn read(path: &Path) -> Value {
+pub fn read(path: &Path) -> Value {
     json::parse(&std::fs::read(path).unwrap()).unwrap()
 }
 
@@ -24,7 +27,7 @@ fn strings(list: &Value) -> impl Iterator<Item = &str> {
     list.as_array().unwrap().iter().map(|item| item.as_str().unwrap())
 }
 
-fn entries(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
+pub fn entries(map: &Value) -> impl Iterator<Item = (&str, &Value)> {
     map.as_object().unwrap().iter()
 }
 
@@ -36,7 +39,7 @@ fn run(command: &mut Command) -> String {
 
 /// The forms in which a release's fixture holds its data.
 #[derive(Clone, Copy)]
-enum Source<'a> {
+pub enum Source<'a> {
     Directory,
     Export,
     Backup,
@@ -44,14 +47,14 @@ enum Source<'a> {
 }
 
 /// Returns the releases whose directory has a file. Later releases recorded more than the first.
-fn releases_with(file: &str) -> Vec<PathBuf> {
+pub fn releases_with(file: &str) -> Vec<PathBuf> {
     let found: Vec<PathBuf> = releases().into_iter().filter(|release| release.join(file).exists()).collect();
     assert!(!found.is_empty(), "no release has {file}");
     found
 }
 
 /// Starts a server on a release's data. Also returns the release's `expected.json`.
-fn restore(release: &Path, source: Source<'_>, flags: &[&str]) -> (Cluster, Value) {
+pub fn restore(release: &Path, source: Source<'_>, flags: &[&str]) -> (Cluster, Value) {
     let mut cluster = Cluster::start(&[]);
     cluster.server.kill();
     let data = cluster.server.folder().to_owned();
@@ -71,6 +74,8 @@ fn restore(release: &Path, source: Source<'_>, flags: &[&str]) -> (Cluster, Valu
             storage.push(format!("--storage=etcd://{}", etcd.endpoint));
         }
     }
+    let version = std::fs::read_to_string(release.join("kubernetes-version")).ok();
+    storage.extend(version.map(|version| format!("--kubernetes-version={}", version.trim())));
     let flags: Vec<&str> = storage.iter().map(String::as_str).chain(flags.iter().copied()).collect();
     cluster.server.restart_with(&flags).unwrap();
     (cluster, read(&data.join("expected.json")))
@@ -163,7 +168,7 @@ fn every_chart_value_exists_with_its_type() {
 }
 
 /// Returns whether `actual` has everything in `expected`, where `*` stands for any value.
-fn includes(actual: &Value, expected: &Value) -> bool {
+pub fn includes(actual: &Value, expected: &Value) -> bool {
     match (actual, expected) {
         (_, Value::Object(fields)) => {
             fields.iter().all(|(key, field)| actual.get(key).is_some_and(|found| includes(found, field)))
@@ -213,12 +218,24 @@ fn check_prints_every_field_of_each_output_format() {
     }
 }
 
-/// Removes the one documented change of an upgrade: the totals that a GlobalResourceQuota adds to its ResourceQuotas.
+/// Removes a documented change of an upgrade: the totals that a GlobalResourceQuota adds to its ResourceQuotas.
 fn without_quota_totals(mut object: Value) -> Value {
     if object.label("projectcapsule.dev/global-resource-quota").is_some() {
         let metadata = object.metadata_mut();
         metadata.retain(|field, _| !["resourceVersion", "managedFields"].contains(&field));
         metadata.object_entry("annotations").retain(|key, _| !key.starts_with("quota.capsule.clastix.io/"));
+    }
+    object
+}
+
+/// Removes `status.terminatingReplicas` from a Deployment, with the traces of the status write that adds it.
+fn without_terminating_count(mut object: Value) -> Value {
+    if object.str_at(&["kind"]) == Some("Deployment") {
+        object.remove_at(&["status", "terminatingReplicas"]);
+        let metadata = object.metadata_mut();
+        metadata.remove("resourceVersion");
+        let managers = metadata.get_mut("managedFields").and_then(Value::as_array_mut).unwrap();
+        managers.retain(|entry| entry.str_at(&["subresource"]) != Some("status"));
     }
     object
 }
@@ -240,10 +257,14 @@ fn an_upgrade_rewrites_no_managed_object_and_can_roll_back() {
             eventually(controller, || total(&cluster.ok("GET", "/metrics", ""), &series) >= (count * rounds) as f64);
         }
         for path in strings(expected.get("managed").unwrap()) {
-            let [live, stored] = [cluster.get(path), objects.get(path).unwrap().clone()].map(without_quota_totals);
+            let mut pair = [cluster.get(path), objects.get(path).unwrap().clone()].map(without_quota_totals);
+            if pair[0].at(&["status", "terminatingReplicas"]) != pair[1].at(&["status", "terminatingReplicas"]) {
+                pair = pair.map(without_terminating_count);
+            }
+            let [live, stored] = pair;
             assert_eq!(json::to_string(&live), json::to_string(&stored), "{path}");
         }
-        for (path, spec) in entries(expected.get("v1").unwrap()) {
+        for (path, spec) in expected.get("v1").into_iter().flat_map(entries) {
             cluster.cli(&format!("app rollback {} -n shop", path.rsplit('/').next().unwrap()));
             eventually(path, || cluster.get(path).get("spec") == Some(spec));
         }
