@@ -76,6 +76,7 @@ pub mod internal {
 
     /// Admission for the record that confines an Application.
     pub mod confinement {
-        pub use crate::admission::confinement::{concerns, mutate, validate, warnings};
+        pub use crate::admission::confinement::{concerns, executed_kinds, mutate, validate, warnings};
+        pub use crate::helm::{ValuesReference, values_references};
     }
 }

@@ -27,6 +27,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 mod apply;
+mod cleanup;
 mod cluster;
 mod fight;
 mod freshness;
@@ -68,6 +69,7 @@ pub use resync::jittered;
 /// Items that other crates of this workspace need. They may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cleanup::{Cleanup, Standing, Territory};
     pub use crate::outage::is_transient;
     pub use crate::prune;
     pub use crate::slice::{Remainder, Slice};

@@ -19,6 +19,8 @@ pub mod webhook;
 mod wiring;
 
 pub use admission::Admission;
+#[doc(hidden)]
+pub use boundary::application_inputs;
 pub use error::Error;
 pub use families::Families;
 pub use reexports::*;

@@ -69,6 +69,7 @@ impl Manager {
         // KubeVela, or a later start with both families, trusts them too.
         admission.reserve(SYSTEM_NAMESPACE);
         admission.reserve(&applications.cluster_namespace);
+        admission.record_trust();
         if install {
             install_crds(&client, families).await?;
         }

@@ -1,7 +1,7 @@
 //! The record that a tenant member has written an object that a controller acts on. The controller then acts with the
 //! tenant's permissions instead of its own.
 
-use object::Value;
+use object::{Value, map};
 
 use crate::status;
 
@@ -9,6 +9,10 @@ use crate::status;
 pub const CONFINED: &str = "app.stanchion.dev/confined";
 /// Annotation: the generation that an administrator has reviewed. Setting it removes [`CONFINED`].
 pub const UNCONFINE: &str = "app.stanchion.dev/unconfine";
+/// Annotation: why a controller has set [`CONFINED`].
+pub const CONFINED_BECAUSE: &str = "app.stanchion.dev/confined-because";
+/// The reason for confining an object that has no record of trust.
+pub const UNRECORDED: &str = "no administrator is known to have written this version";
 
 const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
 const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
@@ -16,7 +20,7 @@ const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];
 /// The sender of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Author {
-    /// An administrator, or anyone in a namespace outside all tenants.
+    /// An administrator, or anyone in a namespace that has never been a tenant's.
     Administrator,
     /// The manager or a component of the cluster.
     Controller,
@@ -27,6 +31,12 @@ pub enum Author {
 /// Returns whether an object has the record.
 pub fn is_confined(object: &Value) -> bool {
     object.label(CONFINED).is_some()
+}
+
+/// Returns the merge patch with which a controller confines an object.
+pub fn confining_patch(reason: &str) -> Value {
+    let annotations = map! { UNCONFINE => Value::Null, CONFINED_BECAUSE => reason };
+    map! { "metadata" => map! { "labels" => map! { CONFINED => "true" }, "annotations" => annotations } }.into()
 }
 
 /// Sets, retains or lifts the record. Returns whether the object changed. Repeating the call changes nothing.
@@ -45,7 +55,10 @@ pub fn record(old: Option<&Value>, object: &mut Value, author: Author) -> Result
         return Err(format!("the label {CONFINED} can only be \"true\"; {}", remedy()));
     }
     match (author, reviewed.filter(|_| is_confined(old))) {
-        (Author::Administrator, Some(reviewed)) if reviewed == generation => _ = object.remove_at(&LABEL),
+        (Author::Administrator, Some(reviewed)) if reviewed == generation => {
+            object.remove_at(&LABEL);
+            object.remove_at(&["metadata", "annotations", CONFINED_BECAUSE]);
+        }
         (Author::Administrator, Some(reviewed)) => {
             return Err(format!(
                 "the current generation is {generation}, not {reviewed:?}; after a review, {}",

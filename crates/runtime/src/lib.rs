@@ -18,7 +18,10 @@ mod worker;
 pub mod internal {
     /// The record that a tenant member has written an object.
     pub mod confinement {
-        pub use crate::confinement::{Author, CONFINED, UNCONFINE, is_confined, record, require, warning};
+        pub use crate::confinement::{
+            Author, CONFINED, CONFINED_BECAUSE, UNCONFINE, UNRECORDED, confining_patch, is_confined, record, require,
+            warning,
+        };
     }
     /// The key that seals copies of Secret values.
     pub mod sealing {

@@ -3,7 +3,7 @@
 use crate::admission::{Admission, index_parents, reduce, watch_pages};
 use crate::api::{
     CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, POOLS,
-    TENANT_OWNERS, TENANT_RESOURCES, TENANTS, labels,
+    TENANT_OWNERS, TENANT_RESOURCES, TENANTS, TRUST_RECORDS, labels,
 };
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::controller as permit_controller;
@@ -25,6 +25,7 @@ use crate::tenant::provisioner::Provisioner;
 use crate::tenant::summaries::Summaries;
 use crate::tenant::volumes::Volumes;
 use crate::tenant::{fairness, is_declared_anew, owners};
+use crate::trust::Trust;
 use client::cache::Selection;
 use client::events::Recorder;
 use client::resources::{CLUSTER_ROLE_BINDINGS, NAMESPACES, SERVICE_ACCOUNTS};
@@ -33,7 +34,7 @@ use keeper::Keeper;
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
-use runtime::internal::confinement::{CONFINED, is_confined};
+use runtime::internal::confinement::is_confined;
 use runtime::metrics::Metrics;
 use runtime::runner::{self, Reconciler};
 use runtime::status::{self, is_deleted};
@@ -93,11 +94,15 @@ impl Controllers {
                 Selection { label_selector: format!("{label}=true"), metadata_only: true, ..Selection::default() };
             Cache::open(client.api(&SERVICE_ACCOUNTS), selection)
         };
+        let tenancy = Tenancy::new(tenants.clone(), namespaces.clone());
+        let records = Cache::open(isolated(&client).api(&TRUST_RECORDS), Selection::default());
+        let families = options.admission.families();
         let shared = Arc::new(Shared {
+            trust: Trust::new(&client, tenancy.clone(), records, families, options.clock.clone()),
             keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
             recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
             metrics: options.metrics.clone(),
-            tenancy: Tenancy::new(tenants.clone(), namespaces.clone()),
+            tenancy,
             replications: fairness::queue(&namespaces),
             configurations: open(&CONFIGURATIONS),
             tenant_owners: open(&TENANT_OWNERS),
@@ -152,6 +157,7 @@ impl Controllers {
         }
         shared.custom_quotas.synced().await;
         synced_or_forbidden(&shared.pools).await;
+        synced_or_forbidden(shared.trust.records()).await;
         for cache in shared.parents() {
             index_parents(cache);
             cache.index(BY_ACCOUNT, recorded_accounts);
@@ -196,6 +202,8 @@ impl Controllers {
 
         run_tenants(&mut tasks, &shared);
         tasks.spawn(client::internal::in_current_term(crate::pool::controller::run(shared.clone())));
+        let owner = shared.clone();
+        tasks.spawn(client::internal::in_current_term(async move { owner.trust.run().await }));
         report_unconfined(&shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.
@@ -250,7 +258,7 @@ fn report_unconfined(shared: &Shared) {
         });
         if !objects.is_empty() {
             let objects = objects.iter().map(|object| client::cache::key(object)).collect::<Vec<_>>().join(",");
-            tracing::warn!(%kind, objects, "these objects are not confined to their tenant; label any that a member wrote with {CONFINED}=true");
+            tracing::warn!(%kind, objects, "these objects are not confined to their tenant; review them with `stanchion tenant trust -A`");
         }
     }
 }

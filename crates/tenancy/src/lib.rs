@@ -5,9 +5,10 @@
 //! * `quota`: limits that several namespaces share;
 //! * `pool`: capacity that namespaces claim;
 //! * [`resources`]: the `resources` blocks that replications and permits share;
+//! * `trust`: which content may act with the manager's permissions;
 //! * [`admission`]: defaults, validation and the protection of managed objects.
 //!
-//! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `shared`, `status`,
+//! A module imports only those before it in this order: `api`, `index`, `generated`, `resources`, `trust`, `shared`, `status`,
 //! `quota`, `pool`, `limits`, `tenant`, `replication`, `permit`, `admission`, `controllers`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -28,6 +29,7 @@ pub mod resources;
 mod shared;
 mod status;
 pub mod tenant;
+mod trust;
 
 pub use controllers::{Controllers, Options};
 
@@ -43,6 +45,7 @@ pub mod internal {
     pub use crate::pool::spec::validate as validate_pool_or_claim;
     pub use crate::replication::inventory::Limits as InventoryLimits;
     pub use crate::tenant::narrowing::{SCOPE_DIGEST, scope_digest};
+    pub use crate::trust::family::{Family, ValuesSource};
 
     /// The operations that the command line and the console share.
     pub mod ops {
@@ -55,6 +58,7 @@ pub mod internal {
         pub use crate::ops::permits::summary::{Summary, summary};
         pub use crate::ops::permits::templates::{Approvals, Parameter, TemplateSummary, Templates, templates};
         pub use crate::ops::quota::{Amount, Quota, ResourceUsage};
+        pub use crate::ops::trust::{TrustedInput, trusted_inputs};
         pub use crate::ops::usage::{Usage, usage};
         pub use crate::permit::render::missing_parameter;
     }

@@ -1,5 +1,6 @@
 //! Records that a tenant member has written an Application or one of its sources, and protects that record.
 
+use client::Resource;
 use object::Value;
 use runtime::admission::Request;
 pub use runtime::internal::confinement::Author;
@@ -68,6 +69,12 @@ pub fn warnings(request: &Request<'_>, application: &Value, author: Author, auth
     ignored.chain(change).collect()
 }
 
+/// Returns Applications, the kinds that they are rendered from, and the revisions of both.
+pub fn executed_kinds() -> Vec<Resource> {
+    let definitions = DefinitionKind::ALL.map(DefinitionKind::resource);
+    [APPLICATIONS, POLICIES, WORKFLOWS, REVISIONS, DEFINITION_REVISIONS].into_iter().chain(definitions).collect()
+}
+
 /// Returns whether a request is for an Application or a kind that Applications are rendered from.
 fn is_source(request: &Request<'_>) -> bool {
     let definitions = DefinitionKind::ALL.map(DefinitionKind::resource);
@@ -98,8 +105,8 @@ fn changes_workflow_context(request: &Request<'_>, object: &Value) -> bool {
 mod tests {
     use super::Author::{Administrator, Controller, Member};
     use super::*;
-    use crate::api::confinement::{CONFINED, UNCONFINE};
     use object::{map, yaml};
+    use runtime::internal::confinement::{CONFINED, UNCONFINE};
 
     const LABEL: [&str; 3] = ["metadata", "labels", CONFINED];
     const ANNOTATION: [&str; 3] = ["metadata", "annotations", UNCONFINE];

@@ -1,14 +1,17 @@
-//! Confines an Application that is rendered from a member's input, and lists those that are not confined.
+//! Confines an Application unless it and all its sources are trusted, and lists those that are not confined.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use client::Error;
 use client::events::EventType;
-use object::{Value, map};
+use client::{Error, Resource};
+use object::Value;
 
 use super::Controller;
-use crate::api::confinement::{CONFINED, UNCONFINE, is_confined};
-use crate::definition::catalog::SYSTEM_NAMESPACE;
+use crate::admission::confinement::executed_kinds;
+use crate::api::confinement::is_confined;
+use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS};
+use crate::definition::catalog::{HELD_BY, SYSTEM_NAMESPACE};
 use crate::multicluster::boundary::Limits;
 use crate::version::Version;
 
@@ -33,7 +36,7 @@ impl Controller {
             tracing::warn!(
                 tenant,
                 applications = applications.join(","),
-                "these Applications are not confined to their tenant; label any that a member wrote with {CONFINED}=true"
+                "these Applications are not confined to their tenant; review them with `stanchion tenant trust -A`"
             );
         }
     }
@@ -46,28 +49,82 @@ impl Controller {
         }
     }
 
-    /// Confines an Application if a member wrote anything that its version has loaded.
+    /// Returns an Application as it is if it is trusted or confined. Otherwise confines it first.
+    pub(super) async fn enforce_trust(&self, application: Arc<Value>) -> Result<Arc<Value>, Error> {
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !is_confined(&application)) else {
+            return Ok(application);
+        };
+        if boundary.verify(&APPLICATIONS, &application, "").await? {
+            return Ok(application);
+        }
+        let mut changed = boundary.enforce(&APPLICATIONS, Value::clone(&application)).await?;
+        if is_confined(&changed) {
+            self.wrote(&changed);
+            changed.remove_at(&["metadata", "managedFields"]);
+            self.report_confined(&changed, runtime::internal::confinement::UNRECORDED);
+        }
+        Ok(Arc::new(changed))
+    }
+
+    /// Confines an Application if anything that its version has loaded is not trusted.
     ///
     /// # Errors
     ///
     /// If the Application was not confined yet. The version must not be used then; the new label triggers a reconciliation.
     pub(super) async fn check_sources(&self, application: &Value, version: &Version) -> Result<(), String> {
+        if is_confined(application) {
+            return Ok(());
+        }
+        let sources: Vec<&Value> =
+            version.definitions.loaded().chain(version.sources.iter().map(AsRef::as_ref)).collect();
+        for source in sources {
+            let reason = self.distrust(source).await.map_err(|error| format!("failed to verify a source: {error}"))?;
+            if let Some(reason) = reason {
+                let key = client::cache::key(application);
+                let confined = self.fleet.confine(&key, application.meta_str("uid"), &reason).await;
+                self.wrote(&confined.map_err(|error| format!("failed to confine the Application: {error}"))?);
+                return Err(self.report_confined(application, &reason));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns why a source must not be executed with the manager's permissions.
+    async fn distrust(&self, source: &Value) -> Result<Option<String>, Error> {
+        let stored = source.at(&HELD_BY).unwrap_or(source);
         // An administrator may have promoted a member's definition by copying it, labels included.
-        let is_promoted =
-            |source: &Value| source.namespace() == SYSTEM_NAMESPACE && self.fleet.tenant_of(SYSTEM_NAMESPACE).is_none();
-        let mut sources = version.definitions.loaded().chain(version.sources.iter().map(AsRef::as_ref));
-        let source = sources.find(|source| is_confined(source) && !is_promoted(source));
-        let Some(source) = source.filter(|_| !is_confined(application)) else { return Ok(()) };
+        if stored.namespace() == SYSTEM_NAMESPACE && !self.fleet.guards(SYSTEM_NAMESPACE).await? {
+            return Ok(None);
+        }
         let kind = source.str_at(&["kind"]).unwrap_or("definition");
-        let message = format!("the Application is confined, because a tenant member wrote {kind} {}", source.name());
-        let metadata = map! {
-            "uid" => application.meta_str("uid"),
-            "labels" => map! { CONFINED => "true" },
-            "annotations" => map! { UNCONFINE => Value::Null },
+        if is_confined(source) {
+            return Ok(Some(format!("a tenant member wrote {kind} {}", source.name())));
+        }
+        // Built-in definitions have no UID. Nor have those in an ApplicationRevision, which is a source itself.
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !stored.meta_str("uid").is_empty())
+        else {
+            return Ok(None);
         };
-        let patched = self.patch(application, map! { "metadata" => metadata }.into()).await;
-        patched.map_err(|error| format!("failed to confine the Application: {error}"))?;
+        let is_meant = |resource: &Resource| stored.str_at(&["kind"]) == Some(&resource.kind);
+        let resource = match source.at(&HELD_BY) {
+            Some(_) => DEFINITION_REVISIONS,
+            None => executed_kinds()
+                .into_iter()
+                .find(is_meant)
+                .ok_or_else(|| Error::Content(format!("unknown kind {kind}")))?,
+        };
+        if boundary.verify(&resource, stored, "").await? {
+            return Ok(None);
+        }
+        if !resource.kind.ends_with("Revision") {
+            boundary.enforce(&resource, stored.clone()).await?;
+        }
+        Ok(Some(format!("no administrator is known to have written {} {}", resource.kind, stored.name())))
+    }
+
+    fn report_confined(&self, application: &Value, reason: &str) -> String {
+        let message = format!("the Application is confined, because {reason}");
         self.record_event(application, EventType::Warning, "Confined", &message);
-        Err(message)
+        message
     }
 }

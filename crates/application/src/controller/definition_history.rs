@@ -77,7 +77,8 @@ impl Revisions {
             Ok((revision, is_new)) => {
                 let schema = Schematic::of(definition).and_then(|schematic| schematic.parameter_schema());
                 if is_new {
-                    match api.create(namespace, &new(of, definition, &revision)).await {
+                    let held = self.with_confinement(of, definition).await?;
+                    match api.create(namespace, &new(of, &held, &revision)).await {
                         // Another definition of that name, but of another kind, has it.
                         Err(error) if error.is_already_exists() => {
                             return self.write_status(of, definition, condition(false, &error.to_string())).await;
@@ -110,6 +111,20 @@ impl Revisions {
             Err(why) => condition(false, &why),
         };
         self.write_status(of, definition, patch).await
+    }
+
+    /// Returns a definition with the label of confinement unless it is trusted, so that its revision is not trusted either.
+    async fn with_confinement(&self, of: DefinitionKind, definition: &Value) -> Result<Value, Error> {
+        let is_trusted = match self.0.fleet.is_trusted(&of.resource(), definition, "").await {
+            // It has been replaced, and has no record.
+            Err(error) if error.is_conflict() => false,
+            verified => verified?,
+        };
+        let mut definition = definition.clone();
+        if !is_trusted {
+            definition.set_at(&["metadata", "labels", runtime::internal::confinement::CONFINED], "true".into());
+        }
+        Ok(definition)
     }
 
     /// Writes what is new in a definition's status.

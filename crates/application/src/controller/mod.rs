@@ -418,6 +418,7 @@ impl Controller {
         if is_ignored(&application) {
             return Ok(None);
         }
+        application = self.enforce_trust(application).await?;
         if is_deleted(&application) {
             return self.finalize(&application).await;
         }

@@ -28,6 +28,9 @@ use crate::render::{Definitions, ref_objects};
 /// The namespace of definitions for everybody.
 pub const SYSTEM_NAMESPACE: &str = "vela-system";
 
+/// The field in which a definition that was taken from a DefinitionRevision has the metadata of that revision.
+pub(crate) const HELD_BY: [&str; 2] = ["metadata", "heldBy"];
+
 /// Types of components that need no definition.
 const BUILT_IN: [&str; 2] = ["k8s-objects", "ref-objects"];
 /// Types of steps that have none.
@@ -262,9 +265,14 @@ impl Catalogue {
         let cached = self.cached(of, namespace, name).as_deref().cloned().filter(has_version);
         let Some(client) = &self.client else { return Ok(cached) };
         let api = client.api(&DEFINITION_REVISIONS);
+        let held = |revision: &Value| {
+            let mut definition = of.held(revision)?;
+            definition.set_at(&HELD_BY, map! { "metadata" => revision.get("metadata").cloned() }.into());
+            Some(definition)
+        };
         for place in [namespace, SYSTEM_NAMESPACE] {
             let exact = api.find(place, &revisions::revision_name(name, version)).await?;
-            if let Some(held) = exact.and_then(|revision| of.held(&revision)) {
+            if let Some(held) = exact.and_then(|revision| held(&revision)) {
                 return Ok(Some(held));
             }
             let params = ListParams { label_selector: format!("{}={name}", of.label()), ..ListParams::default() };
@@ -272,7 +280,7 @@ impl Catalogue {
             let names: Vec<&str> = all.iter().map(Value::name).collect();
             let newest = revisions::newest_in_range(name, version, &names);
             let newest = all.iter().find(|revision| Some(revision.name()) == newest);
-            if let Some(held) = newest.and_then(|revision| of.held(revision)) {
+            if let Some(held) = newest.and_then(held) {
                 return Ok(Some(held));
             }
             if let Some(current) = client.api(&of.resource()).find(place, name).await?.filter(has_version) {
@@ -445,6 +453,7 @@ impl Known {
     pub(crate) fn sources(&self) -> Vec<Value> {
         let typed = |resource: &Resource, object: &Value| {
             let mut object = object.clone();
+            object.remove_at(&HELD_BY);
             object.set_at(&["apiVersion"], resource.api_version().into());
             object.set_at(&["kind"], resource.kind.to_string().into());
             object

@@ -1,14 +1,15 @@
 //! What a confined Application may record, clean up and connect to.
 //!
-//! Clean-up falls back to the manager's permissions, because the tenant's may be gone. A tracker entry therefore has to prove
+//! Clean-up falls back to the manager's permissions if the tenant's are gone. A tracker entry therefore has to prove
 //! that the Application was allowed to write the object. Its labels prove nothing, since members can set them.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use client::{DeleteParams, List, Patch, PatchParams, WriteParams};
+use client::{Patch, PatchParams};
+use keeper::internal::{Cleanup, Standing};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
-use keeper::{Answer, Cluster, Deleted, Events, Identity, Kind, Scope};
+use keeper::{Cluster, Identity};
 use object::{Map, Value};
 use tokio::sync::Mutex;
 
@@ -20,8 +21,7 @@ use crate::tracker::{Entry, ResourceKey};
 impl Writer<'_> {
     /// Checks a write or a deletion against the limits for all Applications.
     pub(crate) fn check_restrictions(&self, object: &Identity) -> Result<(), String> {
-        let namespace = self.owner.split_once('/').unwrap_or_default().0;
-        self.fleet.limits().restrictions.check_object(namespace, object)
+        self.fleet.limits().restrictions.check_object(self.home(), object)
     }
 
     /// Checks that the Application may open connections. They start in the manager's network, not in the tenant's.
@@ -34,14 +34,30 @@ impl Writer<'_> {
 
     /// Returns a cluster in which recorded objects can be released, whatever permissions the tenant has left.
     pub(crate) fn cleanup_cluster(&self, name: &str) -> Result<Arc<dyn Cluster>, String> {
-        if !self.is_confined() {
-            return Ok(self.site(name)?.cluster);
-        }
-        let manager = self.fleet.site(name)?.cluster;
-        Ok(match self.site(name) {
-            Ok(site) => Arc::new(Cleanup { tenant: site.cluster, manager }),
-            Err(_) => manager,
-        })
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| self.is_confined()) else {
+            return self.finalizer_cluster(name);
+        };
+        let territory = boundary.territory(self.home()).map_err(|error| error.to_string())?;
+        let (tenant, manager) = (self.site(name).ok().map(|site| site.cluster), self.fleet.site(name)?.cluster);
+        Ok(Arc::new(Cleanup { tenant, manager, territory }))
+    }
+
+    /// Returns a cluster in which the controller can remove its own finalizer from a recorded object, even in a cordon.
+    pub(crate) fn finalizer_cluster(&self, name: &str) -> Result<Arc<dyn Cluster>, String> {
+        Ok(if self.is_confined() { self.fleet.site(name)? } else { self.site(name)? }.cluster)
+    }
+
+    /// Returns whether clean-up must release an object instead of deleting it, because it now belongs to another tenant.
+    pub(crate) async fn is_foreign(&self, object: &Identity) -> Result<bool, Error> {
+        let is_elsewhere = self.is_confined() && object.namespace != self.home();
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| is_elsewhere) else { return Ok(false) };
+        let standing = async { boundary.territory(self.home())?.standing_of(object).await };
+        Ok(standing.await.map_err(|error| Error::request(object, error))? == Standing::Foreign)
+    }
+
+    /// Returns the namespace of the Application.
+    pub(crate) fn home(&self) -> &str {
+        self.owner.split_once('/').unwrap_or_default().0
     }
 
     /// Returns whether clean-up must leave an object alone, because the tenancy controllers have protected it since.
@@ -53,7 +69,7 @@ impl Writer<'_> {
                 || keys.any(|key| key == PROTECTED_BY || key.starts_with(PROTECTION_PREFIX)))
     }
 
-    pub(super) fn is_confined(&self) -> bool {
+    pub(crate) fn is_confined(&self) -> bool {
         self.actor.is_some_and(Actor::is_confined)
     }
 }
@@ -91,58 +107,4 @@ pub(super) async fn prove(
         }
     }
     Ok(())
-}
-
-/// A cluster that repeats a forbidden get, patch or delete as the manager.
-struct Cleanup {
-    tenant: Arc<dyn Cluster>,
-    manager: Arc<dyn Cluster>,
-}
-
-impl Cleanup {
-    fn send<'a, T: Send + 'a>(
-        &'a self,
-        request: impl Fn(&'a dyn Cluster) -> Answer<'a, T> + Send + 'a,
-    ) -> Answer<'a, T> {
-        Box::pin(async move {
-            match request(self.tenant.as_ref()).await {
-                Err(error) if error.is_forbidden() => request(self.manager.as_ref()).await,
-                outcome => outcome,
-            }
-        })
-    }
-}
-
-impl Cluster for Cleanup {
-    fn scope<'a>(&'a self, kind: &'a Kind) -> Answer<'a, Option<Scope>> {
-        self.manager.scope(kind)
-    }
-
-    fn get<'a>(&'a self, id: &'a Identity) -> Answer<'a, Option<Value>> {
-        self.send(move |cluster| cluster.get(id))
-    }
-
-    fn patch<'a>(&'a self, id: &'a Identity, patch: &'a Patch, params: &'a PatchParams) -> Answer<'a, Value> {
-        self.send(move |cluster| cluster.patch(id, patch, params))
-    }
-
-    fn delete<'a>(&'a self, id: &'a Identity, params: &'a DeleteParams) -> Answer<'a, Deleted> {
-        self.send(move |cluster| cluster.delete(id, params))
-    }
-
-    fn create<'a>(&'a self, id: &'a Identity, object: &'a Value, params: &'a WriteParams) -> Answer<'a, Value> {
-        self.tenant.create(id, object, params)
-    }
-
-    fn replace<'a>(&'a self, id: &'a Identity, object: &'a Value, params: &'a WriteParams) -> Answer<'a, Value> {
-        self.tenant.replace(id, object, params)
-    }
-
-    fn list_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, token: &'a str) -> Answer<'a, List> {
-        self.tenant.list_metadata(kind, selector, token)
-    }
-
-    fn watch_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, version: &'a str) -> Answer<'a, Events> {
-        self.tenant.watch_metadata(kind, selector, version)
-    }
 }

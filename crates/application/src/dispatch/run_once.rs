@@ -127,7 +127,7 @@ impl Writer<'_> {
         let patch = Patch::Strategic(map! { "metadata" => metadata }.into());
         let params = PatchParams { field_manager: MANAGER.into(), ..PatchParams::default() };
         match self
-            .cleanup_cluster(&entry.cluster)
+            .finalizer_cluster(&entry.cluster)
             .map_err(Error::Cluster)?
             .patch(&entry.identity, &patch, &params)
             .await

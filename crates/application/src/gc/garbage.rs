@@ -40,7 +40,7 @@ pub(crate) struct Item {
     pub tracker: Option<usize>,
     /// Its live state.
     pub found: Found,
-    /// Whether a policy, or another Application that shares it, keeps it in place.
+    /// Whether a policy, another tenant, or another Application that shares it keeps it in place.
     pub is_protected: bool,
     /// The reason why it is no longer desired.
     pub cause: Cause,
@@ -107,7 +107,13 @@ impl Garbage {
             let policies = item.tracker.and_then(|index| recorded.get(index)?.as_ref());
             let cluster = item.entry.cluster.clone();
             let lookup = async move {
-                item.found = match writer.owned(&item.entry).await {
+                let mut is_foreign = false;
+                let found = async {
+                    let live = writer.owned(&item.entry).await?;
+                    is_foreign = live.is_some() && writer.is_foreign(&item.entry.identity).await?;
+                    Ok::<_, String>(live)
+                };
+                item.found = match found.await {
                     Ok(live) => live.map_or(Found::Gone, Found::Present),
                     Err(why) => {
                         writer.fleet.trouble(&item.entry.cluster).map_or(Found::Failed(why), Found::Unreachable)
@@ -115,6 +121,7 @@ impl Garbage {
                 };
                 item.is_protected = item.entry.skip_gc
                     || writer.orphans
+                    || is_foreign
                     || policies.into_iter().chain([writer.policies]).any(|it| it.protects(item.object()))
                     || three_way::leave(item.object(), writer.owner).is_some();
             };

@@ -203,7 +203,12 @@ impl Dispatcher<'_> {
         let is_changed = !unused.is_empty();
         for entry in unused {
             let gone = match self.writer.owned(&entry).await {
-                Ok(Some(live)) => self.writer.remove(&entry, &live).await,
+                Ok(Some(live)) => match self.writer.is_foreign(&entry.identity).await {
+                    Ok(is_foreign) => {
+                        Writer { orphans: self.writer.orphans || is_foreign, ..self.writer }.remove(&entry, &live).await
+                    }
+                    Err(error) => Err(error.into()),
+                },
                 Ok(None) => Ok(true),
                 Err(error) => Err(error),
             };

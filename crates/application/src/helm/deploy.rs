@@ -84,11 +84,14 @@ impl Operation<'_, '_, '_> {
     async fn converge(&self) -> Result<Record> {
         let Writer { fleet, owner, .. } = self.inventory.writer;
         let values = self.register().await?;
+        self.inventory.record_provenance(None).await?;
+        let trusted = self.inventory.trusted().await?;
         // A step that waits for health calls this again and again.
         let inputs = format!("{:?} {:?} {}", self.inventory.target, self.request, json::to_string(&values));
         let proof = |latest: &Record| sha256(format!("{inputs} {}", latest.secret.meta_str("uid")).as_bytes());
         let is_verified = |latest: &Record| {
             latest.status() == "deployed"
+                && trusted.includes(latest)
                 && fleet.verified.lock().get(owner).is_some_and(|it| it.contains(&proof(latest)))
         };
         if let Some(latest) = self.inventory.history().await?.latest.filter(is_verified) {
@@ -102,7 +105,10 @@ impl Operation<'_, '_, '_> {
         let mut history = self.recover().await?;
         let chart = self.download().await?;
         let is_own = history.latest.as_ref().is_some_and(|latest| self.inventory.owns(&latest.secret));
-        let action = plan::decide(&history, is_own, &chart, &values);
+        let action = match plan::decide(&history, is_own, &chart, &values) {
+            Action::Keep if !history.latest.as_ref().is_some_and(|latest| trusted.includes(latest)) => Action::Upgrade,
+            action => action,
+        };
         if action != Action::Keep {
             let outcome = self.run(action, &chart, &values).await;
             // Helm leaves its revision pending if it is killed.
@@ -112,7 +118,8 @@ impl Operation<'_, '_, '_> {
             }
             history = outcome.and(recovered)?;
         }
-        let latest = history.latest.clone().filter(|latest| latest.status() == "deployed");
+        let trusted = self.inventory.trusted().await?;
+        let latest = history.latest.clone().filter(|latest| latest.status() == "deployed" && trusted.includes(latest));
         let latest =
             latest.ok_or_else(|| format!("release {} was changed while it was deployed", self.request.name))?;
         self.inventory.settle(&history, &latest.objects()?).await?;
@@ -131,7 +138,7 @@ impl Operation<'_, '_, '_> {
             creates_namespace: request.options.create_namespace,
             skips_hooks: request.options.skip_hooks,
             sources: request.sources.clone(),
-            values_digest: loaded.as_ref().map(|values| sha256(&json::to_vec(values))).unwrap_or_default(),
+            values_digest: loaded.as_ref().map(|it| sha256(&json::to_vec(&it.merged))).unwrap_or_default(),
         };
         let mut dispatcher = self.inventory.dispatcher.lock().await;
         let known = dispatcher.trackers.current.as_ref().map(Release::all).unwrap_or_default();
@@ -139,7 +146,10 @@ impl Operation<'_, '_, '_> {
             return Err(format!("release {} already belongs to component {}", target.name, other.component).into());
         }
         dispatcher.update(Slot::Current, |tracker| release.store(tracker)).await?;
-        let mut values = loaded?;
+        drop(dispatcher);
+        let loaded = loaded?;
+        loaded.require_trust(*writer).await?;
+        let mut values = loaded.merged;
         if request.sources.iter().any(|source| source.is_secret) {
             writer.fleet.journal.redactor(writer.owner).lock().note_values(&values);
         }

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use super::error::{Error, Result};
 use super::inventory::{Inventory, Role, bears_data, is_run};
+use super::provenance::Trusted;
 use super::record::Record;
 use super::rollback::{Name, Rollback, name_of};
 use super::sha256;
@@ -35,8 +36,17 @@ pub(super) struct Gatekeeper<'a, 'b, 'c> {
     /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
     spared: Mutex<HashSet<String>>,
     rollback: Mutex<Rollback>,
+    progress: Mutex<Progress>,
     /// The values that Helm was given for an installation or an upgrade.
     values: Option<&'a Value>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Progress {
+    /// Whether Helm has stored the revision that it rendered. It reads the history again only to execute an earlier one.
+    has_rendered: bool,
+    /// Whether Helm has seen a revision that is not trusted. It will try to delete the objects that this one lists.
+    has_read_untrusted: bool,
 }
 
 /// A create, update or patch.
@@ -51,8 +61,8 @@ struct Write {
 
 impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
-        let (hooks, spared, rollback) = Default::default();
-        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback, values: None }
+        let (hooks, spared, rollback, progress) = Default::default();
+        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback, progress, values: None }
     }
 
     /// Rejects a new revision that has other values. Helm stores a revision before it runs a hook or applies a template.
@@ -86,7 +96,39 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         if may_be_hidden && self.find(path).await?.is_some_and(|live| self.rollback.lock().hides(&live)) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
         }
+        let is_watch = request.uri().query().is_some_and(|query| query.split('&').any(|it| it == "watch=true"));
+        if !is_watch && path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace)) {
+            return self.read_secrets(request).await;
+        }
         self.send(request).await
+    }
+
+    /// Hides the revisions that are not trusted from an uninstallation and a rollback, which would execute them. An
+    /// upgrade has to see them, because it continues their numbering.
+    async fn read_secrets(&self, mut request: Request<Bytes>) -> Result<Response> {
+        let trusted = self.inventory.trusted().await?;
+        if matches!(trusted, Trusted::All) {
+            return self.send(request).await;
+        }
+        request.headers_mut().insert(ACCEPT, JSON);
+        let response = self.send(request).await?;
+        if !response.status().is_success() {
+            return Ok(response);
+        }
+        let mut body = parse_body(response).await?;
+        let hides = self.inventory.component.is_none() || self.progress.lock().has_rendered;
+        let is_shown = |secret: &Value| {
+            let is_trusted = secret.at(&["data", "release"]).is_none()
+                || runtime::runner::compute(|| Record::read(secret.clone()).is_some_and(|it| trusted.includes(&it)));
+            self.progress.lock().has_read_untrusted |= !is_trusted && !hides;
+            is_trusted || !hides
+        };
+        if let Some(Value::Array(items)) = body.get_mut("items") {
+            items.retain(is_shown);
+        } else if !is_shown(&body) {
+            return Ok(rejection(StatusCode::NOT_FOUND, "the Application did not write this revision"));
+        }
+        Ok(respond(StatusCode::OK, &body))
     }
 
     async fn write(&self, request: &Request<Bytes>) -> Result<Response> {
@@ -133,6 +175,9 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             if !is_rollback && self.values.is_some_and(|values| !record.has_values(values)) {
                 return Err("Helm did not read the values as they were given, so the release was not changed".into());
             }
+            if self.inventory.component.is_some() && !std::mem::replace(&mut self.progress.lock().has_rendered, true) {
+                self.inventory.record_provenance(Some(&record)).await?;
+            }
             self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
             self.rollback.lock().note_revision(&record.objects()?);
             self.spared.lock().clear();
@@ -163,7 +208,12 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
         let becomes_hook = self.hooks.lock().contains(&name_of(&live));
         let is_deletable = self.deletable.lock().contains(&key);
-        if is_deletable || matches!(role, Role::Record | Role::Hook) || becomes_hook && !bears_data(&live) {
+        let is_in_reach = !self.progress.lock().has_read_untrusted
+            || self.inventory.owns(&live)
+            || live.namespace() == self.target().namespace;
+        if is_deletable
+            || is_in_reach && (matches!(role, Role::Record | Role::Hook) || becomes_hook && !bears_data(&live))
+        {
             self.inventory.check_access(&live)?;
             let response = self.send(request).await?;
             if role == Role::Hook && response.status().is_success() {

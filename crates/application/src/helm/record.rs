@@ -67,6 +67,24 @@ impl Record {
         list(&self.content, &["hooks"])
     }
 
+    /// Returns a digest of what Helm executes from the revision. It omits only the fields that Helm changes later or
+    /// merely displays, because Go would also read a key that differs in case from a known one.
+    pub fn digest(&self) -> String {
+        let without = |value: &Value, omitted: &[&str]| {
+            let mut fields = value.as_object().cloned().unwrap_or_default();
+            fields.retain(|key, _| !omitted.contains(&key));
+            fields
+        };
+        let hook = |hook| Value::from(without(hook, &["last_run", "delete_policies", "output_log_policies"]));
+        let mut hooks: Vec<Value> = self.hooks().iter().map(hook).collect();
+        hooks.sort_by_cached_key(json::to_string);
+        let mut executed = without(&self.content, &["info", "chart", "config", "version", "labels", "apply_method"]);
+        if !hooks.is_empty() {
+            executed.insert("hooks", hooks);
+        }
+        format!("{:.32}", sha256(&json::to_vec(&executed.into())))
+    }
+
     /// Returns whether the revision was rendered from a chart and values. Helm stores neither a digest nor subcharts.
     pub fn is_rendered_from(&self, chart: &Chart, values: &Value) -> bool {
         let metadata = |key| self.content.str_at(&["chart", "metadata", key]).unwrap_or_default();

@@ -13,7 +13,7 @@ use crate::api::spec::{list, text};
 use crate::tracker::{Entry, ResourceKey, Tracker};
 
 /// Annotation of a tracker: the releases of its version, as a JSON list.
-const RELEASES: &str = "tracker.stanchion.dev/helm-releases";
+pub(super) const RELEASES: &str = "tracker.stanchion.dev/helm-releases";
 
 const MARKER: &str = "helm/";
 

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
+use client::resources::SECRETS;
 use keeper::internal::prune::Verdict;
 use object::Value;
 use tokio::sync::Mutex;
@@ -13,6 +14,7 @@ use super::error::{Error, Result};
 use super::gatekeeper::Gatekeeper;
 use super::inventory::Inventory;
 use super::plan::History;
+use super::record::Record;
 use super::tracked::{Release, Target, is_of_helmchart};
 use super::{process, settings};
 use crate::api::spec::{depends, list};
@@ -91,7 +93,7 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
     match inventory.history().await {
         Err(Error::Cluster(error)) if error.is_forbidden() => return skip(error.to_string()),
         history => {
-            if !has_hooks_to_run(&history?) {
+            if !has_hooks_to_run(&without_untrusted(&inventory, history?).await?) {
                 return Ok(false);
             }
         }
@@ -101,6 +103,26 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
     writer.fleet.journal.forget_copies(writer.owner);
     process::run(&settings, &Command::Uninstall, &Gatekeeper::new(&inventory, deletable)).await?;
     Ok(true)
+}
+
+/// Returns the history as Helm will see it, which ends with the newest trusted revision.
+async fn without_untrusted(inventory: &Inventory<'_, '_, '_>, mut history: History) -> Result<History> {
+    let (trusted, Inventory { writer, client, target, .. }) = (inventory.trusted().await?, inventory);
+    let Some(ignored) = history.latest.take_if(|latest| !trusted.includes(latest)) else { return Ok(history) };
+    let secret = ignored.secret.name();
+    let warning = format!(
+        "release {}: the hooks in Secret {secret} are ignored, because the Application did not write it",
+        target.name
+    );
+    writer.fleet.journal.note_warning(writer.owner, warning);
+    for secret in history.secrets.iter().rev() {
+        if history.latest.is_none() {
+            let found = client.api(&SECRETS).find(&target.namespace, secret.name()).await?;
+            history.latest =
+                runtime::runner::compute(|| found.and_then(Record::read).filter(|it| trusted.includes(it)));
+        }
+    }
+    Ok(history)
 }
 
 fn has_hooks_to_run(history: &History) -> bool {

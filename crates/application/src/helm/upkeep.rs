@@ -26,7 +26,7 @@ pub(crate) async fn changed_values(dispatcher: &Dispatcher<'_>, app_namespace: &
         }
         let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor).ok()?;
         let loaded = values::load(&hub, &sources, app_namespace, &target.namespace).await;
-        if loaded.is_ok_and(|values| sha256(&json::to_vec(&values)) != values_digest) {
+        if loaded.is_ok_and(|values| sha256(&json::to_vec(&values.merged)) != values_digest) {
             return Some(target.name);
         }
     }

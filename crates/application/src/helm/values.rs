@@ -1,11 +1,13 @@
 //! Reads the `valuesFrom` sources of a release and merges values.
 
-use client::Client;
 use client::resources::{CONFIG_MAPS, SECRETS};
+use client::{Client, Resource};
 use object::{Map, Value};
 
 use super::error::Result;
+use crate::api::confinement::UNCONFINE;
 use crate::api::secret::secret_data;
+use crate::dispatch::write::Writer;
 
 /// A key of a ConfigMap or a Secret in the Application's cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,9 +19,40 @@ pub(super) struct Source {
     pub is_optional: bool,
 }
 
+/// The values of some sources.
+pub(super) struct Loaded {
+    pub merged: Value,
+    /// The sources that exist, each with the object as it was read.
+    objects: Vec<(Source, Value)>,
+}
+
+impl Loaded {
+    /// Checks that no member's values would get more than a tenant's permissions, and confines the Application otherwise.
+    /// An Application outside all tenants cannot be confined, and only fails.
+    pub async fn require_trust(&self, writer: Writer<'_>) -> Result<()> {
+        for (source, object) in self.objects.iter().filter(|_| !writer.is_confined()) {
+            if writer.fleet.is_trusted(&source.resource(), object, &source.key).await? {
+                continue;
+            }
+            let Source { namespace, name, key, .. } = source;
+            let reason =
+                format!("no administrator is known to have written key {key} of {} {namespace}/{name}", source.kind());
+            if writer.fleet.guards(writer.home()).await? {
+                writer.fleet.confine(writer.owner, "", &reason).await?;
+                return Err(format!("the Application is confined, because {reason}").into());
+            }
+            let remedy = format!(
+                "after a review, set its annotation {UNCONFINE} to its resourceVersion and restart the workflow"
+            );
+            return Err(format!("failed to load values: {reason}; {remedy}").into());
+        }
+        Ok(())
+    }
+}
+
 /// Returns the merged values of sources, which must be in the namespace of the Application or of the release.
-pub(super) async fn load(client: &Client, sources: &[Source], application: &str, release: &str) -> Result<Value> {
-    let mut merged = Value::from(Map::new());
+pub(super) async fn load(client: &Client, sources: &[Source], application: &str, release: &str) -> Result<Loaded> {
+    let (mut merged, mut objects) = (Value::from(Map::new()), Vec::new());
     for source in sources {
         let Source { namespace, name, .. } = source;
         let failed = |reason| format!("failed to load values from {} {name:?}: {reason}", source.kind());
@@ -29,11 +62,11 @@ pub(super) async fn load(client: &Client, sources: &[Source], application: &str,
             ))
             .into());
         }
-        let api = client.api(&if source.is_secret { SECRETS } else { CONFIG_MAPS });
-        let object = api.find(namespace, name).await?;
+        let object = client.api(&source.resource()).find(namespace, name).await?;
         merge(&mut merged, source.values(object.as_ref()).map_err(failed)?.into());
+        objects.extend(object.filter(|it| it.at(&["data", &source.key]).is_some()).map(|it| (source.clone(), it)));
     }
-    Ok(merged)
+    Ok(Loaded { merged, objects })
 }
 
 /// Merges maps recursively. Any other value replaces the earlier one; so does null, which unsets a default of the chart.
@@ -51,6 +84,10 @@ pub(super) fn merge(base: &mut Value, overlay: Value) {
 impl Source {
     pub fn kind(&self) -> &'static str {
         if self.is_secret { "Secret" } else { "ConfigMap" }
+    }
+
+    fn resource(&self) -> Resource {
+        if self.is_secret { SECRETS } else { CONFIG_MAPS }
     }
 
     fn values(&self, object: Option<&Value>) -> Result<Map, String> {

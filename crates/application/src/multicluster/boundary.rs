@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use client::BoxFuture;
+use client::{BoxFuture, Error, Patch, PatchParams, Resource};
+use keeper::internal::Territory;
 use object::Value;
 
 use super::Fleet;
 use super::actor::Actor;
 use super::restrictions::Restrictions;
-use crate::api::confinement::is_confined;
+use crate::api::confinement::{confining_patch, is_confined};
+use crate::api::kinds::APPLICATIONS;
 
 /// The annotation of a Tenant that lists the managed clusters which its confined Applications may use, or `*`.
 pub const ALLOWED_CLUSTERS: &str = "app.stanchion.dev/allowed-clusters";
@@ -30,7 +32,19 @@ pub trait Boundary: Send + Sync {
     fn tenant_of(&self, namespace: &str) -> Option<Tenant>;
 
     /// Ensures that the user of a namespace's tenant has the tenant's permissions.
-    fn grant<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<(), client::Error>>;
+    fn grant<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<(), Error>>;
+
+    /// Returns whether a namespace is or was a tenant's.
+    fn guards<'a>(&'a self, namespace: &'a str) -> BoxFuture<'a, Result<bool, Error>>;
+
+    /// Returns whether an object, or the `key` of a ConfigMap or Secret, may be executed with the manager's permissions.
+    fn verify<'a>(&'a self, kind: &'a Resource, object: &'a Value, key: &'a str) -> BoxFuture<'a, Result<bool, Error>>;
+
+    /// Returns an object as it is if it is trusted or confined. Otherwise confines it first.
+    fn enforce<'a>(&'a self, kind: &'a Resource, object: Value) -> BoxFuture<'a, Result<Value, Error>>;
+
+    /// Returns the namespaces as one clean-up for an Application in `home` sees them.
+    fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error>;
 }
 
 /// Everything that limits Applications.
@@ -55,6 +69,32 @@ impl Fleet {
         self.limits().boundary.as_ref()?.tenant_of(namespace)
     }
 
+    /// Returns whether a namespace is or was a tenant's.
+    pub(crate) async fn guards(&self, namespace: &str) -> Result<bool, Error> {
+        match &self.limits().boundary {
+            Some(boundary) => boundary.guards(namespace).await,
+            None => Ok(false),
+        }
+    }
+
+    /// Returns whether an object, or the `key` of a ConfigMap or Secret, may be executed with the manager's permissions.
+    pub(crate) async fn is_trusted(&self, kind: &Resource, object: &Value, key: &str) -> Result<bool, Error> {
+        match &self.limits().boundary {
+            Some(boundary) => boundary.verify(kind, object, key).await,
+            None => Ok(true),
+        }
+    }
+
+    /// Labels an Application as confined. `uid` is empty if it is not known.
+    pub(crate) async fn confine(&self, key: &str, uid: &str, reason: &str) -> Result<Value, Error> {
+        let ((namespace, name), mut patch) = (key.split_once('/').unwrap_or_default(), confining_patch(reason));
+        if !uid.is_empty() {
+            patch.set_at(&["metadata", "uid"], uid.into());
+        }
+        let api = self.client_as("", None).map_err(Error::Transport)?.api(&APPLICATIONS);
+        api.patch(namespace, name, &Patch::Merge(patch), &PatchParams::default()).await
+    }
+
     pub(crate) fn limits(&self) -> &Limits {
         self.limits.get_or_init(Limits::default)
     }
@@ -64,7 +104,7 @@ impl Fleet {
         let Some(actor) = actor.filter(|actor| actor.is_confined()) else { return Ok(()) };
         let Some(Tenant { name, clusters, .. }) = actor.tenant() else {
             return Err("the Application is confined to a tenant, but the manager knows no tenant of its namespace; \
-                an administrator can lift the confinement"
+                it keeps its objects and deploys nothing until an administrator lifts the confinement"
                 .to_owned());
         };
         let cluster = self.name_now(cluster);

@@ -93,8 +93,9 @@ impl Version {
         let shaped = transform::shaped(catalogue, source, &definitions.transforms()).map_err(Stopped::at("Policy"))?;
         let Shaped { application: mut shaped, custom, applied, warnings, mut sources } = shaped;
         sources.extend(recorded.map(|revision| {
-            let labels = revision.application().at(&["metadata", "labels"]).cloned();
-            let metadata = object::map! { "name" => revision.name.as_str(), "labels" => labels };
+            let mut metadata = revision.object.get("metadata").cloned().unwrap_or_default();
+            metadata
+                .set_at(&["labels"], revision.application().at(&["metadata", "labels"]).cloned().unwrap_or_default());
             std::sync::Arc::new(object::map! { "kind" => "ApplicationRevision", "metadata" => metadata }.into())
         }));
         if recorded.is_none() && !applied.is_empty() {

@@ -1,7 +1,7 @@
 //! The admission chain: tenancy, then Applications.
 
 use super::ExplicitRules;
-use crate::boundary::author;
+use crate::boundary::{application_inputs, author};
 use crate::families::Families;
 use application::admission::{Checks, definitions, identity, is_application};
 use application::internal::{Restrictions, confinement};
@@ -75,6 +75,13 @@ impl Admission {
         self.families.tenancy && self.families.applications
     }
 
+    /// Makes tenancy record trust in the inputs of Applications, if they are confined.
+    pub(crate) fn record_trust(&self) {
+        if self.confines() {
+            self.tenancy.record_trust_in(application_inputs());
+        }
+    }
+
     /// Returns whether an Application is deployed with the permissions of the user who wrote it.
     pub fn authenticates(&self) -> bool {
         self.authenticates
@@ -134,6 +141,12 @@ impl Admission {
                 &["*/status"],
                 user,
             ));
+        }
+        if self.families.tenancy {
+            self.record_trust();
+            let for_trust = tenancy::admission::webhooks::for_trust(&self.tenancy, user);
+            mutating.extend(for_trust.0);
+            validating.extend(for_trust.1);
         }
         if let Some(rules) = &self.explicit_rules {
             rules.apply(&mut mutating);

@@ -1,5 +1,6 @@
-//! `stanchion tenant`: what the owners of a tenant can see of it.
+//! `stanchion tenant`: what the owners of a tenant can see of it, and what the manager trusts in it.
 
+mod trust;
 mod view;
 
 use crate::cluster::{ClusterArgs, Failure};
@@ -24,6 +25,15 @@ enum Command {
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
     },
+    /// List what acts with the manager's permissions in tenants, and why the rest does not; for administrators
+    Trust {
+        /// List all namespaces that are or were a tenant's
+        #[arg(short = 'A', long)]
+        all_namespaces: bool,
+        /// Output format [default: a table]
+        #[arg(short, long, value_enum, value_name = "FORMAT")]
+        output: Option<Output>,
+    },
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -38,8 +48,29 @@ enum Output {
 pub fn run(args: Args) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (client, namespace) = args.cluster.session()?;
-    let Command::Usage { output } = args.command;
-    let usage = runtime.block_on(tenancy::internal::ops::usage(&client, &namespace))?;
+    match args.command {
+        Command::Usage { output } => runtime.block_on(usage(&client, &namespace, output)),
+        Command::Trust { all_namespaces, output } => {
+            runtime.block_on(trust(&client, if all_namespaces { "" } else { &namespace }, output))
+        }
+    }
+}
+
+async fn trust(client: &client::Client, namespace: &str, output: Option<Output>) -> Result<(), Failure> {
+    let inputs = tenancy::internal::ops::trusted_inputs(client, manager::application_inputs(), namespace).await?;
+    let items = || object::map! { "items" => inputs.iter().map(|it| it.to_value()).collect::<Vec<_>>() }.into();
+    match output {
+        Some(Output::Json) => print(&Document::Json.one(items())),
+        Some(Output::Yaml) => print(&Document::Yaml.one(items())),
+        None if !inputs.is_empty() => print(&trust::table_of(&inputs)),
+        None if namespace.is_empty() => eprintln!("No tenant has objects that the manager executes."),
+        None => eprintln!("Namespace {namespace} has no objects that need a record of trust; use -A for all tenants."),
+    }
+    Ok(())
+}
+
+async fn usage(client: &client::Client, namespace: &str, output: Option<Output>) -> Result<(), Failure> {
+    let usage = tenancy::internal::ops::usage(client, namespace).await?;
     print(&match output {
         Some(Output::Json) => Document::Json.one(usage.to_value()),
         Some(Output::Yaml) => Document::Yaml.one(usage.to_value()),

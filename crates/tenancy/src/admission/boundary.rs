@@ -2,8 +2,11 @@
 
 use super::Admission;
 use crate::api::subject::is_superuser;
+use crate::resources::territory::TenantTerritory;
+use crate::shared::Shared;
 use crate::tenant::identity;
-use client::Error;
+use client::{Error, Resource};
+use keeper::internal::Territory;
 use object::Value;
 use runtime::admission::{Request, STARTING};
 use runtime::internal::confinement::Author;
@@ -38,6 +41,46 @@ impl Boundary {
         };
         let Some(namespace) = shared.tenancy.namespace(namespace) else { return Ok(()) };
         identity::grant(shared, &tenant, &namespace).await.map(drop)
+    }
+
+    /// Returns whether a namespace is or was a tenant's.
+    ///
+    /// # Errors
+    ///
+    /// A request fails.
+    pub async fn guards(&self, namespace: &str) -> Result<bool, Error> {
+        self.shared()?.trust.guards(namespace).await
+    }
+
+    /// Returns whether an object, or the `key` of a ConfigMap or Secret, may be executed with the manager's permissions.
+    ///
+    /// # Errors
+    ///
+    /// A request fails, or the object is outdated.
+    pub async fn verify(&self, resource: &Resource, object: &Value, key: &str) -> Result<bool, Error> {
+        self.shared()?.trust.verify(resource, object, key).await
+    }
+
+    /// Returns an object as it is if it is trusted or confined. Otherwise confines it first.
+    ///
+    /// # Errors
+    ///
+    /// A request fails, or the object is outdated.
+    pub async fn enforce(&self, resource: &Resource, object: Value) -> Result<Value, Error> {
+        self.shared()?.trust.enforce(resource, object).await
+    }
+
+    /// Returns the namespaces as one clean-up for a parent in `home` sees them.
+    ///
+    /// # Errors
+    ///
+    /// Admission is not ready.
+    pub fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error> {
+        Ok(Arc::new(TenantTerritory::new(&self.shared()?.client, home)))
+    }
+
+    fn shared(&self) -> Result<&Arc<Shared>, Error> {
+        self.admission.shared.get().ok_or_else(|| Error::Transport(STARTING.to_owned()))
     }
 
     /// Returns the reserved namespaces that belong to a tenant nevertheless, each with the tenant's name.

@@ -40,7 +40,7 @@ pub(super) async fn validate(
 
 /// Classifies the sender of a request. A user who may do everything in the cluster is an administrator too.
 pub(super) async fn author(shared: &Shared, request: &Request<'_>) -> Result<Author, String> {
-    if shared.tenancy.tenant_of(request.namespace).is_none() {
+    if !shared.trust.is_guarded(request.namespace) {
         return Ok(Author::Administrator);
     } else if super::namespaces::is_exempt(shared, request) {
         return Ok(Author::Controller);

@@ -5,6 +5,7 @@
 //! * `specs`: validation of Capsule's own kinds;
 //! * `pools`: defaults and guards for resource pools and their claims;
 //! * `confinement`: the record that a member has written a replication or a permit template;
+//! * `trust`: the record that an administrator has written what a controller executes;
 //! * `protection`, `autoscaling`, `generated`: objects that only the controllers may change;
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
@@ -21,6 +22,7 @@ pub(crate) mod quota;
 pub(crate) mod rejection;
 mod rules;
 mod specs;
+mod trust;
 pub(crate) mod unmanaged;
 pub mod webhooks;
 
@@ -31,6 +33,7 @@ use crate::api::{GROUP, PERMITS, TENANTS, discovery};
 use crate::index::TENANT_LABEL;
 use crate::quota::batch::Batches;
 use crate::shared::Shared;
+use crate::trust::family::Family;
 use client::resources::NAMESPACES;
 use client::{Cache, Resource};
 use object::Value;
@@ -55,6 +58,7 @@ pub struct Context<'a> {
 pub struct Admission {
     shared: Arc<OnceLock<Arc<Shared>>>,
     reserved: Arc<Mutex<BTreeSet<String>>>,
+    applications: Arc<OnceLock<Family>>,
     batches: Batches,
 }
 
@@ -74,6 +78,17 @@ impl Admission {
     #[doc(hidden)]
     pub fn reserve(&self, namespace: &str) {
         self.reserved.lock().insert(namespace.to_owned());
+    }
+
+    /// Records trust in the inputs of Applications too. It has an effect only before the controllers are opened.
+    #[doc(hidden)]
+    pub fn record_trust_in(&self, applications: Family) {
+        self.applications.get_or_init(|| applications);
+    }
+
+    /// Returns the families whose inputs need a record of trust.
+    pub(crate) fn families(&self) -> Vec<Family> {
+        std::iter::once(Family::tenancy()).chain(self.applications.get().cloned()).collect()
     }
 
     /// Connects admission to the synced caches. Only the first call has an effect.
@@ -153,6 +168,9 @@ impl Admission {
                 Box::pin(quota::selection::validate(shared, request, object, context)).await?;
             }
         }
+        if let Some(object) = object.filter(|_| shared.trust.kind(|resource| is(request, resource)).is_some()) {
+            Box::pin(trust::record(shared, request, object, context)).await?;
+        }
         quota::admit(shared, &self.batches, request, object, context).await?;
         if let Some(limit) = object.filter(|_| !context.dry_run)
             && let Some(kind) = specs::changed_limit(request, limit)
@@ -223,6 +241,9 @@ impl Admission {
                 || request.operation == "CREATE" && matches!(request.resource, "pods" | "persistentvolumeclaims")
                 || object.is_some_and(|object| object.label(TENANT_LABEL).is_some())
                 || request.old.is_some_and(|old| old.label(protection::PROTECTED_BY).is_some());
+            // An administrator's write would get no record of trust.
+            let is_input = self.applications.get().is_some_and(|family| family.recorded().any(|it| is(request, &it)));
+            let is_governed = is_governed || is_input && !is_part_of_the_cluster(request.user);
             if !is_governed && (is_superuser(request) || is_part_of_the_cluster(request.user)) {
                 return Ok(None);
             }

@@ -7,11 +7,12 @@ use super::autoscaling::AUTOSCALER_USERS;
 use super::protection::{CLUSTER, CLUSTER_PREFIXES, MARKER, PROTECTED_BY};
 use super::specs::TRUSTED_STATUSES;
 use crate::api::GROUP;
-use crate::api::labels::{CONTROLLER, CORDONED, MANAGED_BY, ROLE_BINDING};
+use crate::api::labels::{CONTROLLER, CORDONED, FORMER_TENANT, MANAGED_BY, ROLE_BINDING};
 use crate::api::subject::RBAC;
 use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::PROBE;
 use crate::tenant::roles::MARKER_PERMISSION;
+use crate::trust::content::holds_values;
 use client::Resource;
 use kinds::read::list_mut;
 use object::go::quote;
@@ -100,6 +101,33 @@ pub fn validating(user: &str) -> Vec<Value> {
     ];
     // Validation reserves quota and records events.
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
+}
+
+/// Returns the mutating and the validating webhooks for the writes that concern trust and that no other webhook selects:
+/// those in namespaces that have left their tenant, and updates by the components of the cluster.
+#[doc(hidden)]
+pub fn for_trust(admission: &super::Admission, user: &str) -> (Vec<Value>, Vec<Value>) {
+    let families = admission.families();
+    let (values, kinds): (Vec<_>, Vec<_>) = families.iter().flat_map(|it| it.recorded()).partition(holds_values);
+    let hook = |name, resources: &[Resource], suffix: &str, operations| {
+        let rules = resources.iter().map(|it| rule(&it.group, vec![format!("{}{suffix}", it.plural)], operations));
+        Hook::new(name, "", &[], operations).set("rules", rules.collect::<Vec<_>>().into())
+    };
+    let former = || hook("former-tenants", &kinds, "", WRITES).in_namespaces(FORMER_TENANT);
+    let mut validating = vec![
+        former(),
+        hook("former-statuses", &kinds, "/status", WRITES).for_users(user).in_namespaces(FORMER_TENANT),
+        // A write that is missed is not trusted, so these can fail open.
+        hook("updates-by-the-cluster", &[&kinds[..], &values].concat(), "", &["UPDATE"])
+            .when("by-the-cluster", format!("!({})", not_cluster()))
+            .in_namespaces(TENANT_LABEL)
+            .fail_open(),
+    ];
+    if !values.is_empty() {
+        validating.push(hook("former-values", &values, "", WRITES).in_namespaces(FORMER_TENANT).fail_open());
+    }
+    let validating = validating.into_iter().map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0);
+    (vec![former().for_users(user).0], validating.collect())
 }
 
 /// Returns a webhook for users' writes to some resources in tenant namespaces.

@@ -469,3 +469,48 @@ definitions:
                     namespace: {type: string}
                     name: {type: string}
                 processedItems: {type: array, items: *free, description: "Managed objects and their state."}
+- apiVersion: apiextensions.k8s.io/v1
+  kind: CustomResourceDefinition
+  metadata: {name: trustrecords.tenancy.stanchion.dev}
+  spec:
+    group: tenancy.stanchion.dev
+    scope: Cluster
+    names: {kind: TrustRecord, listKind: TrustRecordList, plural: trustrecords, singular: trustrecord}
+    versions:
+    - name: v1
+      served: true
+      storage: true
+      additionalPrinterColumns:
+      - {name: Subject-Kind, type: string, jsonPath: .spec.subject.kind}
+      - {name: Subject-Namespace, type: string, jsonPath: .spec.subject.namespace}
+      - {name: Subject, type: string, jsonPath: .spec.subject.name}
+      - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+      schema:
+        openAPIV3Schema:
+          description: "Records the content in a tenant's namespace that may act with the manager's permissions. Only the manager writes it."
+          type: object
+          properties:
+            spec:
+              type: object
+              properties:
+                subject:
+                  description: "The trusted object, or a Namespace that is or was a tenant's."
+                  type: object
+                  properties:
+                    apiVersion: {type: string}
+                    kind: {type: string}
+                    namespace: {type: string}
+                    name: {type: string}
+                    uid: {type: string}
+                entries:
+                  description: "The trusted versions."
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      key: {type: string, description: "The key in a ConfigMap or Secret."}
+                      digest: {type: string, description: "SHA-256 of the UID and the content."}
+                      generation: {type: integer, format: int64}
+                      basis: {type: string, description: "Written, Reviewed, Upgrade or Joined."}
+                      user: {type: string, description: "The user who wrote or reviewed the version."}
+                      time: {type: string, format: date-time}

@@ -71,3 +71,5 @@ pub fn is_reserved(key: &str) -> bool {
         }
     }
 }
+/// Label of a namespace that has left its tenant. It selects the webhooks that record who writes there.
+pub const FORMER_TENANT: &str = "tenancy.stanchion.dev/former-tenant";

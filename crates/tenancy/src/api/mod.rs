@@ -55,11 +55,16 @@ pub(crate) const POOL_CLAIMS: Resource = known("resourcepoolclaims", "ResourcePo
 pub(crate) const TENANTS_CRD: &str = "tenants.capsule.clastix.io";
 
 /// The resources that are newer than the permissions of some installations. The manager runs without them.
-const OPTIONAL: &[&str] = &["resourcepools", "resourcepoolclaims", "customquotas", "globalcustomquotas"];
+const OPTIONAL: &[&str] =
+    &["resourcepools", "resourcepoolclaims", "customquotas", "globalcustomquotas", "trustrecords"];
 
 /// The pages in which large inventories continue.
 pub(crate) const INVENTORY_PAGES: Resource =
     Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
+
+/// The records of what may act with the manager's permissions.
+pub(crate) const TRUST_RECORDS: Resource =
+    Resource::known("tenancy.stanchion.dev", "v1", "trustrecords", "TrustRecord", false);
 
 const fn known(plural: &'static str, kind: &'static str, namespaced: bool) -> Resource {
     Resource::known(GROUP, "v1beta2", plural, kind, namespaced)
@@ -94,7 +99,7 @@ pub async fn install(client: &Client) -> Result<(), Error> {
     install_all(client, &required).await?;
     match install_all(client, &optional).await {
         Err(error) if error.is_forbidden() => {
-            tracing::warn!(%error, "failed to install the CRDs of resource pools and custom quotas; continuing without them");
+            tracing::warn!(%error, "failed to install the CRDs of resource pools, custom quotas and trust records; continuing without them");
             Ok(())
         }
         installed => installed,

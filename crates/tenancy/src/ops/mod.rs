@@ -4,6 +4,7 @@ pub(crate) mod part;
 pub(crate) mod permits;
 pub(crate) mod quota;
 pub mod review;
+pub(crate) mod trust;
 pub(crate) mod usage;
 
 use object::Value;

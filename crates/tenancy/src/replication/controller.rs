@@ -1,7 +1,7 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
 use super::inventory::{Inventory, Limits};
-use super::pass::{Inputs, Pass, Stop, Totals, releaser};
+use super::pass::{Inputs, Pass, Stop, Totals, releaser, spare_foreign};
 use super::record::{Record, Store, is_current, lacks_pages, read_inventory};
 use super::{Replication, Scope, held};
 use crate::api::subject::split_account;
@@ -160,6 +160,7 @@ impl Replications {
         let (namespace, name) = key.split_once('/').unwrap_or(("", key));
         let api = self.api(namespace);
         let Some(object) = api.find(namespace, name).await? else { return self.forget(key).await };
+        let object = self.shared.trust.enforce(api.resource(), object).await?;
         let record = Record::new(&api, &object);
         self.shared.keeper.set_restricted(&format!("{REPLICATION_PREFIX}{key}"), boundary::is_restricted(&object));
         if is_deleted(&object) {
@@ -303,9 +304,11 @@ impl Replications {
             let journal = store.journal(&items);
             let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
             inventory::honor_orphans(object.sub("spec"), &mut inventory);
+            spare_foreign(shared, object, &executor, &mut inventory);
             shared.acts_as(&parent.key, &executor);
             let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-            let releaser = releaser(shared, &executor);
+            let releaser = releaser(shared, object, &executor);
+            let releaser = releaser.as_deref();
             let slice = Slice { is_retained: &|_| false, guard: None, total: 0, room: 0, releaser };
             (outcome, _) =
                 shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;

@@ -9,15 +9,17 @@ use super::{Replication, Scope, is_global, spare};
 use crate::resources::boundary::declares;
 use crate::resources::executor::Executor;
 use crate::resources::inventory::without_deleted_namespaces;
+use crate::resources::territory::TenantTerritory;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::{Client, Error};
-use keeper::internal::{Remainder, Slice};
-use keeper::{Cluster, Desired, Extent, Item, Outcome, Parent, Run, tracking};
+use keeper::internal::{Cleanup, Remainder, Slice};
+use keeper::{Cluster, Deletion, Desired, Extent, Item, Outcome, Parent, Run, tracking};
 use kinds::read::Read;
 use object::{Map, Value, json};
 use runtime::status::{generation, is_deleted};
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The most bytes of cluster-scoped targets, which wait for the last batch.
@@ -244,11 +246,13 @@ impl<'a> Pass<'a> {
             desired.iter_mut().for_each(|target| spare(&shared.keeper, target, is_above));
         }
         let (journal, guard, failures) = (store.journal(&items), shared.keeper.guard(object), &self.collector.failures);
-        let inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+        let mut inventory = without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+        spare_foreign(shared, object, executor, &mut inventory);
+        let releaser = releaser(shared, object, executor);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let is_retained = |item: &Item| failures.covers(item);
         let slice =
-            Slice { is_retained: &is_retained, guard: Some(&guard), total, room, releaser: releaser(shared, executor) };
+            Slice { is_retained: &is_retained, guard: Some(&guard), total, room, releaser: releaser.as_deref() };
         let run = Run { parent, inventory, desired, extent, verify };
         let (outcome, Remainder { unwanted, rejected }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
@@ -272,7 +276,28 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Returns the client that prunes for a tenant's user. Clean-up must finish even if the tenant has lost its permissions.
-pub fn releaser<'a>(shared: &'a Shared, executor: &Executor) -> Option<&'a dyn Cluster> {
-    matches!(executor, Executor::Tenant(_)).then_some(&shared.client as &dyn Cluster)
+/// Returns the cluster that prunes for a tenant's user. Clean-up must finish even if the tenant has lost its permissions.
+pub fn releaser(shared: &Shared, parent: &Value, executor: &Executor) -> Option<Box<dyn Cluster>> {
+    matches!(executor, Executor::Tenant(_)).then(|| {
+        Box::new(Cleanup {
+            tenant: Some(Arc::new(executor.client(&shared.client))),
+            manager: Arc::new(shared.client.clone()),
+            territory: Arc::new(TenantTerritory::new(&shared.client, parent.namespace())),
+        }) as _
+    })
+}
+
+/// Makes a TenantResource orphan its objects in namespaces that now belong to another tenant. One that an administrator
+/// wrote orphans only data, and withdraws its other copies, such as credentials.
+pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items: &mut [Item]) {
+    if parent.namespace().is_empty() || matches!(executor, Executor::Account(_)) {
+        return;
+    }
+    let (own, rules) = (shared.tenancy.tenant_of(parent.namespace()), shared.keeper.guard(parent).rules);
+    for item in items {
+        let is_foreign = shared.tenancy.tenant_of(&item.identity.namespace).is_some_and(|it| Some(&it) != own.as_ref());
+        if is_foreign && (*executor != Executor::Manager || rules.bears_data(&item.identity.object())) {
+            item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
+        }
+    }
 }

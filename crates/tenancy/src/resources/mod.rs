@@ -9,3 +9,4 @@ pub(crate) mod inventory;
 pub mod load;
 pub(crate) mod pages;
 pub mod render;
+pub(crate) mod territory;

@@ -13,6 +13,7 @@ use crate::api::subject::{any_includes, is_superuser};
 use crate::index::Tenancy;
 use crate::resources::executor::Executor;
 use crate::resources::identity::Defaults;
+use crate::trust::Trust;
 use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
@@ -50,6 +51,7 @@ pub(crate) struct Shared {
     pub recorder: Recorder,
     pub metrics: Metrics,
     pub tenancy: Tenancy,
+    pub trust: Trust,
     pub configurations: Arc<Cache>,
     pub tenant_owners: Arc<Cache>,
     pub global_quotas: Arc<Cache>,

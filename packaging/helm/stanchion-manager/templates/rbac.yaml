@@ -27,7 +27,7 @@ rules:
   verbs: [get]
 {{- if has "tenancy" .Values.controllers }}
 - {apiGroups: [capsule.clastix.io], resources: ["*"], verbs: [{{ $write }}]}
-- {apiGroups: [tenancy.stanchion.dev], resources: [inventorypages], verbs: [{{ $write }}]}
+- {apiGroups: [tenancy.stanchion.dev], resources: [inventorypages, trustrecords], verbs: [{{ $write }}]}
 - {apiGroups: [""], resources: [users], verbs: [impersonate]}
 - {apiGroups: [""], resources: [groups], resourceNames: ["system:stanchion:managed-resources"], verbs: [impersonate]}
 - {apiGroups: [""], resources: [namespaces, limitranges, resourcequotas], verbs: [{{ $write }}]}

@@ -36,6 +36,7 @@ impl Step<'_> {
         let Some(object) = self.shared.client.api(resource).find(namespace, text("name")).await? else {
             return wait(format!("{} {:?} not found", text("kind"), text("name")));
         };
+        let object = self.shared.trust.enforce(resource, object).await?;
         match PermitTemplate::read(&object) {
             Err(error) => wait(error),
             Ok(template) => {

@@ -1,0 +1,85 @@
+//! Finds the `valuesFrom` sources of all Applications in a cluster.
+
+use std::collections::HashMap;
+
+use client::resources::{CONFIG_MAPS, SECRETS};
+use client::{Client, Error, ListParams, Resource};
+use object::Value;
+
+use super::tracked::RELEASES;
+use crate::api::confinement::is_confined;
+use crate::api::kinds::{APPLICATIONS, TRACKERS};
+use crate::api::spec::list;
+use crate::merge::three_way::owner_of;
+
+/// A key of a ConfigMap or Secret that an Application reads Helm values from.
+pub struct ValuesReference {
+    /// The kind of the object.
+    pub resource: Resource,
+    /// Its namespace.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// The key.
+    pub key: String,
+    /// Whether the Application is confined.
+    pub is_confined: bool,
+}
+
+/// Returns the sources that components name, and those that trackers have recorded, which a definition may have computed.
+///
+/// # Errors
+///
+/// A list request fails.
+pub async fn values_references(client: Client) -> Result<Vec<ValuesReference>, Error> {
+    let (mut all, mut confined) = (Vec::new(), HashMap::new());
+    visit(&client, &APPLICATIONS, false, |application| {
+        confined.insert(client::cache::key(application), is_confined(application));
+        for properties in list(application, &["spec", "components"]).iter().filter_map(|it| it.get("properties")) {
+            let namespace = properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace());
+            all.extend(references(properties, namespace, is_confined(application)));
+        }
+    })
+    .await?;
+    visit(&client, &TRACKERS, true, |tracker| {
+        let Some(&is_confined) = owner_of(tracker).and_then(|owner| confined.get(&owner)) else { return };
+        let releases = object::json::parse(tracker.annotation(RELEASES).unwrap_or_default().as_bytes());
+        all.extend(list(&releases.unwrap_or_default(), &[]).iter().flat_map(|it| references(it, "", is_confined)));
+    })
+    .await?;
+    Ok(all)
+}
+
+fn references(holder: &Value, namespace: &str, is_confined: bool) -> Vec<ValuesReference> {
+    let reference = |source: &Value| {
+        let field = |key| source.str_at(&[key]).filter(|text| !text.is_empty());
+        Some(ValuesReference {
+            resource: [CONFIG_MAPS, SECRETS].into_iter().find(|it| Some(&*it.kind) == field("kind"))?,
+            namespace: field("namespace").unwrap_or(namespace).to_owned(),
+            name: field("name").filter(|name| object::names::dns1123_subdomain(name).is_empty())?.to_owned(),
+            key: field("key").unwrap_or("values.yaml").to_owned(),
+            is_confined,
+        })
+    };
+    list(holder, &["valuesFrom"]).iter().filter_map(reference).collect()
+}
+
+async fn visit(
+    client: &Client,
+    resource: &Resource,
+    metadata_only: bool,
+    mut visit: impl FnMut(&Value),
+) -> Result<(), Error> {
+    let mut params = ListParams { limit: 200, metadata_only, ..ListParams::default() };
+    loop {
+        let page = match client.api(resource).list("", &params).await {
+            Err(error) if error.is_unserved() => return Ok(()),
+            page => page?,
+        };
+        page.items.iter().for_each(&mut visit);
+        if page.continue_token.is_empty() {
+            return Ok(());
+        }
+        params.continue_token = page.continue_token;
+    }
+}

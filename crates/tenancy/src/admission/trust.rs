@@ -1,0 +1,214 @@
+//! Records trust in what administrators and controllers write in a namespace that is or was a tenant's.
+
+use super::rejection::Rejection;
+use super::{Context, confinement, is};
+use crate::api::GLOBAL_TENANT_RESOURCES;
+use crate::shared::Shared;
+use crate::trust::content::{Content, contents, holds_values, is_revision};
+use crate::trust::record::{self, Basis, Entry};
+use client::{Error, Resource};
+use jiff::{SignedDuration, Timestamp};
+use kinds::read::Read;
+use object::{Map, Value};
+use runtime::admission::Request;
+use runtime::internal::confinement::{Author, UNCONFINE, is_confined};
+use runtime::status::generation;
+
+/// The most entries that a record retains for versions other than the stored and the new one.
+const MOST_PENDING: usize = 64;
+/// The age up to which an entry is not renewed. Several webhooks report the same write.
+const FRESH: SignedDuration = SignedDuration::from_secs(60);
+
+/// A write, as far as trust depends on it.
+struct Write<'a> {
+    /// The parts of the stored object.
+    old: Vec<Content>,
+    new: Vec<Content>,
+    author: Author,
+    user: &'a str,
+    /// Whether an administrator confirms the stored version.
+    is_review: bool,
+    /// Whether the stored version is about to be trusted by the upgrade.
+    awaits_upgrade: bool,
+    now: Timestamp,
+}
+
+/// Records the object of a write that admission has otherwise accepted.
+pub(super) async fn record(
+    shared: &Shared,
+    request: &Request<'_>,
+    object: &Value,
+    context: &mut Context<'_>,
+) -> Result<(), Rejection> {
+    let trust = &shared.trust;
+    let kind = trust.kind(|resource| is(request, resource));
+    let Some((resource, group)) = kind.filter(|_| request.subresource.is_empty() && !context.dry_run) else {
+        return Ok(());
+    };
+    if !trust.is_guarded(request.namespace) || is_revision(&resource) && holds_confined(object) {
+        return Ok(());
+    }
+    let (new, cached) = (contents(&resource, object), trust.cached_entries(object));
+    let old = request.old.map(|old| contents(&resource, old)).unwrap_or_default();
+    if new.iter().all(|content| old.contains(content) && record::find(&cached, content).is_some()) {
+        return Ok(());
+    }
+    let author = match confinement::author(shared, request).await? {
+        Author::Controller if holds_values(&resource) && is_derived(object) => Author::Member,
+        author => author,
+    };
+    let is_review = author == Author::Administrator && is_review(&resource, request.old, object);
+    let was_confined = !holds_values(&resource) && request.old.is_some_and(is_confined);
+    if author == Author::Member && cached.is_empty() || was_confined && !is_review {
+        return Ok(());
+    }
+    let stored = async {
+        trust.join(request.namespace).await?;
+        let awaits_upgrade = !old.is_empty() && !trust.is_upgraded(group).await?;
+        let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade, now: shared.now() };
+        let is_trusted = parking_lot::Mutex::new(true);
+        let change = |entries: &[Entry]| {
+            let entries = write.apply(entries);
+            *is_trusted.lock() = write.new.iter().all(|content| record::find(&entries, content).is_some());
+            entries
+        };
+        trust.update(&resource, object, &change).await?;
+        Ok::<_, Error>(is_trusted.into_inner())
+    };
+    let warning = match stored.await {
+        Ok(true) => return Ok(()),
+        Ok(false) => format!(
+            "no administrator is known to have written the previous version of this {}, so it is not trusted; after a review, set the annotation {UNCONFINE} to its generation",
+            resource.kind
+        ),
+        // The upgrade records the object once the manager has the CRD and permissions for it.
+        Err(error) if error.is_unserved() || error.is_forbidden() => format!("failed to record trust: {error}"),
+        Err(error) => return Err(Rejection::Unavailable(format!("failed to record trust: {error}"))),
+    };
+    // Few ConfigMaps and Secrets are ever used as values.
+    if author == Author::Administrator && !holds_values(&resource) {
+        context.warnings.push(warning);
+    }
+    Ok(())
+}
+
+impl Write<'_> {
+    /// Returns the entries that a record must have before the write is stored.
+    fn apply(&self, entries: &[Entry]) -> Vec<Entry> {
+        let mut result = entries.to_vec();
+        if self.author == Author::Member {
+            // A member must not return to values that an administrator has replaced.
+            result.retain(|entry| self.old.contains(&entry.content) || !self.new.contains(&entry.content));
+            return result;
+        }
+        for content in &self.new {
+            let known = record::find(entries, content);
+            if known.is_some_and(|it| self.old.contains(content) || self.now.duration_since(it.time) < FRESH) {
+                continue;
+            }
+            if let Some((basis, user)) = self.basis(content, entries) {
+                result.retain(|entry| entry.content != *content);
+                result.push(Entry { content: content.clone(), basis, user, time: self.now });
+            }
+        }
+        let is_needed = |entry: &Entry| self.old.contains(&entry.content) || self.new.contains(&entry.content);
+        result.retain(|entry| is_needed(entry) || entry.is_recent(self.now));
+        let mut surplus = result.iter().filter(|entry| !is_needed(entry)).count().saturating_sub(MOST_PENDING);
+        result.retain(|entry| {
+            let is_dropped = surplus > 0 && !is_needed(entry);
+            surplus -= usize::from(is_dropped);
+            !is_dropped
+        });
+        result
+    }
+
+    /// Returns why a part of the new version is trusted, and on whose authority. An edit may retain what a member wrote,
+    /// so it is trusted only if the previous version was.
+    fn basis(&self, content: &Content, entries: &[Entry]) -> Option<(Basis, String)> {
+        let own = |basis| Some((basis, self.user.to_owned()));
+        let previous = self.old.iter().find(|old| old.key == content.key);
+        match previous.map(|previous| record::find(entries, previous)) {
+            _ if self.is_review => own(Basis::Reviewed),
+            Some(Some(entry)) if self.author == Author::Controller => Some((entry.basis, entry.user.clone())),
+            None | Some(Some(_)) => own(Basis::Written),
+            Some(None) if self.awaits_upgrade => Some((Basis::Upgrade, String::new())),
+            Some(None) => None,
+        }
+    }
+}
+
+/// Returns whether a write sets the annotation that confirms the stored version.
+fn is_review(resource: &Resource, old: Option<&Value>, object: &Value) -> bool {
+    old.zip(object.annotation(UNCONFINE)).is_some_and(|(old, reviewed)| {
+        let version = match holds_values(resource) {
+            true => old.meta_str("resourceVersion").to_owned(),
+            false => generation(old).to_string(),
+        };
+        reviewed == version && old.annotation(UNCONFINE) != Some(reviewed)
+    })
+}
+
+/// Returns whether a revision is the snapshot of a confined object.
+fn holds_confined(revision: &Value) -> bool {
+    revision.sub("spec").as_object().into_iter().flat_map(Map::values).any(is_confined)
+}
+
+/// Returns whether the manager may have derived a ConfigMap or Secret from a member's input: for a TenantResource, a
+/// permit, a definition or a workflow.
+fn is_derived(object: &Value) -> bool {
+    let owners = object.sub("metadata").list("ownerReferences");
+    let is_global = owners.iter().any(|owner| owner.text("kind") == GLOBAL_TENANT_RESOURCES.kind);
+    object.label(keeper::tracking::MANAGED_BY).is_some() && !is_global
+        || owners.iter().any(|owner| owner.text("apiVersion").starts_with("core.oam.dev/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Author::{Administrator, Controller, Member};
+    use super::*;
+
+    fn content(digest: &str) -> Content {
+        Content { key: String::new(), digest: digest.to_owned(), generation: 0 }
+    }
+
+    #[test]
+    fn trust_passes_only_from_a_trusted_version_to_the_next() {
+        let now = Timestamp::from_second(1000).unwrap();
+        // The recorded versions are old, and stem from the upgrade.
+        for (author, recorded, old, flag, expected) in [
+            (Administrator, "", "", "", "new:Written"),
+            (Controller, "", "", "", "new:Written"),
+            (Member, "", "", "", ""),
+            (Administrator, "older old", "old", "", "old:Upgrade new:Written"),
+            (Controller, "old", "old", "", "old:Upgrade new:Upgrade"),
+            (Member, "old", "old", "", "old:Upgrade"),
+            (Member, "new old", "old", "", "old:Upgrade"),
+            (Administrator, "older", "old", "", ""),
+            (Controller, "", "old", "", ""),
+            (Administrator, "", "old", "review", "new:Reviewed"),
+            (Administrator, "", "old", "upgrade", "new:Upgrade"),
+            (Member, "", "old", "upgrade", ""),
+        ] {
+            let write = Write {
+                old: old.split_whitespace().map(content).collect(),
+                new: vec![content("new")],
+                author,
+                user: "u",
+                is_review: flag == "review",
+                awaits_upgrade: flag == "upgrade",
+                now,
+            };
+            let entry = |it| Entry {
+                content: content(it),
+                basis: Basis::Upgrade,
+                user: String::new(),
+                time: Timestamp::UNIX_EPOCH,
+            };
+            let entries = write.apply(&recorded.split_whitespace().map(entry).collect::<Vec<_>>());
+            assert_eq!(write.apply(&entries), entries);
+            let entries: Vec<_> =
+                entries.iter().map(|it| format!("{}:{}", it.content.digest, it.basis.name())).collect();
+            assert_eq!(entries.join(" "), expected, "{author:?} {recorded:?} {old:?} {flag}");
+        }
+    }
+}

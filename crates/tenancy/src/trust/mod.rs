@@ -1,0 +1,291 @@
+//! Recorded trust: in a namespace that is or was a tenant's, only content with a record gets the manager's permissions.
+//!
+//! Admission adds the record before an administrator's write is stored. A write that admission has not seen has none, so
+//! it fails closed. A cached record can grant trust, but only a live read denies it.
+
+pub(crate) mod content;
+pub(crate) mod family;
+pub(crate) mod record;
+pub(crate) mod upkeep;
+
+use crate::api::TRUST_RECORDS;
+use crate::index::{TENANT_LABEL, Tenancy};
+use client::resources::NAMESPACES;
+use client::{Api, Cache, Client, Clock, Error, Patch, PatchParams, Resource};
+use content::{Content, contents};
+use family::Family;
+use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
+use object::{Status, Value};
+use parking_lot::Mutex;
+use record::{Basis, Entry, UPGRADE_PREFIX};
+use runtime::internal::confinement::{UNRECORDED, confining_patch, is_confined};
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// What this process has observed of a namespace. It bridges the time until the namespace has its record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Membership {
+    /// It has been outside all tenants.
+    Outside,
+    /// It was outside and has joined a tenant. The objects that it brought are not recorded yet.
+    Joining,
+    /// It has been in a tenant.
+    Inside,
+}
+
+/// The TrustRecords of a cluster.
+pub(crate) struct Trust {
+    client: Client,
+    tenancy: Tenancy,
+    records: Arc<Cache>,
+    families: Vec<Family>,
+    clock: Clock,
+    /// By the UID of the namespace.
+    memberships: Arc<Mutex<HashMap<String, Membership>>>,
+    /// Held while existing objects are recorded.
+    snapshot: tokio::sync::Mutex<()>,
+}
+
+impl Trust {
+    /// `records` is a cache of all TrustRecords.
+    pub fn new(client: &Client, tenancy: Tenancy, records: Arc<Cache>, families: Vec<Family>, clock: Clock) -> Self {
+        let memberships: Arc<Mutex<HashMap<String, Membership>>> = Arc::default();
+        let observed = memberships.clone();
+        tenancy.namespaces.subscribe(move |change| {
+            let (uid, mut observed) = (change.object().meta_str("uid"), observed.lock());
+            let membership = match (change.object().label(TENANT_LABEL), observed.remove(uid)) {
+                _ if change.is_deletion() => return,
+                (Some(_), Some(Membership::Outside)) => Membership::Joining,
+                (_, Some(known)) => known,
+                (Some(_), None) => Membership::Inside,
+                (None, None) => Membership::Outside,
+            };
+            observed.insert(uid.to_owned(), membership);
+        });
+        // An administrator releases a former tenant namespace by deleting its record.
+        let observed = memberships.clone();
+        records.subscribe(move |change| {
+            if let Some(uid) = change.object().str_at(&["spec", "subject", "uid"]).filter(|_| change.is_deletion()) {
+                observed.lock().remove(uid);
+            }
+        });
+        Trust { client: client.clone(), tenancy, records, families, clock, memberships, snapshot: Default::default() }
+    }
+
+    pub fn records(&self) -> &Cache {
+        &self.records
+    }
+
+    /// Returns the recorded kind that a predicate selects, and the API group of its family.
+    pub fn kind(&self, is_meant: impl Fn(&Resource) -> bool) -> Option<(Resource, &'static str)> {
+        self.families.iter().find_map(|family| Some((family.recorded().find(&is_meant)?, family.group)))
+    }
+
+    /// Returns whether a cached namespace is or was a tenant's.
+    pub fn is_guarded(&self, namespace: &str) -> bool {
+        self.tenancy.namespace(namespace).is_some_and(|namespace| self.has_had_tenant(&namespace))
+    }
+
+    /// Returns whether a namespace is or was a tenant's, even if the cache does not have it yet.
+    pub async fn guards(&self, namespace: &str) -> Result<bool, Error> {
+        if namespace.is_empty() || self.tenancy.namespace(namespace).is_some() {
+            return Ok(self.is_guarded(namespace));
+        }
+        Ok(self.client.api(&NAMESPACES).find("", namespace).await?.is_some_and(|it| self.has_had_tenant(&it)))
+    }
+
+    fn has_had_tenant(&self, namespace: &Value) -> bool {
+        let record = || self.records.get("", &record::name_of_namespace(namespace.name()));
+        namespace.label(TENANT_LABEL).is_some()
+            || record().is_some_and(|record| record::is_about(&record, namespace))
+            || self.membership(namespace).is_some_and(|it| it != Membership::Outside)
+    }
+
+    fn membership(&self, namespace: &Value) -> Option<Membership> {
+        self.memberships.lock().get(namespace.meta_str("uid")).copied()
+    }
+
+    /// Returns whether an object may be executed with the manager's permissions. `key` selects an entry of a ConfigMap or
+    /// Secret, and is empty otherwise.
+    ///
+    /// # Errors
+    ///
+    /// The record cannot be read, or a conflict if the object is outdated.
+    pub async fn verify(&self, resource: &Resource, object: &Value, key: &str) -> Result<bool, Error> {
+        if !self.guards(object.namespace()).await? {
+            return Ok(true);
+        }
+        let Some(content) = contents(resource, object).into_iter().find(|it| it.key == key) else { return Ok(false) };
+        if record::find(&self.cached_entries(object), &content).is_some() {
+            return Ok(true);
+        }
+        self.upgrade().await?;
+        self.join(object.namespace()).await?;
+        if record::find(&self.entries(object).await?, &content).is_some() {
+            return Ok(true);
+        }
+        // The entry of a version that has been replaced may be gone.
+        let live = self.client.api(resource).find(object.namespace(), object.name()).await?;
+        if live.is_some_and(|live| contents(resource, &live).contains(&content)) {
+            return Ok(false);
+        }
+        let message = format!("{} {} has changed since it was read", resource.kind, object.name());
+        Err(Status::new(409, "Conflict", message).into())
+    }
+
+    /// Returns an object as it is if it is trusted or confined. Otherwise confines it first.
+    pub async fn enforce(&self, resource: &Resource, object: Value) -> Result<Value, Error> {
+        if is_confined(&object) || self.verify(resource, &object, "").await? {
+            return Ok(object);
+        }
+        tracing::warn!(kind = %resource.kind, object = client::cache::key(&object), "confined, because {UNRECORDED}");
+        let mut patch = confining_patch(UNRECORDED);
+        patch.set_at(&["metadata", "resourceVersion"], object.meta_str("resourceVersion").into());
+        let api = self.client.api(resource);
+        api.patch(object.namespace(), object.name(), &Patch::Merge(patch), &PatchParams::default()).await
+    }
+
+    pub fn cached_entries(&self, object: &Value) -> Vec<Entry> {
+        Entry::all(self.records.get("", object.meta_str("uid")).as_deref())
+    }
+
+    async fn entries(&self, object: &Value) -> Result<Vec<Entry>, Error> {
+        Ok(Entry::all(self.api().find("", object.meta_str("uid")).await?.as_ref()))
+    }
+
+    /// Replaces the entries for an object with the result of `change`. A record without entries is deleted.
+    pub async fn update(
+        &self,
+        resource: &Resource,
+        object: &Value,
+        change: &(dyn Fn(&[Entry]) -> Vec<Entry> + Sync),
+    ) -> Result<(), Error> {
+        let (api, name) = (self.api(), object.meta_str("uid"));
+        retry_on_conflict(|_| async {
+            let stored = api.find("", name).await?;
+            let before = Entry::all(stored.as_ref());
+            let after = change(&before);
+            let written = match stored {
+                Some(stored) if after.is_empty() => self.delete(&stored).await,
+                _ if after == before => Ok(()),
+                Some(stored) => api.update(&record::with_entries(stored, &after)).await.map(drop),
+                None => {
+                    let new = record::with_entries(record::new(name, Some((resource, object))), &after);
+                    api.create("", &new).await.map(drop)
+                }
+            };
+            written.map_err(|error| match error.is_conflict() || error.is_already_exists() {
+                true => WriteError::Conflict(error),
+                false => WriteError::Other(error),
+            })
+        })
+        .await
+    }
+
+    /// Returns whether the objects that an earlier release left in an API group have been recorded.
+    pub async fn is_upgraded(&self, group: &str) -> Result<bool, Error> {
+        let name = format!("{UPGRADE_PREFIX}{group}");
+        Ok(self.records.get("", &name).is_some() || self.api().find("", &name).await?.is_some())
+    }
+
+    /// Trusts the objects in tenants that are not confined, once in the life of a cluster.
+    async fn upgrade(&self) -> Result<(), Error> {
+        let work = async {
+            let _lock = self.snapshot.lock().await;
+            for family in &self.families {
+                if !self.is_upgraded(family.group).await? {
+                    self.record_existing(family, "", Basis::Upgrade).await?;
+                    self.create(&record::new(&format!("{UPGRADE_PREFIX}{}", family.group), None)).await?;
+                }
+            }
+            Ok::<_, Error>(())
+        };
+        work.await.map_err(|error| match error.is_unserved() || error.is_forbidden() {
+            true => Error::Transport(format!(
+                "failed to record trust: {error}; the manager needs the CRD trustrecords.tenancy.stanchion.dev and permissions for it"
+            )),
+            false => error,
+        })
+    }
+
+    /// Trusts the objects that a namespace has brought into its first tenant, where they had the manager's permissions.
+    ///
+    /// This requires that the process has seen the namespace outside. Otherwise members may have written unobserved.
+    pub async fn join(&self, name: &str) -> Result<(), Error> {
+        let Some(namespace) = self.tenancy.namespace(name) else { return Ok(()) };
+        // The cache changes before its subscribers run.
+        let is_joining = || match self.membership(&namespace) {
+            Some(Membership::Outside) => namespace.label(TENANT_LABEL).is_some(),
+            membership => membership == Some(Membership::Joining),
+        };
+        if !is_joining() {
+            return Ok(());
+        }
+        let _lock = self.snapshot.lock().await;
+        let name = record::name_of_namespace(name);
+        if is_joining() && !self.api().find("", &name).await?.is_some_and(|it| record::is_about(&it, &namespace)) {
+            for family in &self.families {
+                self.record_existing(family, namespace.name(), Basis::Joined).await?;
+            }
+            self.create(&record::new(&name, Some((&NAMESPACES, &*namespace)))).await?;
+        }
+        self.memberships.lock().insert(namespace.meta_str("uid").to_owned(), Membership::Inside);
+        Ok(())
+    }
+
+    /// Trusts the objects that are not confined and the values that they read, in one namespace or in all.
+    async fn record_existing(&self, family: &Family, namespace: &str, basis: Basis) -> Result<(), Error> {
+        let is_wanted = |place: &str| ["", place].contains(&namespace) && self.is_guarded(place);
+        for resource in &family.resources {
+            let is_unconfined = |object: &Value| !is_confined(object) && is_wanted(object.namespace());
+            for object in family::list(&self.client, resource, namespace, is_unconfined).await? {
+                self.add(resource, &object, contents(resource, &object), basis).await?;
+            }
+        }
+        for source in family.values(&self.client).await? {
+            if !source.is_confined
+                && is_wanted(&source.namespace)
+                && let Some(object) = self.client.api(&source.resource).find(&source.namespace, &source.name).await?
+            {
+                let read = contents(&source.resource, &object).into_iter().filter(|it| it.key == source.key).collect();
+                self.add(&source.resource, &object, read, basis).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add(
+        &self,
+        resource: &Resource,
+        object: &Value,
+        contents: Vec<Content>,
+        basis: Basis,
+    ) -> Result<(), Error> {
+        let time = (self.clock)();
+        self.update(resource, object, &|entries| {
+            let new = contents.iter().filter(|content| record::find(entries, content).is_none());
+            let new = new.map(|content| Entry { content: content.clone(), basis, user: String::new(), time });
+            entries.iter().cloned().chain(new).collect()
+        })
+        .await
+    }
+
+    async fn create(&self, record: &Value) -> Result<(), Error> {
+        match self.api().create("", record).await {
+            Err(error) if !error.is_already_exists() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    async fn delete(&self, record: &Value) -> Result<(), Error> {
+        let params = delete_if_unchanged(record.meta_str("uid"), record.meta_str("resourceVersion"));
+        match self.api().delete("", record.name(), &params).await {
+            Err(error) if !error.is_not_found() => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    fn api(&self) -> Api {
+        self.client.api(&TRUST_RECORDS)
+    }
+}

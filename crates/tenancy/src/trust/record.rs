@@ -1,0 +1,139 @@
+//! The stored form of trust: cluster-scoped TrustRecords, which only the manager writes. Performs no I/O.
+//!
+//! | Name | Meaning |
+//! |---|---|
+//! | The UID of an object | Its entries are the trusted versions of that object |
+//! | `namespace-NAME` | The namespace is or was a tenant's |
+//! | `upgrade-GROUP` | The objects that an earlier release left in this API group have been trusted |
+
+use super::content::Content;
+use crate::api::TRUST_RECORDS;
+use client::Resource;
+use jiff::{SignedDuration, Timestamp};
+use kinds::read::Read;
+use object::{Value, map};
+use runtime::status::rfc3339;
+
+pub(crate) const NAMESPACE_PREFIX: &str = "namespace-";
+pub(crate) const UPGRADE_PREFIX: &str = "upgrade-";
+/// The time for which an entry is retained although the stored object does not match it. Admission adds the entry before
+/// the write is stored.
+pub(crate) const GRACE: SignedDuration = SignedDuration::from_mins(5);
+
+/// The reason why a version is trusted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Basis {
+    /// An administrator or a controller wrote it.
+    Written,
+    /// An administrator reviewed it.
+    Reviewed,
+    /// It was not confined when the manager first recorded trust.
+    Upgrade,
+    /// It existed when its namespace joined a tenant.
+    Joined,
+}
+
+impl Basis {
+    const ALL: [Basis; 4] = [Basis::Written, Basis::Reviewed, Basis::Upgrade, Basis::Joined];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Basis::Written => "Written",
+            Basis::Reviewed => "Reviewed",
+            Basis::Upgrade => "Upgrade",
+            Basis::Joined => "Joined",
+        }
+    }
+}
+
+/// One trusted version.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Entry {
+    pub content: Content,
+    pub basis: Basis,
+    /// The user who wrote or reviewed it, if that is known.
+    pub user: String,
+    pub time: Timestamp,
+}
+
+impl Entry {
+    /// Returns the entries of a record. One that cannot be read grants nothing.
+    pub fn all(record: Option<&Value>) -> Vec<Entry> {
+        record.iter().flat_map(|record| record.sub("spec").list("entries")).filter_map(Entry::read).collect()
+    }
+
+    /// Returns whether the write that it was added for may still be under way.
+    pub fn is_recent(&self, now: Timestamp) -> bool {
+        now.duration_since(self.time) < GRACE
+    }
+
+    fn read(entry: &Value) -> Option<Self> {
+        let content = Content {
+            key: entry.text("key").to_owned(),
+            digest: entry.text("digest").to_owned(),
+            generation: entry.get("generation")?.as_int()?,
+        };
+        let basis = Basis::ALL.into_iter().find(|basis| basis.name() == entry.text("basis"))?;
+        Some(Entry { content, basis, user: entry.text("user").to_owned(), time: entry.text("time").parse().ok()? })
+    }
+
+    fn to_value(&self) -> Value {
+        let Content { key, digest, generation } = &self.content;
+        map! {
+            "key" => key.as_str(), "digest" => digest.as_str(), "generation" => *generation,
+            "basis" => self.basis.name(), "user" => self.user.as_str(), "time" => rfc3339(self.time),
+        }
+        .into()
+    }
+}
+
+/// Returns the entry for some content.
+pub(crate) fn find<'a>(entries: &'a [Entry], content: &Content) -> Option<&'a Entry> {
+    entries.iter().find(|entry| entry.content == *content)
+}
+
+/// Returns a record without entries.
+pub(crate) fn new(name: &str, subject: Option<(&Resource, &Value)>) -> Value {
+    let mut record = Value::from(map! {
+        "apiVersion" => TRUST_RECORDS.api_version(), "kind" => &*TRUST_RECORDS.kind, "metadata" => map! { "name" => name },
+    });
+    if let Some((resource, object)) = subject {
+        let subject = map! {
+            "apiVersion" => resource.api_version(), "kind" => &*resource.kind,
+            "namespace" => object.namespace(), "name" => object.name(), "uid" => object.meta_str("uid"),
+        };
+        record.set_at(&["spec", "subject"], subject.into());
+    }
+    record
+}
+
+pub(crate) fn with_entries(mut record: Value, entries: &[Entry]) -> Value {
+    record.set_at(&["spec", "entries"], Value::Array(entries.iter().map(Entry::to_value).collect()));
+    record
+}
+
+pub(crate) fn name_of_namespace(namespace: &str) -> String {
+    format!("{NAMESPACE_PREFIX}{namespace}")
+}
+
+/// Returns whether a record is about an object, and not about a predecessor with the same name.
+pub(crate) fn is_about(record: &Value, object: &Value) -> bool {
+    record.sub("spec").sub("subject").text("uid") == object.meta_str("uid")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::TENANT_RESOURCES;
+    use crate::trust::content::contents;
+
+    #[test]
+    fn the_stored_format_is_read_and_written_unchanged() {
+        let fixture = object::yaml::parse(include_bytes!("record.fixture.yaml")).unwrap();
+        let (object, record) = (fixture.sub("object"), fixture.sub("record"));
+        let entries = Entry::all(Some(record));
+        let content = contents(&TENANT_RESOURCES, object).remove(0);
+        assert_eq!(find(&entries, &content).map(|it| (it.basis, it.user.as_str())), Some((Basis::Written, "admin")));
+        assert_eq!(&with_entries(new(object.meta_str("uid"), Some((&TENANT_RESOURCES, object))), &entries), record);
+    }
+}
