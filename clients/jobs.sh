@@ -18,6 +18,7 @@ client_jobs() {
     job helm-releases/webhooks "$client_needs $control_plane_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py webhooks \
         installed healing hooks_run guard permissions
     job helm-releases/crashes "$client_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py crashes
+    job confidentiality "$client_needs" clients/install/with helm 4 clients/helmchart/suite.py confidentiality
     job go/client go clients/go/run
     job kube-rs "" clients/kube-rs/run
     for page in README.md docs/*.md; do

@@ -4,6 +4,7 @@
 suite.py embedded [FILTER...]   against `stanchion server --manager`; needs docker-registry on PATH
 suite.py webhooks [FILTER...]   against `stanchion manager` on kube-apiserver; needs it, kube-controller-manager and etcd on PATH
 suite.py crashes                kills `stanchion manager` during installations and upgrades
+suite.py confidentiality        uses a Secret through charts, workflows, replications and permits, and searches for its value
 """
 
 import os
@@ -13,13 +14,14 @@ import traceback
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tenancy"))
 
 import boundaries
+import confidentiality
 import crashes
 import releases
 from cluster import Cluster, eventually, free_port
 from fixture import Environment
 from repository import Repository
 
-MODULES = {"embedded": [releases, boundaries], "webhooks": [releases, boundaries], "crashes": [crashes]}
+MODULES = {"embedded": [releases, boundaries], "webhooks": [releases, boundaries], "crashes": [crashes], "confidentiality": [confidentiality]}
 
 
 def main(mode: str = "", *patterns: str) -> int:
@@ -43,7 +45,7 @@ def main(mode: str = "", *patterns: str) -> int:
             except (AssertionError, LookupError, OSError):
                 failed += 1
                 print(f"not ok - {name}\n{traceback.format_exc()}", flush=True)
-        if failed and mode != "crashes":
+        if failed and mode in ("embedded", "webhooks"):
             print((cluster.directory / ("manager.log" if mode == "webhooks" else "server.log")).read_text()[-4000:])
     print(f"# {passed} passed, {failed} failed")
     return int(failed > 0 or passed == 0)

@@ -202,6 +202,35 @@ mod tests {
         }
     }
 
+    /// The fixture has the sealed parts of the objects that a manager wrote, and its key.
+    #[test]
+    fn the_stored_format_opens() {
+        let fixture = json::parse(include_bytes!("sealed.fixture.json")).unwrap();
+        let [secret, revision, application, permit] =
+            ["key", "revision", "application", "permit"].map(|it| fixture.get(it).unwrap());
+        let key =
+            SealingKey::new(&STANDARD.decode(secret.str_at(&["data", "key"]).unwrap()).unwrap().try_into().unwrap());
+        let first = |list: Option<&Value>| list.unwrap().as_array().unwrap()[0].clone();
+        let password = STANDARD.encode("Marker!5f0c1d9e7b3a");
+        let block = first(permit.at(&["status", "request", "resources"]));
+        for (scope, sealed) in [
+            (
+                Scope::Revisions { namespace: "shop-1", application: "refer" },
+                first(revision.at(&["spec", "referredObjects"])),
+            ),
+            (Scope::Permit { uid: permit.meta_str("uid") }, first(block.get("targets"))),
+        ] {
+            assert!(has_sealed_values(&sealed));
+            assert_eq!(
+                key.unseal_secret(scope, &sealed).unwrap().str_at(&["data", "password"]),
+                Some(password.as_str())
+            );
+        }
+        let scope = Scope::Output { uid: application.meta_str("uid"), version: "outputs-v1", name: "encoded" };
+        let output = key.unseal(scope, application.at(&["status", "workflow", "outputs", "encoded"]).unwrap());
+        assert_eq!(output, Ok(parse(&format!("{{value: {password}, secrets: [{password}]}}"))));
+    }
+
     #[test]
     fn a_sealed_secret_shows_only_its_keys() {
         let key = SealingKey::new(&[1; 32]);

@@ -25,7 +25,7 @@ pub mod internal {
     }
     /// The key that seals copies of Secret values.
     pub mod sealing {
-        pub use crate::sealing::{key, set_namespace};
+        pub use crate::sealing::{key, set_namespace, visible_keys};
     }
     pub use crate::worker::{release_worker, resync_after};
 }

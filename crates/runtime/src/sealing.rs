@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::resources::SECRETS;
-use client::{Client, Error};
+use client::{Client, Error, ListParams};
 use confidential::SealingKey;
 use object::{Value, map};
 use std::sync::OnceLock;
@@ -31,8 +31,24 @@ pub async fn key(client: &Client) -> Result<SealingKey, Error> {
         Err(error) if error.is_forbidden() || error.is_not_found() => return Err(failed(&error.to_string())),
         secret => secret?,
     };
-    let bytes = secret.str_at(&["data", "key"]).and_then(|text| STANDARD.decode(text).ok()?.try_into().ok());
-    Ok(SealingKey::new(&bytes.ok_or_else(|| failed("data.key must have 32 bytes"))?))
+    read(&secret).ok_or_else(|| failed("data.key must have 32 bytes"))
+}
+
+/// Returns the keys that a user can list, for previews. A user does not know the manager's namespace, and most can list none.
+///
+/// # Errors
+///
+/// The request fails for another reason than a lack of permission.
+pub async fn visible_keys(client: &Client) -> Result<Vec<SealingKey>, Error> {
+    let params = ListParams { field_selector: format!("metadata.name={NAME}"), ..ListParams::default() };
+    match client.api(&SECRETS).list("", &params).await {
+        Err(error) if error.is_forbidden() => Ok(Vec::new()),
+        list => Ok(list?.items.iter().filter_map(read).collect()),
+    }
+}
+
+fn read(secret: &Value) -> Option<SealingKey> {
+    Some(SealingKey::new(&STANDARD.decode(secret.str_at(&["data", "key"])?).ok()?.try_into().ok()?))
 }
 
 async fn find_or_create(client: &Client, namespace: &str) -> Result<Value, Error> {

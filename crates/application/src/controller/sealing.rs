@@ -23,7 +23,7 @@ impl Controller {
         Ok(())
     }
 
-    /// Unseals the Secrets of a recorded version. Those that stay sealed are then read from the cluster again.
+    /// Unseals the Secrets of a recorded version. A component for which that fails loses its recorded objects.
     pub(super) async fn unseal_referred(&self, application: &Value, version: &mut Version) -> Result<(), Error> {
         let sealed: Vec<_> = version.components.iter().filter(|it| version.definitions.is_sealed(it)).collect();
         if sealed.is_empty() {
@@ -32,6 +32,7 @@ impl Controller {
         let key = sealing::key(&self.client).await?;
         for component in sealed {
             if let Err(error) = version.definitions.unseal(&key, application, component) {
+                version.definitions.forget_referred(component);
                 let name = &component.name;
                 let message = format!(
                     "component {name} uses its current objects, because a recorded Secret is unreadable: {error}"

@@ -113,6 +113,18 @@ pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[
     Ok(forecast(client, Clusters::all(fleet), application, files).await?.into())
 }
 
+/// Unseals the Secrets of a recorded version, if the user can read the key. Otherwise the preview omits their components.
+async fn unseal_referred(client: &Client, application: &Value, version: &mut Version) -> Result<(), Error> {
+    let sealed: Vec<_> = version.components.iter().filter(|it| version.definitions.is_sealed(it)).collect();
+    let keys = if sealed.is_empty() { Vec::new() } else { runtime::internal::sealing::visible_keys(client).await? };
+    for component in sealed {
+        if !keys.iter().any(|key| version.definitions.unseal(key, application, component).is_ok()) {
+            version.definitions.forget_referred(component);
+        }
+    }
+    Ok(())
+}
+
 /// Like [`plan`], for the clusters that the caller can see.
 pub(super) async fn forecast(
     client: &Client,
@@ -155,6 +167,7 @@ pub(super) async fn forecast(
         return Ok(forecast);
     }
     version.definitions.load_referred(fleet, None, namespace, &version.components).await.map_err(Error::Rejected)?;
+    unseal_referred(client, application, &mut version).await?;
     let assumed = clusters.directory(live.as_ref().unwrap_or(application));
     let preview = version.validate().and_then(|()| {
         let directory: &dyn Directory = if clusters.denial.is_some() { &assumed } else { fleet };

@@ -10,7 +10,7 @@ use crate::multicluster::actor::Actor;
 use crate::render::{Definitions, ref_objects};
 
 impl Known {
-    /// Reads the objects of the components that have none yet, or only sealed ones, with the permissions of `actor`.
+    /// Reads the objects of the components that have none yet, with the permissions of `actor`.
     pub(crate) async fn load_referred(
         &mut self,
         fleet: &Fleet,
@@ -19,7 +19,7 @@ impl Known {
         components: &[Component],
     ) -> Result<(), String> {
         for component in components {
-            if self.lacks_referred(component) || self.is_sealed(component) {
+            if self.lacks_referred(component) {
                 let sources = ref_objects::referred(fleet, actor, namespace, component).await?;
                 self.referred.insert(component.name.clone(), sources.iter().map(ref_objects::portable).collect());
                 self.sources.extend(sources);
@@ -36,6 +36,11 @@ impl Known {
     /// Returns whether a component refers to a Secret that a revision has recorded in sealed form.
     pub(crate) fn is_sealed(&self, component: &Component) -> bool {
         self.referred(&component.name).iter().any(has_sealed_values)
+    }
+
+    /// Discards the recorded objects of a component.
+    pub(crate) fn forget_referred(&mut self, component: &Component) {
+        self.referred.remove(&component.name);
     }
 
     /// Restores the recorded Secrets of a component of an Application.

@@ -8,8 +8,10 @@ use crate::api::PERMITS;
 use crate::ops::review::{preview, request_digest};
 use crate::ops::{array, optional_text};
 use client::{Client, Result};
+use confidential::{Scope, has_sealed_values};
 use kinds::read::Read;
 use object::{Value, map};
+use runtime::internal::sealing;
 
 /// Whether a review shows the values of Secrets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,8 +50,16 @@ pub async fn review(client: &Client, namespace: &str, name: &str, secrets: Secre
     let mut changes = Vec::new();
     for (index, block) in permit.sub("status").sub("request").list("resources").iter().enumerate() {
         for target in block.list("targets") {
+            let keys = if has_sealed_values(target) { sealing::visible_keys(client).await? } else { Vec::new() };
+            let scope = Scope::Permit { uid: permit.meta_str("uid") };
+            let unsealed = keys.iter().find_map(|key| key.unseal_secret(scope, target).ok());
+            let target = unsealed.as_ref().unwrap_or(target);
             let preview = preview(client, &permit, block, target).await?;
-            changes.push(Change::new(index, block.sub("policy"), target, preview, secrets));
+            let mut change = Change::new(index, block.sub("policy"), target, preview, secrets);
+            change
+                .notes
+                .extend(has_sealed_values(target).then(|| "its values are sealed, and cannot be compared".to_owned()));
+            changes.push(change);
         }
     }
     let mut shown = permit.clone();
