@@ -45,6 +45,7 @@ mod service_accounts;
 mod service_cidrs;
 mod services;
 mod simulated;
+mod storage_migration;
 mod tokens;
 mod ttl;
 mod volumes;

@@ -55,6 +55,7 @@ pub const REGISTRY: &[Entry] = &[
     keyed::<crate::root_ca::RootCa>(Area::Base),
     keyed::<crate::service_accounts::ServiceAccounts>(Area::Base),
     keyed::<crate::service_cidrs::ServiceCidrs>(Area::Base),
+    keyed::<crate::storage_migration::StorageMigrations>(Area::Base),
     keyed::<crate::tokens::Tokens>(Area::Base),
     keyed::<crate::ttl::TtlAfterFinished>(Area::Base),
     keyed::<crate::cronjob::CronJobs>(Area::Workloads),

@@ -4,7 +4,7 @@
 
 mod batches;
 mod claim;
-mod conditions;
+pub(crate) mod conditions;
 pub(crate) mod daemonset;
 pub(crate) mod deployment;
 mod expectations;

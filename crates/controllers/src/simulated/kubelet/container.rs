@@ -125,6 +125,20 @@ impl<'p> Container<'p> {
 
     /// Returns the entry for the Pod's status. An unchanged one keeps the fields that other clients have set.
     pub fn to_value(&self, pod_uid: &str) -> Value {
+        let mut entry = self.state_to_value(pod_uid);
+        if self.is_running() && self.kind != Kind::Ephemeral {
+            // A simulated node applies a resize immediately.
+            let mut resources = self.spec.members("resources").clone();
+            resources.retain(|part, _| part != "claims");
+            if let Some(requests) = resources.get("requests") {
+                entry.set_at(&["allocatedResources"], requests.clone());
+            }
+            entry.set_at(&["resources"], resources.into());
+        }
+        entry
+    }
+
+    fn state_to_value(&self, pod_uid: &str) -> Value {
         if let Some(stored) = self.stored.filter(|stored| Status::parse(stored) == self.status) {
             return stored.clone();
         }

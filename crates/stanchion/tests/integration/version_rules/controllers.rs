@@ -154,3 +154,69 @@ async fn endpoint_slices_have_hints_for_the_same_zone_or_node() {
     - {send: *slices, until: '200 hints:{forNodes:[{name:node-1}],forZones:[{name:zone-a}]}'}";
     run(&start(35), STEPS).await;
 }
+
+#[tokio::test]
+async fn a_running_pod_is_resized_in_place() {
+    const STEPS: &str = "
+    - send: POST /api/v1/namespaces/default/pods
+      body: {metadata: {name: a}, spec: {containers: [{name: c, image: app, resources: {requests: {cpu: 100m}}}, {name: d, image: app}]}}
+    - {send: &pod GET /api/v1/namespaces/default/pods/a, until: '200 allocatedResources:{cpu:100m}'}
+    - send: PATCH /api/v1/namespaces/default/pods/a/resize
+      type: application/strategic-merge-patch+json
+      body: {spec: {containers: [{name: c, resources: {requests: {cpu: 200m}}}]}}
+    - {send: *pod, until: '200 allocatedResources:{cpu:200m}'}
+    - {send: *pod, expect: '200 resources:{requests:{cpu:200m}},restartCount:0'}";
+    run(&start(33), STEPS).await;
+    run(&start(37), STEPS).await;
+}
+
+/// Stores two objects in `v1`, and then makes `v2` the storage version.
+const OLD_OBJECTS: &str = "
+    - send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+      body:
+        metadata: {name: things.example.com}
+        spec:
+          group: example.com
+          scope: Namespaced
+          names: {kind: Thing, plural: things}
+          versions: [&v1 {name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
+    - {send: POST /apis/example.com/v1/namespaces/default/things, body: {apiVersion: example.com/v1, kind: Thing, metadata: {name: a}, size: 1}}
+    - {send: POST /apis/example.com/v1/namespaces/kube-system/things, body: {apiVersion: example.com/v1, kind: Thing, metadata: {name: b}, size: 2}}
+    - send: &change PATCH /apis/apiextensions.k8s.io/v1/customresourcedefinitions/things.example.com
+      body: {spec: {versions: [{<<: *v1, storage: false}, &v2 {<<: *v1, name: v2}]}}
+      expect: '200 storedVersions:[v1,v2]'";
+
+const MIGRATE: &str = "
+    - send: POST /apis/storagemigration.k8s.io/v1/storageversionmigrations
+      body: {metadata: {name: a}, spec: {resource: {group: example.com, resource: things}}}";
+
+#[tokio::test]
+async fn a_storage_version_migration_lets_a_crd_drop_its_old_version() {
+    let steps = "
+    - {send: GET /apis/storagemigration.k8s.io/v1/storageversionmigrations/a, until: '200 status:True,type:Succeeded'}
+    - {send: *change, body: {spec: {versions: [*v2]}}, expect: '200 storedVersions:[v2]'}
+    - {send: GET /apis/example.com/v2/namespaces/default/things/a, expect: '200 size:1'}
+    - {send: GET /apis/example.com/v2/namespaces/kube-system/things/b, expect: '200 generation:1'}";
+    let server = start(37);
+    run(&server, &format!("{OLD_OBJECTS}{MIGRATE}{steps}")).await;
+    let export = std::process::Command::new(PROGRAM).args(["export", "--kubeconfig"]).arg(&server.kubeconfig).output();
+    let export = String::from_utf8(export.unwrap().stdout).unwrap();
+    assert_eq!(export.matches(r#""object":{"apiVersion":"example.com/v2""#).count(), 2);
+}
+
+#[tokio::test]
+async fn a_rejected_rewrite_fails_the_migration_and_keeps_the_stored_versions() {
+    let policy = "
+    - send: POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies
+      body:
+        metadata: {name: a}
+        spec:
+          matchConstraints: {resourceRules: [{apiGroups: [example.com], apiVersions: ['*'], operations: [UPDATE], resources: [things]}]}
+          validations: [{expression: 'object.size == 1'}]
+    - send: POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings
+      body: {metadata: {name: a}, spec: {policyName: a, validationActions: [Deny]}}";
+    let steps = "
+    - {send: GET /apis/storagemigration.k8s.io/v1/storageversionmigrations/a, until: 200 failed to rewrite kube-system/b}
+    - {send: *change, body: {spec: {versions: [*v2]}}, expect: 422 storedVersions}";
+    run(&start(37), &format!("{OLD_OBJECTS}{policy}{MIGRATE}{steps}")).await;
+}
