@@ -266,3 +266,46 @@ async fn nobody_there_is_an_error_that_names_the_address() {
     let text = error.to_string();
     assert!(text.starts_with(&format!("etcd at {one}, {two} is unreachable: ")), "{text}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
+async fn keys_that_expire_together_are_deleted_in_separate_revisions() {
+    let (store, _server) = fresh().await;
+    let expires = Some(SystemTime::now() + Duration::from_secs(1));
+    let mut watch = store.watch(&Range::prefix("a/"), store.revision()).await.unwrap();
+    for n in 0..6 {
+        let change = store::Change::Put { value: "x".into(), expires };
+        store.write(Write { key: format!("a/{n}").into(), expect: Expect::Absent, change }).await.unwrap();
+    }
+    let revisions: Vec<u64> = seen(&mut watch, 12).await.iter().map(|event| event.0).collect();
+    assert!(revisions.is_sorted_by(|a, b| a < b), "{revisions:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
+async fn no_write_commits_after_the_value_of_the_fence_has_changed() {
+    let (other, server) = fresh().await;
+    let fenced = Arc::new(Etcd::open(options(&server)).await.unwrap());
+    let write = |key: &str| Write::put(key, Expect::Any, "x");
+    for round in 0..20 {
+        let value = round.to_string();
+        put(&other, "fence", &value).await;
+        let (key, exempt) = ("fence".into(), "lock".into());
+        store::Store::get(&*fenced, "fence", None).await.unwrap();
+        fenced.set_fence(store_etcd::internal::Fence {
+            key,
+            value: Some(value.clone().into()),
+            exempt,
+            message: "fenced",
+        });
+        let fenced: suite::Shared = fenced.clone();
+        // Rewriting the same value, as re-encryption does, rejects nothing.
+        let (_, written) = tokio::join!(put(&other, "fence", &value), fenced.write(write("a")));
+        written.unwrap();
+        let (changed, written) =
+            tokio::join!(put(&other, "fence", "changed"), fenced.write_all(vec![write("a"), write("b")]));
+        assert!(written.iter().flatten().all(|revision| *revision < changed), "{written:?} after {changed}");
+        assert!(matches!(fenced.write(write("a")).await, Err(WriteError::Unavailable(why)) if why == "fenced"));
+        fenced.write(write("lock")).await.unwrap();
+    }
+}

@@ -105,6 +105,8 @@ fn other_json_schemas_apply_as_they_are_written() {
 fn unusable_schema_locations_are_errors() {
     let workspace = Workspace::new(&[("s/widget_v1.json", "{"), ("t/a.json", "{}"), ("a.yaml", &widget("{}"))]);
     workspace.expect("check --schemas s a.yaml", 2, &["failed to read the schema s/widget_v1.json"]);
+    workspace.write("s/widget_v1.json", r#"{"type":"object","properties":{"spec":{"maximum":"3"}}}"#);
+    workspace.expect("check --schemas s a.yaml", 2, &["properties.spec.maximum: must be a number"]);
     for (location, cause) in [
         ("gone", "No such file"),
         ("gone/{{.Group}}.json", "No such file"),

@@ -3,6 +3,8 @@
 //!
 //! `STANCHION_ETCD_SECONDS` sets how long things are killed (15 by default).
 
+mod rolling;
+
 use compat::client::{Client, Request, Target};
 use compat::etcd::Etcd;
 use compat::server::Server;
