@@ -95,7 +95,7 @@ def use_in_workflows(c: Cluster, flags: list[str]) -> None:
     outputs = [{"name": "text", "valueFrom": "text"}, {"name": "upper", "valueFrom": 'import "strings"\nstrings.ToUpper(text)'}]
     tell = {"name": "tell", "type": "tell", "outputs": outputs}
     report = {"name": "report", "type": "print-message-in-status", "inputs": [{"from": "text", "parameterKey": "message"}]}
-    invalid = {"name": "label", "type": "apply-object", "properties": {"value": new("Secret", "copies/invalid")}}
+    invalid: Json = {"name": "label", "type": "apply-object", "properties": {"value": new("Secret", "copies/invalid")}}
     invalid["inputs"] = [{"from": "text", "parameterKey": "value.metadata.labels.password"}]
     taker = objects(new("Secret", "copies/taker")) | {"inputs": [{"from": "text", "parameterKey": "objects[0].metadata.labels.password"}]}
     apply = {"name": "take", "type": "apply-component", "properties": {"component": "c"}}
