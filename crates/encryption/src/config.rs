@@ -117,6 +117,17 @@ impl Config {
         rule.map_or(&[Provider::Identity], |(_, providers)| providers)
     }
 
+    /// Returns whether a resource is encrypted only because it keeps copies of Secrets.
+    pub(crate) fn implies(&self, resource: GroupResource<'_>) -> bool {
+        let rule = self.rules.iter().find(|(name, _)| GroupResource::parse(name).covers(resource));
+        let is_key = |providers: &[Provider]| matches!(providers.first(), Some(Provider::Key { .. }));
+        is_key(self.providers(resource)) && !rule.is_some_and(|(_, providers)| is_key(providers))
+    }
+
+    pub(crate) fn implies_any(&self) -> bool {
+        self.copies.iter().any(|(name, _)| self.implies(GroupResource::parse(name)))
+    }
+
     fn add(&mut self, name: &str, providers: &[Provider], path: &str) -> Result<(), ConfigError> {
         let pattern = GroupResource::parse(name);
         let problem = match pattern.group {

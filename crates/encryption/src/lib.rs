@@ -13,6 +13,7 @@ pub use config::{Config, ConfigError, GroupResource};
 use bytes::Bytes;
 use config::Provider;
 use parking_lot::RwLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 use store::{Decoded, TransformError, Transformer};
 
 /// The start of every encrypted value.
@@ -31,12 +32,32 @@ pub struct Layout {
 pub struct Encryption {
     config: RwLock<Config>,
     layout: Layout,
+    postpones_copies: AtomicBool,
+    has_decrypted_copy: AtomicBool,
 }
 
 impl Encryption {
     /// Returns a transformer for `config`. The default configuration encrypts nothing and rejects encrypted values.
     pub fn new(config: Config, layout: Layout) -> Self {
-        Encryption { config: RwLock::new(config), layout }
+        let (postpones_copies, has_decrypted_copy) = Default::default();
+        Encryption { config: RwLock::new(config), layout, postpones_copies, has_decrypted_copy }
+    }
+
+    /// Returns whether copies of Secrets are to be encrypted although no rule names them, and none has been read in that
+    /// form yet. Releases before 0.4.0 cannot read them with the same configuration.
+    #[doc(hidden)]
+    pub fn starts_encrypting_copies(&self) -> bool {
+        self.config.read().implies_any() && !self.has_decrypted_copy.load(Ordering::Relaxed)
+    }
+
+    /// While `postpone` is true, writes such copies unencrypted, as releases before 0.4.0 do.
+    #[doc(hidden)]
+    pub fn postpone_copies(&self, postpone: bool) {
+        self.postpones_copies.store(postpone, Ordering::SeqCst);
+    }
+
+    fn is_postponed(&self, config: &Config, resource: GroupResource<'_>) -> bool {
+        self.postpones_copies.load(Ordering::SeqCst) && config.implies(resource)
     }
 
     /// Returns whether the value of a storage key is written encrypted.
@@ -53,25 +74,29 @@ impl Encryption {
 
 impl Transformer for Encryption {
     fn encode(&self, key: &str, value: Bytes) -> Result<Bytes, TransformError> {
-        let config = self.config.read();
-        let Some(Provider::Key { prefix, cipher }) = config.providers((self.layout.resource_of)(key)).first() else {
-            return Ok(value);
-        };
+        let (config, resource) = (self.config.read(), (self.layout.resource_of)(key));
+        let writer = config.providers(resource).first().filter(|_| !self.is_postponed(&config, resource));
+        let Some(Provider::Key { prefix, cipher }) = writer else { return Ok(value) };
         let failed = || TransformError { key: key.to_owned(), reason: "failed to encrypt the value".to_owned() };
         Ok([prefix.as_bytes(), &cipher.encrypt(key, &value).ok_or_else(failed)?].concat().into())
     }
 
     fn decode(&self, key: &str, stored: Bytes) -> Result<Decoded, TransformError> {
-        let config = self.config.read();
+        let (config, resource) = (self.config.read(), (self.layout.resource_of)(key));
         let is_encrypted = stored.starts_with(ENCRYPTED.as_bytes());
         let mut problem = "which --encryption-provider-config does not list for this resource";
-        for (index, provider) in config.providers((self.layout.resource_of)(key)).iter().enumerate() {
+        for (index, provider) in config.providers(resource).iter().enumerate() {
             match provider {
                 Provider::Identity if is_encrypted => {}
-                Provider::Identity => return Ok(Decoded { value: stored, stale: index > 0 }),
+                Provider::Identity => {
+                    return Ok(Decoded { value: stored, stale: index > 0 && !self.is_postponed(&config, resource) });
+                }
                 Provider::Key { prefix, cipher } => {
                     let Some(sealed) = stored.strip_prefix(prefix.as_bytes()) else { continue };
                     if let Some(value) = cipher.decrypt(key, sealed).map(Bytes::from).filter(self.layout.is_valid) {
+                        if !self.has_decrypted_copy.load(Ordering::Relaxed) && config.implies(resource) {
+                            self.has_decrypted_copy.store(true, Ordering::Relaxed);
+                        }
                         return Ok(Decoded { value, stale: index > 0 });
                     }
                     problem = "but the configured secret does not decrypt it";

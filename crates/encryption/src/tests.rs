@@ -97,6 +97,23 @@ fn copies_of_secrets_are_encrypted_like_secrets_unless_a_rule_names_them() {
 }
 
 #[test]
+fn only_the_implied_encryption_of_copies_can_be_postponed() {
+    const TRACKER: &str = "core.oam.dev/resourcetrackers";
+    let key = provider("aesgcm", 1, 32);
+    for (pattern, is_implied) in [("secrets", true), ("'*.*'", false)] {
+        let encryption = Encryption::new(parse(&[(pattern, key.as_str())]).unwrap(), LAYOUT);
+        assert_eq!(encryption.starts_encrypting_copies(), is_implied);
+        let encrypted = encryption.encode(TRACKER, PLAIN).unwrap();
+        encryption.postpone_copies(true);
+        assert_eq!(encryption.encode(TRACKER, PLAIN).unwrap() == PLAIN, is_implied);
+        assert_eq!(encryption.decode(TRACKER, PLAIN).is_ok_and(|decoded| !decoded.stale), is_implied);
+        assert_ne!(encryption.encode("/secrets", PLAIN).unwrap(), PLAIN);
+        assert_eq!(encryption.decode(TRACKER, encrypted).unwrap().value, PLAIN);
+        assert!(!encryption.starts_encrypting_copies());
+    }
+}
+
+#[test]
 fn dropping_the_key_in_use_is_detected() {
     let (old, new) = (provider("aesgcm", 1, 32), provider("aesgcm", 2, 32));
     let [before, both, after] =

@@ -44,6 +44,10 @@ impl Keys {
         self.encryption.clone()
     }
 
+    pub fn encryption(&self) -> Arc<Encryption> {
+        self.encryption.clone()
+    }
+
     /// Returns a test for encrypted keys that follows reloads.
     pub fn is_encrypted(&self) -> IsEncrypted {
         let encryption = self.encryption.clone();

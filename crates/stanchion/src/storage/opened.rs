@@ -1,17 +1,20 @@
 //! A server's store between being opened and being closed. Nothing in it changes before [`Opened::commit`].
 
 use super::keys::Keys;
-use super::peers::Peers;
+use super::peers::{MAX_PROBE_PAUSE, Peers};
 use super::upgrade::{Upgrade, WayBack};
 use super::version::{Record, VersionError};
 use super::{Backend, Error, ServerArgs, backup, open_etcd, with_remedy};
 use bytes::Bytes;
+use encryption::Encryption;
 use object::internal::version::Version;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use store::{Decoded, Embedded, Store, TransformError, Transformer};
 use store_etcd::Etcd;
+
+const COPIES: &str = "ApplicationRevisions, ResourceTrackers and other objects with copies of Secrets";
 
 /// The store of a server.
 pub struct Opened {
@@ -74,7 +77,7 @@ impl Opened {
     /// Joins the servers that share the store, and returns the Kubernetes version to serve.
     pub async fn plan(&mut self, has_restarted: bool) -> Result<Version, Error> {
         if let Some(etcd) = self.etcd.clone() {
-            self.upgrade.peers = Some(Peers::join(etcd, &self.data_dir, self.upgrade.requested).await);
+            self.upgrade.peers = Some(Arc::new(Peers::join(etcd, &self.data_dir, self.upgrade.requested).await));
         }
         self.upgrade.plan(has_restarted).await
     }
@@ -83,7 +86,11 @@ impl Opened {
     /// so call it after the last check.
     pub async fn commit(&mut self) -> Result<(), Error> {
         let (store, earlier_backups) = (self.store(), backup::find(&self.data_dir));
+        let waiting = self.postpone_copies().await;
         self.upgrade.commit().await?;
+        if let Some((peers, encryption)) = waiting {
+            tokio::spawn(encrypt_copies_later(peers, encryption));
+        }
         match if self.is_stale { store.reencode().await } else { Ok(()) } {
             Err(error) => tracing::error!(%error, "failed to re-encrypt the stored data; keep the old keys"),
             Ok(()) if self.is_stale && self.etcd.is_none() => {
@@ -95,6 +102,21 @@ impl Opened {
             Ok(()) => {}
         }
         Ok(self.keys.take().map_or(Ok(()), |keys| keys.watch(&store, self.reloads_periodically))?)
+    }
+
+    /// Keeps copies of Secrets readable for a running server of an earlier release. Returns `None` if that is unnecessary.
+    async fn postpone_copies(&self) -> Option<(Arc<Peers>, Arc<Encryption>)> {
+        let (peers, encryption) = (self.upgrade.peers.clone()?, self.keys.as_ref()?.encryption());
+        if !encryption.starts_encrypting_copies() || self.upgrade.is_empty() {
+            return None;
+        }
+        match peers.has_earlier_release().await {
+            Ok(false) => return None,
+            Ok(true) => tracing::warn!("{COPIES} stay unencrypted while a server of Stanchion 0.3.0 or earlier runs"),
+            Err(error) => tracing::warn!(%error, "{COPIES} stay unencrypted until the other servers have been checked"),
+        }
+        encryption.postpone_copies(true);
+        Some((peers, encryption))
     }
 
     /// Returns the Kubernetes version of the data.
@@ -114,6 +136,19 @@ impl Opened {
         }
         self.upgrade.store.close().await;
     }
+}
+
+/// Encrypts the copies of Secrets once no server of an earlier release is running.
+async fn encrypt_copies_later(peers: Arc<Peers>, encryption: Arc<Encryption>) {
+    while !matches!(peers.has_earlier_release().await, Ok(false)) {
+        tokio::time::sleep(MAX_PROBE_PAUSE).await;
+    }
+    encryption.postpone_copies(false);
+    while let Err(error) = peers.etcd.reencode().await {
+        tracing::error!(%error, "failed to encrypt {COPIES}; retrying");
+        tokio::time::sleep(MAX_PROBE_PAUSE).await;
+    }
+    tracing::warn!("{COPIES} are now encrypted");
 }
 
 /// Hides stale values from the embedded store, which would otherwise rewrite its files as it opens.

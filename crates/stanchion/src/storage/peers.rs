@@ -10,10 +10,16 @@ use std::time::Duration;
 use store::ReadError;
 use store_etcd::Etcd;
 use store_etcd::internal::{PROBE, Registration};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 const FIELD: &str = "kubernetesVersion";
 /// How long a server of an earlier release has to react to a probe. It normally takes milliseconds.
 const PROBE_WAIT: Duration = Duration::from_secs(3);
+/// How long the absence of earlier releases is assumed after a probe, so that one start needs only one.
+const PROBE_VALIDITY: Duration = Duration::from_millis(200);
+/// The longest pause between probes, which the clients of earlier releases can see.
+pub(super) const MAX_PROBE_PAUSE: Duration = Duration::from_secs(16);
 
 /// This server's membership.
 pub(super) struct Peers {
@@ -22,6 +28,8 @@ pub(super) struct Peers {
     /// The value of `--kubernetes-version`.
     requested: Version,
     registration: Registration,
+    /// When a probe last found no earlier release. The lock keeps probes, which share a key, apart.
+    unanswered: Mutex<Option<Instant>>,
 }
 
 /// The latest version that no server prevents.
@@ -40,7 +48,7 @@ impl Peers {
         let id = format!("{}-{place:08x}", rustix::system::uname().nodename().to_string_lossy());
         let record = json::to_string(&map! { FIELD => requested.to_string() }.into());
         let registration = etcd.register(&id, record.into()).await;
-        Peers { etcd, id, requested, registration }
+        Peers { etcd, id, requested, registration, unanswered: Mutex::default() }
     }
 
     /// Deletes the registration, so that an upgrade need not wait for it to expire.
@@ -60,6 +68,10 @@ impl Peers {
     /// version of the data, but it writes the status of any CRD that lacks one. The probe is a CRD that serves nothing.
     pub async fn has_earlier_release(&self) -> Result<bool, ReadError> {
         const GROUP: &str = "upgrade.stanchion.dev";
+        let mut unanswered = self.unanswered.lock().await;
+        if unanswered.is_some_and(|time| time.elapsed() < PROBE_VALIDITY) {
+            return Ok(false);
+        }
         let name = format!("{PROBE}{:08x}.{GROUP}", crc32fast::hash(self.id.as_bytes()));
         let schema = map! { "openAPIV3Schema" => map! { "type" => "object" } };
         let crd = map! {
@@ -74,8 +86,10 @@ impl Peers {
                 "versions" => vec![map! { "name" => "v1", "served" => false, "storage" => true, "schema" => schema }],
             },
         };
-        let key = format!("/registry/customresourcedefinitions/{name}");
-        self.etcd.probe(&key, Stored::new(&crd.into(), 1).raw().clone(), PROBE_WAIT).await
+        let key = format!("/registry/apiextensions.k8s.io/customresourcedefinitions/{name}");
+        let is_answered = self.etcd.probe(&key, Stored::new(&crd.into(), 1).raw().clone(), PROBE_WAIT).await?;
+        *unanswered = (!is_answered).then(Instant::now);
+        Ok(is_answered)
     }
 }
 

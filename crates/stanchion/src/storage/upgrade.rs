@@ -3,7 +3,7 @@
 //! Servers on one etcd all serve the version of the data. The version is raised once no server requests an earlier one.
 //! That fences the other servers, which then restart.
 
-use super::peers::Peers;
+use super::peers::{MAX_PROBE_PAUSE, Peers};
 use super::version::{KEY, Record, VersionError};
 use super::{Error, backup};
 use crate::server::shell_word;
@@ -19,8 +19,6 @@ use tokio::time::sleep;
 const POLL: Duration = Duration::from_secs(1);
 /// How many reads in a row must allow the upgrade. A server that is only restarting registers again within them.
 const SETTLED: usize = 6;
-/// The longest pause between probes for earlier releases, whose clients see each probe.
-const MAX_PROBE_PAUSE: Duration = Duration::from_secs(16);
 /// The leader releases this Lease after it has been fenced, so that the controllers resume without delay.
 const LEASE: &str = "/registry/leases/kube-system/kube-controller-manager";
 const EARLIER_RELEASE: &str = "a server of Stanchion 0.3.0 or earlier";
@@ -42,7 +40,7 @@ pub struct Upgrade {
     /// The value of `--kubernetes-version`.
     pub(super) requested: Version,
     /// Set for a shared store, once the server is about to serve.
-    pub(super) peers: Option<Peers>,
+    pub(super) peers: Option<Arc<Peers>>,
 }
 
 impl Upgrade {
@@ -194,7 +192,7 @@ impl Upgrade {
         format!("stanchion export {flags} -o {}", shell_word(&format!("backup-{version}.jsonl")))
     }
 
-    fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.store.replica().stats().keys == 0
     }
 }
