@@ -42,6 +42,7 @@ def test_only_administrators_move_a_namespace_between_limits(c: Cluster) -> None
     for kind in (GLOBAL, "GlobalCustomQuota", POOL):
         name = f"of-{kind.lower()}"
         c.reconcile(team_limit(kind, name, 1))
+        assert label(c, "mover-1", {"team": None}) == ""
         assert f"into the {kind} {name}" in label(c, "mover-1", {"team": name}, "mover")
         assert label(c, "mover-1", {"team": name}) == ""
         eventually(lambda kind=kind, name=name: c.get(kind, name)["status"]["namespaces"], ["mover-1"])  # type: ignore[misc]

@@ -52,15 +52,15 @@ def test_a_copy_that_cannot_be_updated_is_replaced(c: Cluster) -> None:
 
 def test_only_an_administrator_deletes_a_rendered_object_that_cannot_be_updated(c: Cluster) -> None:
     def declared(value: str) -> Json:
-        return replication("frozen", "frozen", {"rawItems": [new("ConfigMap", "c", immutable=True, data={"value": value})]})
+        return replication("sealed", "sealed", {"rawItems": [new("ConfigMap", "c", immutable=True, data={"value": value})]})
 
-    c.tenant("frozen")
+    c.tenant("sealed")
     c.reconcile(declared("old"))
-    eventually(lambda: "protected by" in c.send("DELETE", path(new("ConfigMap", "frozen-1/c")) + "?dryRun=All").message)
+    eventually(lambda: "protected by" in c.send("DELETE", path(new("ConfigMap", "sealed-1/c")) + "?dryRun=All").message)
     c.apply(declared("new"))
-    eventually(lambda: "immutable" in str(c.get("GlobalTenantResource", "frozen")["status"]["processedItems"]))
-    assert c.get("ConfigMap", "frozen-1/c")["data"] == {"value": "old"}
-    assert "protected by" in c.delete("ConfigMap", "frozen-1/c", "frozen").message
-    eventually(lambda: c.delete("ConfigMap", "frozen-1/c").message, "")
-    eventually(lambda: c.get("ConfigMap", "frozen-1/c")["data"], {"value": "new"})
-    assert c.delete("GlobalTenantResource", "frozen").ok
+    eventually(lambda: "immutable" in str(c.get("GlobalTenantResource", "sealed")["status"]["processedItems"]))
+    assert c.get("ConfigMap", "sealed-1/c")["data"] == {"value": "old"}
+    assert "protected by" in c.delete("ConfigMap", "sealed-1/c", "sealed").message
+    eventually(lambda: c.delete("ConfigMap", "sealed-1/c").message, "")
+    eventually(lambda: c.get("ConfigMap", "sealed-1/c")["data"], {"value": "new"})
+    assert c.delete("GlobalTenantResource", "sealed").ok

@@ -11,9 +11,13 @@ use parking_lot::Mutex;
 use runtime::status::generation;
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+
+/// How long a ledger counts as blocking after its reservations have kept a write out.
+const BLOCKING: Duration = Duration::from_secs(3);
 
 /// What a request does with its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +50,11 @@ pub enum Verdict {
 
 /// The requests that wait, by ledger. Clones share them.
 #[derive(Clone, Default)]
-pub struct Batches(Arc<Mutex<HashMap<String, Vec<Waiting>>>>);
+pub struct Batches {
+    waiting: Arc<Mutex<HashMap<String, Vec<Waiting>>>>,
+    /// When reservations last kept a write out.
+    blocked: Arc<Mutex<HashMap<String, Instant>>>,
+}
 
 struct Waiting {
     budget: Budget,
@@ -68,7 +76,7 @@ impl Batches {
         let (reply, result) = oneshot::channel();
         let key = ledger::key(shared, budget);
         let is_first = {
-            let mut all = self.0.lock();
+            let mut all = self.waiting.lock();
             let queue = all.entry(key.clone()).or_default();
             queue.push(Waiting {
                 budget: budget.clone(),
@@ -86,15 +94,25 @@ impl Batches {
         async { result.await.unwrap_or_else(|_| Err(Error::Content("the manager is stopping".to_owned()))) }
     }
 
+    /// Returns whether the reservations in a budget's ledger have recently kept a write out.
+    pub fn is_blocking(&self, shared: &Shared, budget: &Budget) -> bool {
+        self.blocked.lock().get(&ledger::key(shared, budget)).is_some_and(|time| time.elapsed() < BLOCKING)
+    }
+
     async fn drain(self, shared: Arc<Shared>, budget: Budget, key: String) {
         let _guard = ledger::lock(&shared, &budget).await;
-        let mut queue = self.0.lock().remove(&key).unwrap_or_default();
+        let mut queue = self.waiting.lock().remove(&key).unwrap_or_default();
         while let Some(budget) = queue.first().map(|first| first.budget.clone()) {
             let mut batch: Vec<Waiting> = queue.extract_if(.., |it| is_same_version(&it.budget, &budget)).collect();
-            let results = match serve(&shared, &budget, &mut batch).await {
+            let results: Vec<_> = match serve(&shared, &budget, &mut batch).await {
                 Ok(verdicts) => verdicts.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error); batch.len()],
             };
+            if results.iter().any(|it| matches!(it, Ok(Verdict::Exceeded { is_only_reserved: true, .. }))) {
+                let mut blocked = self.blocked.lock();
+                blocked.retain(|_, time| time.elapsed() < BLOCKING);
+                blocked.insert(key.clone(), Instant::now());
+            }
             for (Waiting { claim, action, reply, .. }, result) in batch.into_iter().zip(results) {
                 // The caller has gone during the write.
                 if matches!((reply.send(result), action), (Err(Ok(Verdict::Done)), Action::Reserve)) {

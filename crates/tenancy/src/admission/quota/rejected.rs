@@ -7,7 +7,7 @@
 use super::{Charge, resource_quotas};
 use crate::api::subject::split_account;
 use crate::quota::batch::{Action, Batches};
-use crate::quota::reservation::Write;
+use crate::quota::reservation::{Claim, Write};
 use crate::quota::usage::{amounts, excess};
 use crate::quota::{Budget, ledger};
 use crate::shared::Shared;
@@ -20,9 +20,13 @@ use object::Value;
 use runtime::admission::Request;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
-/// How long an admitted write may take to appear before it is examined.
-const GRACE: Duration = Duration::from_secs(1);
+/// How long an admitted write may take to appear before it is examined, if its reservation may be keeping others out.
+const SHORT_GRACE: Duration = Duration::from_secs(1);
+/// The same otherwise. On a busy server, earlier dry runs would only add to the load.
+const LONG_GRACE: Duration = Duration::from_secs(5);
+const POLL: Duration = Duration::from_millis(250);
 
 /// A write that has reserved quota.
 struct Admitted {
@@ -52,8 +56,13 @@ pub(super) fn follow(
     };
     let (shared, batches) = (Arc::downgrade(shared), batches.clone());
     tokio::spawn(Box::pin(async move {
-        tokio::time::sleep(GRACE).await;
+        let admitted = Instant::now();
+        tokio::time::sleep(SHORT_GRACE).await;
         let Some(shared) = shared.upgrade() else { return };
+        let is_blocking = || write.charges.iter().any(|(budget, _)| batches.is_blocking(&shared, budget));
+        while write.pending(&shared).is_some() && !is_blocking() && admitted.elapsed() < LONG_GRACE {
+            tokio::time::sleep(POLL).await;
+        }
         // A busy server gets at most one more request at a time from each namespace.
         let _guard = shared.follow_up_locks.lock(write.object.namespace()).await;
         match write.was_rejected(&shared).await {
@@ -70,11 +79,13 @@ pub(super) fn follow(
 }
 
 impl Admitted {
+    /// Returns a claim of the write whose reservation may still exist.
+    fn pending(&self, shared: &Shared) -> Option<&Claim> {
+        self.charges.iter().find(|(budget, claim)| ledger::may_hold(shared, budget, claim)).map(|(_, claim)| claim)
+    }
+
     async fn was_rejected(&self, shared: &Shared) -> Result<bool, Error> {
-        let Some((_, claim)) = self.charges.iter().find(|(budget, claim)| ledger::may_hold(shared, budget, claim))
-        else {
-            return Ok(false);
-        };
+        let Some(claim) = self.pending(shared) else { return Ok(false) };
         let resource = shared.client.resource_of(claim.object.text("apiVersion"), claim.object.text("kind")).await?;
         let Some(api) = resource.map(|resource| shared.client.api(&resource)) else { return Ok(false) };
         if !self.is_unchanged(&api, claim.write).await? {
