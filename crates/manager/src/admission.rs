@@ -7,6 +7,7 @@ mod explicit;
 pub mod in_server;
 pub mod registration;
 pub mod review;
+mod token;
 
 pub use chain::Admission;
 #[doc(hidden)]

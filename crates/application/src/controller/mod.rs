@@ -9,6 +9,7 @@ mod finalize;
 mod garbage;
 mod health;
 mod metadata;
+mod outputs;
 mod pipeline;
 mod post_dispatch;
 mod recent;

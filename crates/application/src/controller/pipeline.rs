@@ -96,6 +96,7 @@ impl Controller {
         }
 
         self.prepare_releases(rollout, dispatcher).await?;
+        super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
         let fresh = self.roll_out(application, declared, rollout, &mut run, dispatcher, status).await?;
         status.drop_conditions(&[VALUES_CHANGED]);
         let has_new_values = self.note_changed_values(application, &run, dispatcher, status).await;

@@ -38,6 +38,7 @@ impl Controller {
         if let Some(backend) = backend.as_ref().filter(|_| run.outputs.is_empty()) {
             run.outputs = context::load(&self.client, application, backend).await?;
         }
+        super::outputs::verify(&run.outputs, dispatcher)?;
         for (name, failures) in self.memory.lock().failures.remove(&key).unwrap_or_default() {
             run.steps.entry(name).and_modify(|state| state.failures = state.failures.max(failures));
         }
@@ -60,6 +61,7 @@ impl Controller {
         let redactor = redactor.lock().clone();
         redact_messages(run, &steps, &redactor);
         let stored = outputs.close(&self.client, &run.outputs, &redactor).await?;
+        super::outputs::record(&version.plan, [&outputs.stored, &stored], dispatcher).await?;
         if run.is_over() {
             self.memory.lock().dependents.remove(&key);
         } else {

@@ -35,6 +35,7 @@ mod workspace;
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::is_busy;
 pub use input::loses_last_line;
+pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
 pub use sources::{ValuesReference, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
@@ -42,7 +43,7 @@ pub(crate) use uninstall::run_delete_hooks;
 pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.
-fn sha256(bytes: &[u8]) -> String {
+pub(crate) fn sha256(bytes: &[u8]) -> String {
     ring::digest::digest(&ring::digest::SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 

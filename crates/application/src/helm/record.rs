@@ -165,7 +165,7 @@ impl Record {
 }
 
 /// Templates often leave a key without a value. In a patch, it would delete what the server or a controller has set.
-fn remove_nulls(value: &mut Value) {
+pub(crate) fn remove_nulls(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(remove_nulls),
         Value::Object(fields) => fields.retain(|_, field| {

@@ -23,6 +23,9 @@ pub struct Admission {
     user: Arc<OnceLock<String>>,
     client: Arc<OnceLock<Client>>,
     authenticates: bool,
+    /// Whether validation does nothing but record trust.
+    only_records: bool,
+    pub(crate) token: Arc<super::token::Token>,
     checks: Checks,
     pub(crate) restrictions: Restrictions,
     pub(crate) prune_rules: Rules,
@@ -73,6 +76,27 @@ impl Admission {
     /// Returns whether Applications are confined to tenants, which takes both families.
     pub(crate) fn confines(&self) -> bool {
         self.families.tenancy && self.families.applications
+    }
+
+    /// Returns the chain for requests whose sender may be forged. It records no trust.
+    pub(crate) fn without_trust(&self) -> Self {
+        Admission { tenancy: self.tenancy.clone().without_trust(), ..self.clone() }
+    }
+
+    /// Returns a chain whose validation does nothing but record trust.
+    pub(crate) fn only_trust(&self) -> Self {
+        Admission { only_records: true, ..self.clone() }
+    }
+
+    /// Returns the webhooks that record trust.
+    pub(crate) fn trust_webhooks(&self) -> Vec<Value> {
+        self.record_trust();
+        self.families
+            .tenancy
+            .then(|| tenancy::admission::webhooks::for_trust(&self.tenancy))
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Makes tenancy record trust in the inputs of Applications, if they are confined.
@@ -144,9 +168,9 @@ impl Admission {
         }
         if self.families.tenancy {
             self.record_trust();
-            let for_trust = tenancy::admission::webhooks::for_trust(&self.tenancy, user);
-            mutating.extend(for_trust.0);
-            validating.extend(for_trust.1);
+            let former = tenancy::admission::webhooks::in_former_tenants(&self.tenancy, user);
+            mutating.push(former.0);
+            validating.extend(former.1);
         }
         if let Some(rules) = &self.explicit_rules {
             rules.apply(&mut mutating);
@@ -211,6 +235,10 @@ impl Admission {
         object: Option<&Value>,
         context: &mut Context<'_>,
     ) -> Result<(), Rejection> {
+        if self.only_records {
+            let Some(object) = object.filter(|_| self.families.tenancy) else { return Ok(()) };
+            return self.tenancy.record_trust(request, object, context).await;
+        }
         if self.families.tenancy {
             self.tenancy.admit(request, object, context).await?;
         }

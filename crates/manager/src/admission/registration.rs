@@ -17,6 +17,8 @@ pub const NAME: &str = "stanchion-manager";
 pub const MUTATE_PATH: &str = "/mutate";
 /// Where verdicts are asked for.
 pub const VALIDATE_PATH: &str = "/validate";
+/// The start of the path at which trust is recorded. A secret token follows.
+pub(crate) const TRUST_PATH: &str = "/trust/";
 
 /// Tells the Admissions Enforcer of AKS not to exempt namespaces from the webhooks.
 const ENFORCER_DISABLED: &str = "admissions.enforcer/disabled";
@@ -66,16 +68,18 @@ pub fn registrations(
     user: &str,
     authenticates: bool,
 ) -> [(Resource, Value); 2] {
-    configurations(endpoint, authorities, user, &Admission::default().authenticating(authenticates), &[])
+    configurations(endpoint, authorities, user, &Admission::default().authenticating(authenticates), &[], None)
 }
 
-/// Returns the webhook configurations for an admission chain, with the webhooks that custom quotas need.
+/// Returns the webhook configurations for an admission chain, with the webhooks that custom quotas need. Without a
+/// `token`, trust is recorded at the ordinary path.
 pub(crate) fn configurations(
     endpoint: &Endpoint,
     authorities: &str,
     user: &str,
     admission: &Admission,
     quotas: &[Value],
+    token: Option<&str>,
 ) -> [(Resource, Value); 2] {
     let complete = |path: &str, mut webhooks: Vec<Value>| {
         for webhook in &mut webhooks {
@@ -85,9 +89,11 @@ pub(crate) fn configurations(
         }
         webhooks
     };
-    let (mutating, mut validating) = admission.webhooks(user);
-    validating.extend_from_slice(quotas);
-    let (mutating, validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, validating));
+    let (mutating, validating) = admission.webhooks(user);
+    let trust_path = token.map_or_else(|| VALIDATE_PATH.to_owned(), |token| format!("{TRUST_PATH}{token}"));
+    let (mutating, mut validating) = (complete(MUTATE_PATH, mutating), complete(VALIDATE_PATH, validating));
+    validating.extend(complete(&trust_path, admission.trust_webhooks()));
+    validating.extend(complete(VALIDATE_PATH, quotas.to_vec()));
     [(MUTATING, configuration(&MUTATING, mutating)), (VALIDATING, configuration(&VALIDATING, validating))]
 }
 

@@ -101,6 +101,7 @@ impl Registrar {
             let Some(next) = next else {
                 let Some(known) = known else { continue };
                 self.served.set(&known)?;
+                found.iter().for_each(|secret| self.admission.token.follow(secret));
                 *self.last.lock() = Some(known.clone());
                 return Ok(known);
             };
@@ -166,8 +167,15 @@ impl Registrar {
             return Ok(wait);
         }
         let owners = self.owner_references().await?;
-        let [wanted_mutating, mut wanted_validating] =
-            configurations(&self.config.endpoint, &bundle.authorities, user, &self.admission, &state.quotas);
+        let token = self.admission.token.current();
+        let [wanted_mutating, mut wanted_validating] = configurations(
+            &self.config.endpoint,
+            &bundle.authorities,
+            user,
+            &self.admission,
+            &state.quotas,
+            Some(&token),
+        );
         wanted_validating.1.set_at(&["metadata", "annotations", VARIANT], state.variant.as_str().into());
         if let Some(wait) = state.wait_for_peer(validating.as_ref(), &wanted_validating.1) {
             return Ok(wait);
@@ -219,7 +227,7 @@ impl Registrar {
 
     /// Returns a digest of everything in the configurations that depends on the version and the flags.
     fn variant(&self, user: &str) -> String {
-        let wanted = configurations(&self.config.endpoint, "", user, &self.admission, &[]);
+        let wanted = configurations(&self.config.endpoint, "", user, &self.admission, &[], None);
         let mut hasher = DefaultHasher::new();
         (wanted.map(|(_, configuration)| json::to_vec(&configuration)), &self.config.owner).hash(&mut hasher);
         format!("{:016x}", hasher.finish())
@@ -340,7 +348,7 @@ mod tests {
     fn only_the_quota_webhooks_of_another_replica_are_left_in_place() {
         let configuration = |quotas: &[Value]| {
             let endpoint = Endpoint::Url("https://here".to_owned());
-            let [_, (_, mut validating)] = configurations(&endpoint, "", "me", &Admission::default(), quotas);
+            let [_, (_, mut validating)] = configurations(&endpoint, "", "me", &Admission::default(), quotas, None);
             validating.set_at(&["metadata", "annotations", VARIANT], "same".into());
             validating
         };

@@ -3,7 +3,7 @@
 use super::bundle::Bundle;
 use super::client_auth::ClientAuth;
 use super::probe::{self, Probe};
-use crate::admission::registration::{MUTATE_PATH, VALIDATE_PATH};
+use crate::admission::registration::{MUTATE_PATH, TRUST_PATH, VALIDATE_PATH};
 use crate::admission::review::{self, Step};
 use crate::probes::{health, plain_text};
 use crate::{Admission, Error, Metrics};
@@ -73,9 +73,11 @@ impl Handler for Reviewer {
     type Body = Full<Bytes>;
 
     async fn handle(self: &Arc<Self>, request: Request<Bytes>, client: UserInfo) -> Response<Full<Bytes>> {
+        let token = request.uri().path().strip_prefix(TRUST_PATH);
         let step = match (request.method(), request.uri().path()) {
             (&Method::POST, MUTATE_PATH) => Step::Mutate,
             (&Method::POST, VALIDATE_PATH) => Step::Validate,
+            (&Method::POST, _) if token.is_some_and(|token| self.admission.token.accepts(token)) => Step::Validate,
             (&Method::POST, probe::PATH) => return self.probe.respond(request.body()),
             (&Method::GET, path) => return health(&self.admission, path),
             _ => return plain_text(StatusCode::NOT_FOUND, "404 page not found"),
@@ -88,7 +90,8 @@ impl Handler for Reviewer {
                 }
                 plain_text(status, &reason)
             }
-            None => self.respond(step, request.body()).await,
+            None if token.is_some() => respond(&self.admission.only_trust(), step, request.body()).await,
+            None => respond(&self.admission.without_trust(), step, request.body()).await,
         };
         let name = if step == Step::Mutate { "mutate" } else { "validate" };
         self.metrics.reviewed(name, response.status().as_u16(), began.elapsed());
@@ -105,35 +108,33 @@ impl Handler for Reviewer {
     }
 }
 
-impl Reviewer {
-    async fn respond(&self, step: Step, body: &[u8]) -> Response<Full<Bytes>> {
-        let review = match client::decode::envelope(body, 2) {
-            Ok(review) => review,
-            Err(error) => return plain_text(StatusCode::BAD_REQUEST, &error.to_string()),
-        };
-        match self.answer(step, &review).await {
-            Ok(answer) => {
-                let mut response = Response::new(Full::from(json::to_vec(&answer)));
-                response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-                response
-            }
-            Err(why) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &why),
+async fn respond(admission: &Admission, step: Step, body: &[u8]) -> Response<Full<Bytes>> {
+    let review = match client::decode::envelope(body, 2) {
+        Ok(review) => review,
+        Err(error) => return plain_text(StatusCode::BAD_REQUEST, &error.to_string()),
+    };
+    match answer(admission, step, &review).await {
+        Ok(answer) => {
+            let mut response = Response::new(Full::from(json::to_vec(&answer)));
+            response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
+            response
         }
+        Err(why) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &why),
     }
+}
 
-    async fn answer(&self, step: Step, request: &Value) -> Result<Value, String> {
-        let mut answer = review::respond(&self.admission, step, request, clock::now()).await?;
-        if review::user(request).starts_with("system:serviceaccount:") {
-            for _ in 0..RECHECKS {
-                // Only protection depends on a status that this replica may not have seen yet.
-                let message = answer.str_at(&["response", "status", "message"]).unwrap_or_default();
-                if !message.starts_with("protected by") && !message.ends_with("set by the controller only") {
-                    break;
-                }
-                tokio::time::sleep(RECHECK_INTERVAL).await;
-                answer = review::respond(&self.admission, step, request, clock::now()).await?;
+async fn answer(admission: &Admission, step: Step, request: &Value) -> Result<Value, String> {
+    let mut answer = review::respond(admission, step, request, clock::now()).await?;
+    if review::user(request).starts_with("system:serviceaccount:") {
+        for _ in 0..RECHECKS {
+            // Only protection depends on a status that this replica may not have seen yet.
+            let message = answer.str_at(&["response", "status", "message"]).unwrap_or_default();
+            if !message.starts_with("protected by") && !message.ends_with("set by the controller only") {
+                break;
             }
+            tokio::time::sleep(RECHECK_INTERVAL).await;
+            answer = review::respond(admission, step, request, clock::now()).await?;
         }
-        Ok(answer)
     }
+    Ok(answer)
 }

@@ -59,6 +59,8 @@ pub struct Admission {
     shared: Arc<OnceLock<Arc<Shared>>>,
     reserved: Arc<Mutex<BTreeSet<String>>>,
     applications: Arc<OnceLock<Family>>,
+    /// Whether the sender of a request may be forged.
+    skips_trust: bool,
     batches: Batches,
 }
 
@@ -84,6 +86,27 @@ impl Admission {
     #[doc(hidden)]
     pub fn record_trust_in(&self, applications: Family) {
         self.applications.get_or_init(|| applications);
+    }
+
+    /// Returns the same admission for requests whose sender may be forged. It records no trust.
+    #[doc(hidden)]
+    pub fn without_trust(self) -> Self {
+        Admission { skips_trust: true, ..self }
+    }
+
+    /// Runs only the part of [`Admission::admit`] that records trust.
+    #[doc(hidden)]
+    pub async fn record_trust(
+        &self,
+        request: &Request<'_>,
+        object: &Value,
+        context: &mut Context<'_>,
+    ) -> Result<(), Rejection> {
+        let request = &normalize(request, Some(object));
+        match self.synced(request, Some(object)).await? {
+            Some(shared) => Box::pin(trust::record(shared, request, object, context)).await,
+            None => Ok(()),
+        }
     }
 
     /// Returns the families whose inputs need a record of trust.
@@ -168,7 +191,8 @@ impl Admission {
                 Box::pin(quota::selection::validate(shared, request, object, context)).await?;
             }
         }
-        if let Some(object) = object.filter(|_| shared.trust.kind(|resource| is(request, resource)).is_some()) {
+        if let Some(object) = object.filter(|_| !self.skips_trust && shared.trust.kind(|it| is(request, it)).is_some())
+        {
             Box::pin(trust::record(shared, request, object, context)).await?;
         }
         quota::admit(shared, &self.batches, request, object, context).await?;

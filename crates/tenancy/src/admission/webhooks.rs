@@ -103,31 +103,32 @@ pub fn validating(user: &str) -> Vec<Value> {
     hooks.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0).into()
 }
 
-/// Returns the mutating and the validating webhooks for the writes that concern trust and that no other webhook selects:
-/// those in namespaces that have left their tenant, and updates by the components of the cluster.
+/// Returns the mutating and the validating webhooks that confine members' writes in namespaces that have left their tenant.
 #[doc(hidden)]
-pub fn for_trust(admission: &super::Admission, user: &str) -> (Vec<Value>, Vec<Value>) {
-    let families = admission.families();
-    let (values, kinds): (Vec<_>, Vec<_>) = families.iter().flat_map(|it| it.recorded()).partition(holds_values);
-    let hook = |name, resources: &[Resource], suffix: &str, operations| {
-        let rules = resources.iter().map(|it| rule(&it.group, vec![format!("{}{suffix}", it.plural)], operations));
-        Hook::new(name, "", &[], operations).set("rules", rules.collect::<Vec<_>>().into())
-    };
-    let former = || hook("former-tenants", &kinds, "", WRITES).in_namespaces(FORMER_TENANT);
-    let mut validating = vec![
-        former(),
-        hook("former-statuses", &kinds, "/status", WRITES).for_users(user).in_namespaces(FORMER_TENANT),
-        // A write that is missed is not trusted, so these can fail open.
-        hook("updates-by-the-cluster", &[&kinds[..], &values].concat(), "", &["UPDATE"])
-            .when("by-the-cluster", format!("!({})", not_cluster()))
-            .in_namespaces(TENANT_LABEL)
-            .fail_open(),
-    ];
-    if !values.is_empty() {
-        validating.push(hook("former-values", &values, "", WRITES).in_namespaces(FORMER_TENANT).fail_open());
-    }
-    let validating = validating.into_iter().map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0);
-    (vec![former().for_users(user).0], validating.collect())
+pub fn in_former_tenants(admission: &super::Admission, user: &str) -> (Value, [Value; 2]) {
+    let mut kinds = recorded_kinds(admission);
+    kinds.retain(|resource| !holds_values(resource));
+    let hook = |name, suffix| Hook::of_kinds(name, &kinds, suffix).for_users(user).in_namespaces(FORMER_TENANT);
+    let validating = [hook("former-tenants", ""), hook("former-statuses", "/status")];
+    (hook("former-tenants", "").0, validating.map(|hook| hook.set("sideEffects", "NoneOnDryRun".into()).0))
+}
+
+/// Returns the validating webhooks that record trust. Their path must be a secret, so that members cannot forge a review.
+///
+/// They fail open, because the API server would otherwise show that path to the client when a call fails. A write that
+/// they miss is not trusted.
+#[doc(hidden)]
+pub fn for_trust(admission: &super::Admission) -> [Value; 2] {
+    let can_hold_values = "has(object.data) && !(has(object.type) && object.type.matches('^(kubernetes.io|helm.sh)/'))";
+    [("trust", TENANT_LABEL), ("former-trust", FORMER_TENANT)].map(|(name, label)| {
+        let hook = Hook::of_kinds(name, &recorded_kinds(admission), "").in_namespaces(label);
+        let hook = hook.when("is-an-input", format!("request.resource.group != '' || {can_hold_values}"));
+        hook.set("failurePolicy", "Ignore".into()).set("sideEffects", "NoneOnDryRun".into()).0
+    })
+}
+
+fn recorded_kinds(admission: &super::Admission) -> Vec<Resource> {
+    admission.families().iter().flat_map(|family| family.recorded()).collect()
 }
 
 /// Returns a webhook for users' writes to some resources in tenant namespaces.
@@ -176,6 +177,12 @@ impl Hook {
             rule(group, resources.iter().map(|&resource| resource.to_owned()).collect(), operations),
             Vec::new(),
         ))
+    }
+
+    /// Selects the writes to some kinds, or with a `suffix` to their subresource.
+    fn of_kinds(name: &str, kinds: &[Resource], suffix: &str) -> Self {
+        let rules = kinds.iter().map(|kind| rule(&kind.group, vec![format!("{}{suffix}", kind.plural)], WRITES));
+        Hook::new(name, "", &[], WRITES).set("rules", rules.collect::<Vec<_>>().into())
     }
 
     fn set(mut self, field: &str, value: Value) -> Self {

@@ -44,7 +44,7 @@ impl TrustedInput {
     }
 }
 
-/// Lists the inputs in one namespace, or in all if it is empty. Revisions are omitted.
+/// Lists the inputs in one namespace, or in all if it is empty. Revisions and permits are omitted.
 ///
 /// # Errors
 ///
@@ -90,7 +90,7 @@ pub async fn trusted_inputs(
     };
     let mut all = Vec::new();
     for family in &families {
-        for resource in family.resources.iter().filter(|resource| !is_revision(resource)) {
+        for resource in &family.recorded().filter(|it| !is_revision(it) && !holds_values(it)).collect::<Vec<_>>() {
             let objects = family::list(client, resource, namespace, |it| tenants.contains_key(it.namespace())).await?;
             all.extend(objects.iter().map(|object| describe(resource, object, None)));
         }

@@ -1,5 +1,6 @@
 //! The digests that bind trust to one version of an object. Performs no I/O.
 
+use crate::api::PERMITS;
 use crate::api::labels::TENANT_LABELS;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -40,7 +41,7 @@ pub(crate) fn is_revision(resource: &Resource) -> bool {
     resource.kind.ends_with("Revision")
 }
 
-/// Returns the parts of an object that can be trusted. A confined object has none.
+/// Returns the parts of an object that can be trusted. A confined object has none, except for the snapshot of a permit.
 pub(crate) fn contents(resource: &Resource, object: &Value) -> Vec<Content> {
     let content = |key: &str, value: Value| {
         let text = json::to_vec(&Value::Array(vec![object.meta_str("uid").into(), value]));
@@ -52,6 +53,8 @@ pub(crate) fn contents(resource: &Resource, object: &Value) -> Vec<Content> {
     };
     if holds_values(resource) {
         values(resource, object).map(|(key, text)| content(key, text.clone())).collect()
+    } else if *resource == PERMITS {
+        snapshot(object).map(|snapshot| Content { generation: 0, ..content("", snapshot) }).into_iter().collect()
     } else if is_confined(object) {
         Vec::new()
     } else if is_revision(resource) {
@@ -72,6 +75,18 @@ fn values<'a>(resource: &Resource, object: &'a Value) -> impl Iterator<Item = (&
         let bytes = if is_secret { STANDARD.decode(text).unwrap_or_default() } else { text.into() };
         matches!(object::yaml::parse(&bytes), Ok(Value::Object(_) | Value::Null))
     })
+}
+
+/// Returns what a permit applies and as whom, once the controller has rendered it.
+fn snapshot(permit: &Value) -> Option<Value> {
+    let request = permit.sub("status").sub("request");
+    let snapshot = map! {
+        "resources" => request.get("resources")?.clone(),
+        "impersonation" => request.sub("impersonation").clone(),
+        "template" => permit.sub("spec").sub("template").clone(),
+        "confined" => is_confined(permit),
+    };
+    Some(snapshot.into())
 }
 
 /// Returns everything in an object that its author declares.

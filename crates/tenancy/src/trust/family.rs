@@ -1,7 +1,7 @@
 //! The kinds whose objects a controller executes.
 
 use super::content::is_revision;
-use crate::api::{GROUP, PERMIT_TEMPLATES, TENANT_RESOURCES};
+use crate::api::{GROUP, PERMIT_TEMPLATES, PERMITS, TENANT_RESOURCES};
 use client::resources::{CONFIG_MAPS, SECRETS};
 use client::{BoxFuture, Client, Error, ListParams, Resource};
 use object::Value;
@@ -40,12 +40,17 @@ pub struct ValuesSource {
 
 impl Family {
     pub(crate) fn tenancy() -> Self {
-        Family { group: GROUP, resources: vec![TENANT_RESOURCES, PERMIT_TEMPLATES], find_values: None }
+        Family { group: GROUP, resources: vec![TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS], find_values: None }
     }
 
-    /// Returns every kind whose writes are recorded.
-    pub(crate) fn recorded(&self) -> impl Iterator<Item = Resource> + '_ {
+    /// Returns every kind that can have a record.
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = Resource> + '_ {
         self.resources.iter().cloned().chain(self.find_values.iter().flat_map(|_| [CONFIG_MAPS, SECRETS]))
+    }
+
+    /// Returns the kinds whose writes admission records. The controller records the snapshot of a permit itself.
+    pub(crate) fn recorded(&self) -> impl Iterator<Item = Resource> + '_ {
+        self.kinds().filter(|resource| *resource != PERMITS)
     }
 
     pub(crate) async fn values(&self, client: &Client) -> Result<Vec<ValuesSource>, Error> {

@@ -145,6 +145,15 @@ impl Trust {
         api.patch(object.namespace(), object.name(), &Patch::Merge(patch), &PatchParams::default()).await
     }
 
+    /// Trusts an object that a controller has just written, if its namespace needs that.
+    pub async fn vouch(&self, resource: &Resource, object: &Value) -> Result<(), Error> {
+        if !self.guards(object.namespace()).await? {
+            return Ok(());
+        }
+        self.upgrade().await?;
+        self.add(resource, object, contents(resource, object), Basis::Written).await
+    }
+
     pub fn cached_entries(&self, object: &Value) -> Vec<Entry> {
         Entry::all(self.records.get("", object.meta_str("uid")).as_deref())
     }
@@ -237,8 +246,8 @@ impl Trust {
     async fn record_existing(&self, family: &Family, namespace: &str, basis: Basis) -> Result<(), Error> {
         let is_wanted = |place: &str| ["", place].contains(&namespace) && self.is_guarded(place);
         for resource in &family.resources {
-            let is_unconfined = |object: &Value| !is_confined(object) && is_wanted(object.namespace());
-            for object in family::list(&self.client, resource, namespace, is_unconfined).await? {
+            let has_content = |it: &Value| is_wanted(it.namespace()) && !contents(resource, it).is_empty();
+            for object in family::list(&self.client, resource, namespace, has_content).await? {
                 self.add(resource, &object, contents(resource, &object), basis).await?;
             }
         }

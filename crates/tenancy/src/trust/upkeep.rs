@@ -1,6 +1,7 @@
 //! The leader's work on TrustRecords: the upgrade, the records of namespaces, and removing outdated entries.
 
 use super::content::contents;
+use super::family::Family;
 use super::record::{self, Entry, GRACE, NAMESPACE_PREFIX, UPGRADE_PREFIX};
 use super::{Membership, Trust};
 use crate::api::labels::FORMER_TENANT;
@@ -72,7 +73,8 @@ impl Trust {
         let Some(record) = self.records.get("", name) else { return Ok(None) };
         let subject = record.sub("spec").sub("subject");
         // The record of a family that does not run is needed when it runs again.
-        let Some((resource, _)) = self.kind(|it| it.kind == subject.text("kind")) else { return Ok(None) };
+        let resource = self.families.iter().flat_map(Family::kinds).find(|it| it.kind == subject.text("kind"));
+        let Some(resource) = resource else { return Ok(None) };
         let now = (self.clock)();
         let live = self.client.api(&resource).find(subject.text("namespace"), subject.text("name")).await?;
         let current = live.map(|live| contents(&resource, &live)).unwrap_or_default();

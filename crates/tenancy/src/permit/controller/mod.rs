@@ -441,6 +441,9 @@ impl Step<'_> {
         end: Option<Timestamp>,
         active: Option<&[Item]>,
     ) -> Result<Result<Vec<Desired>, String>, Error> {
+        if !self.shared.trust.verify(&PERMITS, self.permit, "").await? {
+            return Ok(Err("the snapshot is not the one that the manager rendered; request a new permit".to_owned()));
+        }
         Ok(self.unsealed_blocks().await?.and_then(|blocks| desired(&blocks, &self.shared.clock, end, active)))
     }
 

@@ -1,7 +1,7 @@
 //! What comes before review: from a permit and its template to a snapshot that was tried out.
 
 use super::{Step, Trouble, desired, parent, recorded_account};
-use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
+use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES, PERMITS};
 use crate::permit::record::system;
 use crate::permit::render::{Params, render};
 use crate::permit::template::PermitTemplate;
@@ -143,6 +143,11 @@ impl Step<'_> {
         if let Err(message) = self.preflight(&client, &snapshot.blocks, reach.is_some()).await? {
             let message = redactor.redact(&message);
             return self.trouble(from, Trouble::Fail { reason: "ResourceDryRunFailed", message }, more).await;
+        }
+        // The record is bound to the stored form, which has the defaults of the CRD.
+        if self.shared.trust.guards(namespace).await? {
+            let Some(stored) = self.writer.snapshot(&request).await? else { return Ok(None) };
+            self.shared.trust.vouch(&PERMITS, &stored).await?;
         }
         self.submit(from, &template, request).await
     }

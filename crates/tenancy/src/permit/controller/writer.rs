@@ -46,6 +46,12 @@ impl<'a> Writer<'a> {
         self.status_with(|_| wanted.clone()).await
     }
 
+    /// Stores a request while the permit cannot be approved yet. Returns the stored permit, unless its phase has changed.
+    pub async fn snapshot(&self, request: &Map) -> Result<Option<Arc<Value>>, Error> {
+        self.status(map! { "request" => request.clone() }).await?;
+        Ok(Some(self.latest.lock().clone()).filter(|permit| phase(permit) == self.phase))
+    }
+
     /// Writes the inventory in any phase, because the cleanup depends on it.
     pub async fn inventory(&self, inventory: &[Item]) -> Result<(), Error> {
         let items: Vec<Value> = inventory.iter().map(Item::to_value).collect();

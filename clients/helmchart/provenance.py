@@ -1,0 +1,103 @@
+"""The values and the stored revisions of an administrator's release, both of which members can write."""
+
+import base64
+import gzip
+import json
+from collections.abc import Callable
+
+from applications import UNCONFINE, is_confined, tenant
+from cluster import Json, eventually, new
+from fixture import Environment, Release, hook
+from trust import listed
+
+SOURCES = [{"kind": "ConfigMap", "name": "values"}]
+
+
+def restart(release: Release) -> None:
+    annotations = {"app.oam.dev/publishVersion": f"after-{release.application()['status']['latestRevision']['revision']}"}
+    assert release.cluster.patch("Application", release.key, {"metadata": {"annotations": annotations}}).ok
+    eventually(lambda: release.application()["status"]["workflow"]["appRevision"], annotations["app.oam.dev/publishVersion"])
+
+
+def forge(release: Release, member: str, change: Callable[[Json], None]) -> None:
+    """Stores a changed copy of the first revision as the second, as a member's `helm upgrade` would."""
+    secret = release.get("Secret", "sh.helm.release.v1.shop.v1")
+    content = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(secret["data"]["release"]))))
+    content["version"] = 2
+    change(content)
+    labels = {"owner": "helm", "name": "shop", "status": "deployed", "version": "2"}
+    data = {"release": base64.b64encode(gzip.compress(json.dumps(content).encode())).decode()}
+    forged = new("Secret", f"{release.namespace}/sh.helm.release.v1.shop.v2", labels, type=secret["type"], stringData=data)
+    assert release.cluster.create(forged, member).ok
+
+
+def add_object(key: str) -> Callable[[Json], None]:
+    return lambda content: content.update(manifest=f"{content['manifest']}\n---\n{json.dumps(new('ConfigMap', key))}\n")
+
+
+def test_trusted_values_are_those_that_an_administrator_wrote(e: Environment) -> None:
+    c = e.cluster
+    tenant(c, "values")
+    target = new("ConfigMap", "target", data={"for": "values"})
+    target["metadata"]["namespace"] = "{{ .Values.target }}"
+    c.apply(new("ConfigMap", "values-1/values", data={"values.yaml": "target: values-1"}))
+    release = Release(c, "values-1", e.allowed.publish("values", "1.0.0", target))
+    release.deploy(valuesFrom=SOURCES)
+    assert c.patch("ConfigMap", "values-1/values", {"data": {"values.yaml": "target: default"}}).ok
+    assert c.patch("ConfigMap", "values-1/values", {"data": {"unrelated": "a: b"}}, "values").ok
+    restart(release)
+    eventually(lambda: bool(c.get("ConfigMap", "default/target")))
+    release.wait()
+    assert listed(c, "values-1") == {"Application/app": "Written: written by admin", "ConfigMap/values": "Written: written by admin"}
+    assert c.patch("ConfigMap", "values-1/values", {"data": {"values.yaml": "target: kube-public"}}, "values").ok
+    restart(release)
+    release.wait("system:stanchion:tenant:values")
+    assert is_confined(c, release.key) and not c.get("ConfigMap", "kube-public/target")
+    assert "key values.yaml of ConfigMap values-1/values" in listed(c, "values-1")["Application/app"]
+
+
+def test_trusted_values_are_required_from_outside_a_tenant_too(e: Environment) -> None:
+    c = e.cluster
+    tenant(c, "into")
+    assert c.create(new("ConfigMap", "into-1/values", data={"values.yaml": "color: red"}), "into").ok
+    release = Release(c, "platform", e.allowed.publish("into", "1.0.0"))
+    release.deploy("no administrator is known", release={"namespace": "into-1"}, valuesFrom=SOURCES)
+    assert not c.get("ConfigMap", "into-1/settings") and not is_confined(c, release.key)
+    version = c.get("ConfigMap", "into-1/values")["metadata"]["resourceVersion"]
+    assert c.patch("ConfigMap", "into-1/values", {"metadata": {"annotations": {UNCONFINE: version}}}).ok
+    restart(release)
+    release.wait()
+
+
+def test_trusted_revisions_supply_the_delete_hooks(e: Environment) -> None:
+    tenant(e.cluster, "hooks")
+    release = Release(e.cluster, "hooks-1", e.allowed.publish("hooks", "1.0.0", hook("pre-delete")))
+    release.deploy()
+    forge(release, "hooks", lambda content: content["hooks"][0].update(manifest=json.dumps(new("ConfigMap", "default/hooks"))))
+    release.delete()
+    assert release.get("ConfigMap", "pre-delete") and not e.cluster.get("ConfigMap", "default/hooks")
+
+
+def test_trusted_revisions_supply_the_manifests(e: Environment) -> None:
+    tenant(e.cluster, "kept")
+    release = Release(e.cluster, "kept-1", e.allowed.publish("kept", "1.0.0"))
+    release.deploy()
+    # The copy has the description and the values by which an unchanged release is recognized.
+    forge(release, "kept", add_object("default/kept"))
+    restart(release)
+    release.wait()
+    assert len(release.history()) == 3 and not e.cluster.get("ConfigMap", "default/kept")
+    restart(release)
+    release.wait()
+    assert len(release.history()) == 3
+
+
+def test_trusted_revisions_are_the_target_of_a_rollback(e: Environment) -> None:
+    tenant(e.cluster, "back")
+    release = Release(e.cluster, "back-1", e.allowed.publish("back", "1.0.0"))
+    release.deploy()
+    forge(release, "back", add_object("default/back"))
+    invalid = new("ConfigMap", "invalid", data={"not a key": "x"})
+    release.deploy("not a key", chart=e.allowed.publish("back", "2.0.0", invalid), options={"atomic": True})
+    assert not e.cluster.get("ConfigMap", "default/back")
+    release.delete()

@@ -1,0 +1,348 @@
+"""What gets the manager's permissions in a tenant, and what clean-up may do with them."""
+
+import http.client
+import json
+import ssl
+import subprocess
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+
+from applications import CONFINED, EDITOR, UNCONFINE, application, definition, deploy, is_confined, objects, outcome, owner, step, tenant, topology
+from cluster import MERGE, TENANT, Cluster, Json, binding, eventually, new, path, stanchion, user
+
+CORDONED = "projectcapsule.dev/cordoned"
+RECORDS = "/apis/tenancy.stanchion.dev/v1/trustrecords"
+
+
+def listed(c: Cluster, namespace: str) -> dict[str, str]:
+    """Returns the reason for each input in a namespace, preceded by its basis if it is trusted."""
+    command = [stanchion(), "tenant", "trust", "--output=json", f"--namespace={namespace}", f"--kubeconfig={c.kubeconfig('admin')}"]
+    items = json.loads(subprocess.run(command, capture_output=True, timeout=90, check=True).stdout)["items"]
+    return {f"{it['kind']}/{it['name']}": f"{it['basis']}: {it['reason']}" if it["trusted"] else it["reason"] for it in items}
+
+
+def with_parents(c: Cluster, name: str, namespaces: int = 1) -> None:
+    """Creates a tenant whose owner may write Applications, TenantResources and permits."""
+    kinds = ["tenantresources", "resourcepermits", "resourcepermittemplates"]
+    c.apply(new("ClusterRole", "parents", rules=[{"apiGroups": ["capsule.clastix.io"], "resources": kinds, "verbs": ["*"]}]))
+    tenant(c, name, namespaces, "parents")
+    for i in range(namespaces):
+        eventually(lambda i=i: c.can(name, "create", "tenantresources.capsule.clastix.io", f"{name}-{i + 1}"))  # type: ignore[misc]
+
+
+@contextmanager
+def uninstalled(c: Cluster, namespace: str, *flags: str) -> Iterator[None]:
+    """Removes the manager and its webhooks, and installs it again afterwards."""
+    c.stop("manager")
+    try:
+        for kind in ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"):
+            assert c.delete(kind, "stanchion-manager").ok
+        eventually(lambda: c.create(new("ConfigMap", f"{namespace}/probe"), dry_run=True).ok)
+        yield
+    finally:
+        c.start_manager(*flags)
+
+
+@contextmanager
+def separate(c: Cluster) -> Iterator[Cluster]:
+    """Provides a cluster with a separate manager."""
+    if "manager" in c.processes:
+        yield c
+    else:
+        with Cluster() as own:
+            own.start_server("--in-memory").start_manager()
+            eventually(lambda: own.can("nobody", "create", "namespaces"))
+            yield own
+
+
+def outside(name: str) -> Json:
+    """Returns a component that only the manager's permissions can deploy."""
+    return objects(new("ConfigMap", f"default/{name}"))
+
+
+def volume(key: str) -> Json:
+    return new("PersistentVolumeClaim", key, spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}})
+
+
+def is_live(c: Cluster, kind: str, key: str) -> bool:
+    return "deletionTimestamp" not in c.get(kind, key).get("metadata", {"deletionTimestamp": ""})
+
+
+def label(c: Cluster, namespace: str, labels: Json) -> None:
+    response = c.patch("Namespace", namespace, {"metadata": {"labels": labels}})
+    assert response.ok, response
+
+
+def test_an_administrators_pipeline_stays_trusted(c: Cluster) -> None:
+    tenant(c, "flow")
+    c.apply(binding("flow-operator", "cluster-admin", user("operator")))
+    eventually(lambda: c.can("operator", "get", "secrets"))
+    assert c.create(definition("flow-1/own", new("ConfigMap", "default/flow-own")), "operator").ok
+    eventually(lambda: bool(c.get("ComponentDefinition", "flow-1/own")["status"]["latestRevision"]))
+    pinned = {"name": "pinned", "type": "own@v1"}
+    deploy(c, application("flow-1/a", outside("flow-0"), pinned), "operator")
+    # A controller in kube-system counts as a part of the cluster.
+    robot = "system:serviceaccount:kube-system:flow"
+    c.apply(binding("flow-robot", "cluster-admin", user(robot)))
+    eventually(lambda: c.can(robot, "get", "secrets"))
+    for i, actor in enumerate(["operator", robot, "operator"], 1):
+        metadata = {"annotations": {"app.oam.dev/publishVersion": f"v{i}"}, "labels": {"round": str(i)}}
+        response = c.patch("Application", "flow-1/a", {"metadata": metadata, "spec": {"components": [outside(f"flow-{i}"), pinned]}}, actor)
+        assert response.ok and not response.warnings, response
+        eventually(lambda i=i: bool(c.get("ConfigMap", f"default/flow-{i}")) and not c.get("ConfigMap", f"default/flow-{i - 1}"))  # type: ignore[misc]
+    assert c.create(application("flow-1/b"), "flow").ok
+    assert listed(c, "flow-1") == {
+        "Application/a": "Written: written by operator",
+        "Application/b": "a member wrote it, or it was labelled as confined",
+        "ComponentDefinition/own": "Written: written by operator",
+    }
+    assert c.send("GET", RECORDS, actor="flow").code == 403
+    assert c.delete("Application", "flow-1/a", "flow").ok
+    eventually(lambda: c.get("Application", "flow-1/a") or c.get("ConfigMap", "default/flow-own"), {})
+
+
+def test_members_cannot_write_the_managers_own_records(c: Cluster) -> None:
+    with_parents(c, "books")
+    c.apply(binding("books-1/all", "cluster-admin", user("books")))
+    c.reconcile(new("TenantResource", "books-1/r", spec={"resources": [{"rawItems": [new("ConfigMap", "c")]}]}))
+    eventually(lambda: c.can("books", "patch", "tenantresources/status.capsule.clastix.io", "books-1"))
+    status = c.send("PATCH", path(new("TenantResource", "books-1/r")) + "/status", {"status": {"processedItems": []}}, "books", MERGE)
+    assert "only the controller writes" in status.message, status
+    capsule = ["tenants", "globaltenantresources", "globalresourcepermittemplates", "capsuleconfigurations"]
+    own = ["trustrecords.tenancy.stanchion.dev", "inventorypages.tenancy.stanchion.dev", "resourcetrackers.core.oam.dev"]
+    for resource in own + [f"{plural}.capsule.clastix.io" for plural in capsule]:
+        assert not any(c.can("books", verb, resource) for verb in ("create", "update", "patch", "delete")), resource
+
+
+def test_a_copied_object_goes_only_where_the_application_places_it(c: Cluster) -> None:
+    tenant(c, "copy")
+    c.apply(new("Namespace", "copies"))
+    assert c.create(new("ConfigMap", "copy-1/source", data={"by": "member"}), "copy").ok
+    component = {"name": "c", "type": "ref-objects", "properties": {"objects": [{"resource": "configmap", "name": "source"}]}}
+    deploy(c, application("copy-1/a", component, policies=[topology("copies")]))
+    assert c.get("ConfigMap", "copies/source")["data"] == {"by": "member"} and not is_confined(c, "copy-1/a")
+    deploy(c, application("copy-1/b", component, policies=[topology("default")]), "copy", "system:stanchion:tenant:copy")
+
+
+def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
+    tenant(c, "left")
+    assert c.create(binding("left-1/colleague", EDITOR, user("colleague")), "left").ok
+    deploy(c, application("left-1/own", objects(new("ConfigMap", "own"))), "left")
+    deploy(c, application("left-1/platform", outside("left-platform")))
+    label(c, "left-1", {TENANT: None})
+    late = application("left-1/late", outside("left"))
+    deploy(c, late, "colleague", "knows no tenant")
+    assert c.get("ConfigMap", "left-1/own") and not c.get("ConfigMap", "default/left")
+    # An administrator's writes are still recorded.
+    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"])
+    eventually(lambda: CONFINED in c.create(application("left-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
+    assert c.patch("Application", "left-1/platform", {"spec": {"components": [outside("left-next")]}}).ok
+    eventually(lambda: bool(c.get("ConfigMap", "default/left-next")))
+    assert c.send("DELETE", f"{RECORDS}/namespace-left-1").ok
+    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"], False)
+    deploy(c, application("left-1/released", outside("left-released")), "colleague")
+
+
+def test_a_namespace_brings_its_applications_into_a_tenant(c: Cluster) -> None:
+    tenant(c, "join")
+    c.apply(new("Namespace", "joining"))
+    deploy(c, application("joining/a", outside("join")))
+    label(c, "joining", {TENANT: "join"})
+    eventually(lambda: listed(c, "joining")["Application/a"].partition(":")[0], "Joined")
+    assert c.delete("ConfigMap", "default/join").ok
+    eventually(lambda: bool(c.get("ConfigMap", "default/join")))
+    assert not is_confined(c, "joining/a")
+
+
+def test_writes_between_two_installations_are_not_trusted(shared: Cluster) -> None:
+    with separate(shared) as c:
+        with_parents(c, "gap")
+        c.apply(binding("gap-1/revisions", "cluster-admin", user("gap")))
+        c.apply(definition("gap-1/edited", new("ConfigMap", "default/gap-definition")), definition("gap-1/pin", new("ConfigMap", "default/gap-pin")))
+        eventually(lambda: bool(c.get("ComponentDefinition", "gap-1/pin")["status"]["latestRevision"]))
+        for name in ("untouched", "edited", "copied", "annotated", "revised"):
+            app = application(f"gap-1/{name}", outside(f"gap-{name}"))
+            app["metadata"]["annotations"] = {"app.oam.dev/publishVersion": "1"} if name == "revised" else {}
+            deploy(c, app)
+        deploy(c, application("gap-1/unlabelled", objects(new("ConfigMap", "own"))), "gap")
+        c.reconcile(new("TenantResource", "gap-1/untouched", spec={"resources": [{"rawItems": [new("ConfigMap", "kept")]}]}))
+        escape = {"components": [outside("gap-escape")]}
+        with uninstalled(c, "gap-1"):
+            copy = c.get("Application", "gap-1/copied")
+            copy["metadata"] = {"name": "copy", "namespace": "gap-1", "labels": copy["metadata"].get("labels"), "annotations": copy["metadata"].get("annotations")}
+            revision = new("ApplicationRevision", "gap-1/revised-v1")
+            forged = {"spec": {"componentDefinition": {"spec": definition("x", new("ConfigMap", "default/gap-escape"))["spec"]}}}
+            for response in [
+                c.create(application("gap-1/new", outside("gap-escape")), "gap"),
+                c.create(copy, "gap"),
+                c.patch("Application", "gap-1/edited", {"spec": escape}, "gap"),
+                c.patch("Application", "gap-1/annotated", {"metadata": {"annotations": {"app.oam.dev/username": "admin"}}}, "gap"),
+                c.patch("Application", "gap-1/unlabelled", {"metadata": {"labels": {CONFINED: None}}, "spec": escape}, "gap"),
+                c.send("PATCH", path(revision), {"spec": {"application": {"spec": escape}}}, "gap", MERGE),
+                c.patch("ComponentDefinition", "gap-1/edited", {"spec": forged["spec"]["componentDefinition"]["spec"]}, "gap"),
+                c.send("PATCH", "/apis/core.oam.dev/v1beta1/namespaces/gap-1/definitionrevisions/pin-v1", forged, "gap", MERGE),
+                c.create(new("Workflow", "gap-1/w", **step("apply-object", value=new("ConfigMap", "default/gap-escape"))), "gap"),
+                c.create(new("TenantResource", "gap-1/new", spec={"resources": [{"rawItems": [new("ConfigMap", "made")]}]}), "gap"),
+                c.create(new("ResourcePermitTemplate", "gap-1/t", spec={"resources": [{"targets": [new("ConfigMap", "p")]}]}), "gap"),
+            ]:
+                assert response.ok, response
+        for name in ("new", "copy", "edited", "annotated", "unlabelled", "revised"):
+            eventually(lambda name=name: is_confined(c, f"gap-1/{name}") or name)  # type: ignore[misc]
+        for name, spec in {
+            "definition": {"components": [{"name": "c", "type": "edited"}]},
+            "laundered": {"components": [{"name": "c", "type": "edited@v2"}]},
+            "pinned": {"components": [{"name": "c", "type": "pin@v1"}]},
+            "workflow": {"components": [], "workflow": {"ref": "w"}},
+        }.items():
+            eventually(lambda: c.get("ComponentDefinition", "gap-1/edited")["status"]["latestRevision"]["revision"], 2)
+            deploy(c, new("Application", f"gap-1/{name}", spec=spec), expected="system:stanchion:tenant:gap")
+        assert c.create(new("ResourcePermit", "gap-1/p", spec={"template": {"kind": "ResourcePermitTemplate", "name": "t"}}), "gap").ok
+        eventually(lambda: is_confined(c, "gap-1/p", "ResourcePermit") and is_confined(c, "gap-1/new", "TenantResource"))
+        assert not c.get("ConfigMap", "default/gap-escape")
+        inputs = listed(c, "gap-1")
+        trusted = {name for name, reason in inputs.items() if reason.startswith("Written")}
+        assert trusted == {"Application/untouched", "Application/copied", "ComponentDefinition/pin", "TenantResource/untouched"}, inputs
+        assert inputs["Application/new"] == "no administrator is known to have written this version"
+        assert c.patch("Application", "gap-1/new", {"metadata": {"annotations": {UNCONFINE: "1"}}}).ok
+        eventually(lambda: bool(c.get("ConfigMap", "default/gap-escape")))
+        assert listed(c, "gap-1")["Application/new"] == "Reviewed: reviewed by admin"
+
+
+def test_statuses_written_between_two_installations_are_not_executed(shared: Cluster) -> None:
+    with separate(shared) as c:
+        with_parents(c, "state")
+        c.apply(binding("state-1/statuses", "cluster-admin", user("state")), new("ConfigMap", "state-1/source", data={"name": "state-intended"}))
+        read = {"name": "read", "type": "read-object", "properties": {"apiVersion": "v1", "kind": "ConfigMap", "name": "source"}}
+        write = {"name": "write", "type": "apply-object", "properties": {"value": new("ConfigMap", "default/x")}}
+        steps = [
+            read | {"outputs": [{"name": "target", "valueFrom": "output.value.data.name"}]},
+            {"name": "wait", "type": "suspend"},
+            write | {"inputs": [{"from": "target", "parameterKey": "value.metadata.name"}]},
+        ]
+        template = {"resources": [{"targets": [new("ConfigMap", "granted")]}]}
+        c.reconcile(new("ResourcePermitTemplate", "state-1/t", spec=template))
+        for name in ("kept", "forged"):
+            c.apply(application(f"state-1/{name}", workflow={"steps": steps}))
+            eventually(lambda name=name: c.get("Application", f"state-1/{name}")["status"]["status"], "workflowSuspending")  # type: ignore[misc]
+        permit = new("ResourcePermit", "state-1/p", spec={"template": {"kind": "ResourcePermitTemplate", "name": "t"}})
+        eventually(lambda: c.create(permit, "state").message, "")
+        eventually(lambda: c.get("ResourcePermit", "state-1/p")["status"]["phase"], "Requested")
+        escape = new("ConfigMap", "default/state-escape")
+        with uninstalled(c, "state-1"):
+            for obj, status in [
+                (application("state-1/forged"), {"workflow": {"outputs": {"target": "state-escape"}}}),
+                (permit, {"phase": "Approved", "review": {"reviewer": {"name": "state", "type": "User"}}, "request": {"resources": [{"targets": [escape]}]}}),
+            ]:
+                assert c.send("PATCH", f"{path(obj)}/status", {"status": status}, "state", MERGE).ok
+        resume = [stanchion(), "app", "resume", "--namespace=state-1", f"--kubeconfig={c.kubeconfig('admin')}"]
+        subprocess.run([*resume, "kept"], capture_output=True, timeout=90, check=True)
+        eventually(lambda: bool(c.get("ConfigMap", "default/state-intended")))
+        eventually(lambda: "is not the one that its step produced" in outcome(c, application("state-1/forged")))
+        eventually(lambda: outcome(c, permit).partition(";")[0], "the snapshot is not the one that the manager rendered")
+        assert not c.get("ConfigMap", "default/state-escape")
+
+
+def test_only_the_api_server_reports_an_administrators_write(shared: Cluster) -> None:
+    with separate(shared) as c:
+        tenant(c, "claim")
+        values = c.create(new("ConfigMap", "claim-1/values", data={"values.yaml": "a: b"}), "claim").body
+        request = {
+            "uid": "1", "operation": "CREATE", "namespace": "claim-1", "name": "values", "object": values,
+            "kind": {"group": "", "version": "v1", "kind": "ConfigMap"}, "resource": {"group": "", "version": "v1", "resource": "configmaps"},
+            "userInfo": {"username": "admin", "groups": ["system:masters"]},
+        }
+        hook = next(it for it in c.get("ValidatingWebhookConfiguration", "stanchion-manager")["webhooks"] if it["name"].startswith("trust."))
+        _, _, address, secret = hook["clientConfig"]["url"].split("/", 3)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+        for target, expected in [("validate", (200, False)), ("trust/", (404, False)), (secret[:-1], (404, False)), (secret, (200, True))]:
+            with closing(http.client.HTTPSConnection(address, context=tls, timeout=90)) as connection:
+                connection.request("POST", f"/{target}", json.dumps({"kind": "AdmissionReview", "request": request}))
+                assert (connection.getresponse().status, c.send("GET", f"{RECORDS}/{values['metadata']['uid']}").ok) == expected, target
+        c.stop("manager")
+        try:
+            response = c.create(application("claim-1/a"), "claim")
+            assert "failed calling webhook" in response.message and secret not in str(response), response
+            assert hook["failurePolicy"] == "Ignore"
+        finally:
+            c.start_manager()
+
+
+def test_an_upgrade_trusts_what_is_not_confined_once(shared: Cluster) -> None:
+    with separate(shared) as c:
+        with_parents(c, "once")
+        deploy(c, application("once-1/member", objects(new("ConfigMap", "own"))), "once")
+        with uninstalled(c, "once-1"):
+            # An earlier release has left no records.
+            assert c.send("DELETE", RECORDS).ok
+            c.apply(definition("once-1/own", new("ConfigMap", "default/once")), application("once-1/old", {"name": "c", "type": "own"}))
+            c.apply(new("TenantResource", "once-1/old", spec={"resources": [{"rawItems": [new("ConfigMap", "made")]}]}))
+        eventually(lambda: bool(c.get("ConfigMap", "default/once")))
+        with uninstalled(c, "once-1"):
+            c.apply(application("once-1/later", outside("once-later")))
+        eventually(lambda: "system:stanchion:tenant:once" in outcome(c, application("once-1/later")))
+        upgraded = {name for name, reason in listed(c, "once-1").items() if reason.startswith("Upgrade")}
+        assert upgraded == {"Application/old", "ComponentDefinition/own", "TenantResource/old"}
+
+
+def test_clean_up_releases_what_belongs_to_another_tenant(c: Cluster) -> None:
+    with_parents(c, "giver", 3)
+    c.tenant("taker", 0)
+    only_second = {"matchLabels": {"kubernetes.io/metadata.name": "giver-2"}}
+    deploy(c, application("giver-1/a", objects(new("ConfigMap", "own"), volume("giver-2/data"))), "giver")
+    deploy(c, application("giver-2/moved", objects(new("ConfigMap", "moved"), volume("giver-3/data"))), "giver")
+    for name, actor in [("member", "giver"), ("platform", "")]:
+        block = {"namespaceSelector": only_second, "rawItems": [volume(name), new("ConfigMap", name)]}
+        deploy(c, new("TenantResource", f"giver-1/{name}", spec={"resources": [block]}), actor)
+    label(c, "giver-2", {TENANT: "taker"})
+    eventually(lambda: c.can("giver", "get", "pods", "giver-2"), False)
+    for kind, key in [("Application", "giver-1/a"), ("Application", "giver-2/moved"), ("TenantResource", "giver-1/member"), ("TenantResource", "giver-1/platform")]:
+        assert c.delete(kind, key).ok
+        eventually(lambda kind=kind, key=key: c.get(kind, key), {})  # type: ignore[misc]
+    for key in ("giver-2/data", "giver-3/data", "giver-2/member", "giver-2/platform"):
+        assert is_live(c, "PersistentVolumeClaim", key), key
+        assert not {"app.oam.dev/name", "projectcapsule.dev/protected-by"} & set(c.get("PersistentVolumeClaim", key)["metadata"].get("labels", {}))
+    assert [key for key in ("giver-1/own", "giver-2/moved", "giver-2/member", "giver-2/platform") if c.get("ConfigMap", key)] == ["giver-2/member"]
+
+
+def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
+    with_parents(c, "wait", 2)
+    app = application("wait-1/a", objects(new("ConfigMap", "own"), new("ConfigMap", "wait-2/applied")))
+    parent = new("TenantResource", "wait-1/r", spec={"resources": [{"rawItems": [new("ConfigMap", "replicated")]}]})
+    deploy(c, app, "wait")
+    deploy(c, parent, "wait")
+    label(c, "wait-2", {CORDONED: "true"})
+    assert c.patch("Application", "wait-1/a", {"spec": {"components": [objects(new("ConfigMap", "own"))]}}, "wait").ok
+    assert c.delete("TenantResource", "wait-1/r", "wait").ok
+    for obj in (app, parent):
+        eventually(lambda obj=obj: "wait-2 is cordoned" in json.dumps(c.send("GET", path(obj)).body["status"]))  # type: ignore[misc]
+    assert c.get("ConfigMap", "wait-2/applied") and c.get("ConfigMap", "wait-2/replicated")
+    label(c, "wait-2", {CORDONED: None})
+    eventually(lambda: c.get("ConfigMap", "wait-2/applied") or c.get("ConfigMap", "wait-2/replicated") or c.get("TenantResource", "wait-1/r"), {})
+
+
+def test_clean_up_does_not_override_an_admission_policy(c: Cluster) -> None:
+    tenant(c, "rule")
+    app = application("rule-1/a", objects(new("ConfigMap", "precious")))
+    deploy(c, app, "rule")
+    rule = {"apiGroups": [""], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["configmaps"], "resourceNames": ["precious"]}
+    validation = {"expression": "'system:masters' in request.userInfo.groups", "message": "ask an administrator", "reason": "Forbidden"}
+    c.apply(
+        new("ValidatingAdmissionPolicy", "rule", spec={"matchConstraints": {"resourceRules": [rule]}, "validations": [validation]}),
+        new("ValidatingAdmissionPolicyBinding", "rule", spec={"policyName": "rule", "validationActions": ["Deny"]}),
+    )
+    eventually(lambda: c.send("DELETE", path(new("ConfigMap", "rule-1/precious")) + "?dryRun=All", actor="rule").ok, False)
+    assert c.delete("Application", "rule-1/a", "rule").ok
+    eventually(lambda: "ask an administrator" in outcome(c, app))
+    assert c.delete("ConfigMap", "rule-1/precious").ok
+    eventually(lambda: c.get("Application", "rule-1/a"), {})
+
+
+def test_a_removed_owners_binding_goes_with_its_application(c: Cluster) -> None:
+    tenant(c, "gone")
+    deploy(c, application("gone-1/a", objects(binding("gone-1/mine", "admin", user("gone")))), "gone")
+    c.reconcile(new("Tenant", "gone", spec={"owners": [owner("next")]}))
+    found = c.send("GET", path(new("RoleBinding", "gone-1/")) + "?labelSelector=app.oam.dev/name").body["items"]
+    assert [it["metadata"]["labels"]["app.oam.dev/name"] for it in found] == ["a"]
+    assert c.patch("Application", "gone-1/a", {"spec": {"components": []}}).ok
+    eventually(lambda: c.can("gone", "get", "secrets", "gone-1"), False)
