@@ -7,7 +7,7 @@ use crate::simulated::{KubeletMode, Simulated};
 use apiserver::{Clock, Server};
 use client::cache::Selection;
 use client::events::Recorder;
-use client::{Api, Cache, Client, Queues, Resource};
+use client::{Api, Cache, Client, Queues, Resource, Transport};
 use std::sync::Arc;
 
 /// What the controllers need to know of the cluster.
@@ -72,6 +72,12 @@ impl Context {
     #[doc(hidden)]
     pub fn with_kubelet_mode(self, kubelet_mode: KubeletMode) -> Self {
         Context { kubelet_mode, ..self }
+    }
+
+    /// Returns the context with a wrapper around the transport of its requests. Call this before any cache is opened.
+    #[doc(hidden)]
+    pub fn wrap_transport(self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
+        Context { client: self.client.wrap_transport(wrap), ..self }
     }
 
     pub(crate) fn kubelet_mode(&self) -> KubeletMode {

@@ -59,6 +59,6 @@ pub async fn lead(
 
 /// Returns a unique Lease holder identity: the host name and a random suffix.
 pub fn identity() -> String {
-    let random = || RandomState::new().hash_one(std::process::id());
+    let random = || RandomState::new().hash_one(0u8);
     format!("{}_{:016x}{:016x}", gethostname::gethostname().to_string_lossy(), random(), random())
 }

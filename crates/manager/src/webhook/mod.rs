@@ -12,8 +12,10 @@ pub use client_auth::ClientAuth;
 use crate::admission::registration::Endpoint;
 use crate::probes::anonymous;
 use crate::{Admission, Error, Metrics};
-use apiserver::http::{Listener, Tls};
+use apiserver::http::{Handler, Listener, Tls};
+use bytes::Bytes;
 use client::Client;
+use http_body_util::Full;
 use probe::Probe;
 use registrar::Registrar;
 use server::{Reviewer, ServingCertificate};
@@ -56,10 +58,10 @@ pub struct Config {
 /// A running webhook server. Dropping it stops the server and leaves the webhook configurations in place.
 pub struct Webhooks {
     registrar: Arc<Registrar>,
-    probe: Arc<Probe>,
+    reviewer: Arc<Reviewer>,
     probe_endpoint: Option<Endpoint>,
     tasks: JoinSet<()>,
-    _stop: watch::Sender<bool>,
+    stop: watch::Sender<bool>,
 }
 
 impl Webhooks {
@@ -75,29 +77,53 @@ impl Webhooks {
         metrics: &Metrics,
     ) -> Result<Self, Error> {
         let (address, served) = (config.listen, Arc::new(ServingCertificate::default()));
+        let tls = Arc::new(Tls::new(server::tls(served.clone(), config.clients.as_ref())?));
+        let mut webhooks = Self::open(client, config, admission, metrics, served).await?;
+        let listener = Listener::bind(address, Some(tls), anonymous()).await.map_err(|e| Error::Listen(address, e))?;
+        let (handler, stopped) = (webhooks.reviewer.clone(), webhooks.stop.subscribe());
+        webhooks.tasks.spawn(async move {
+            listener.serve(handler, stopped, DRAIN).await;
+        });
+        Ok(webhooks)
+    }
+
+    /// Like [`Webhooks::start`], but opens no socket. The caller passes reviews to the returned handler.
+    #[doc(hidden)]
+    pub async fn without_listener(
+        client: &Client,
+        config: Config,
+        admission: &Admission,
+        metrics: &Metrics,
+    ) -> Result<(Self, Arc<impl Handler<Body = Full<Bytes>> + use<>>), Error> {
+        let webhooks = Self::open(client, config, admission, metrics, Arc::default()).await?;
+        let handler = webhooks.reviewer.clone();
+        Ok((webhooks, handler))
+    }
+
+    async fn open(
+        client: &Client,
+        config: Config,
+        admission: &Admission,
+        metrics: &Metrics,
+        served: Arc<ServingCertificate>,
+    ) -> Result<Self, Error> {
         let clients = config.clients.clone();
         admission.reserve(&config.secret.namespace);
         if let Endpoint::Service { namespace, .. } = &config.endpoint {
             admission.reserve(namespace);
         }
         admission.set_webhook_problem(Some("the webhooks are not registered yet".to_owned()));
-        let registrar = Arc::new(Registrar::new(client, config, admission.clone(), served.clone()));
+        let registrar = Arc::new(Registrar::new(client, config, admission.clone(), served));
         registrar.certificate().await?;
-        let tls = Arc::new(Tls::new(server::tls(served, clients.as_ref())?));
-        let listener = Listener::bind(address, Some(tls), anonymous()).await.map_err(|e| Error::Listen(address, e))?;
-        let (stop, stopped) = watch::channel(false);
         let probe = Arc::new(Probe::new());
-        let handler = Arc::new(Reviewer {
-            admission: admission.clone(),
-            metrics: metrics.clone(),
-            clients,
-            probe: probe.clone(),
-        });
-        let mut tasks = JoinSet::new();
-        tasks.spawn(async move {
-            listener.serve(handler, stopped, DRAIN).await;
-        });
-        Ok(Webhooks { registrar, probe, probe_endpoint: None, tasks, _stop: stop })
+        let reviewer = Arc::new(Reviewer { admission: admission.clone(), metrics: metrics.clone(), clients, probe });
+        Ok(Webhooks {
+            registrar,
+            reviewer,
+            probe_endpoint: None,
+            tasks: JoinSet::new(),
+            stop: watch::Sender::new(false),
+        })
     }
 
     /// Makes readiness wait until the API server has reached this replica through `endpoint`, which must include unready
@@ -110,7 +136,7 @@ impl Webhooks {
     /// Starts maintaining the certificate and the webhook configurations, for a manager that authenticates as `user`.
     pub fn register(&mut self, user: &str) {
         if let Some(endpoint) = self.probe_endpoint.clone() {
-            self.tasks.spawn(self.registrar.clone().probe(self.probe.clone(), endpoint, user.to_owned()));
+            self.tasks.spawn(self.registrar.clone().probe(self.reviewer.probe.clone(), endpoint, user.to_owned()));
         }
         self.tasks.spawn(self.registrar.clone().run(user.to_owned()));
     }
@@ -118,5 +144,5 @@ impl Webhooks {
 
 /// Returns a string that is unique, but not secret.
 fn random_token() -> String {
-    format!("{:016x}", RandomState::new().hash_one(std::process::id()))
+    format!("{:016x}", RandomState::new().hash_one(0u8))
 }

@@ -89,12 +89,22 @@ impl ClientConfig {
 pub struct WebhookClient {
     resolver: Resolver,
     transports: Mutex<HashMap<String, Arc<Transport>>>,
+    exchange: Option<Exchange>,
 }
+
+/// Posts a review to a URI without a socket. The result is `None` if the connection is refused.
+type Exchange = Box<dyn Fn(Uri, Bytes) -> store::BoxFuture<'static, Option<Response<Bytes>>> + Send + Sync>;
 
 impl WebhookClient {
     /// A client that finds services in a store.
     pub fn new(store: Arc<dyn Store>) -> Self {
-        WebhookClient { resolver: Resolver::new(store), transports: Mutex::default() }
+        WebhookClient { resolver: Resolver::new(store), transports: Mutex::default(), exchange: None }
+    }
+
+    /// Returns a client whose reviews go through `exchange` instead of the network.
+    #[doc(hidden)]
+    pub fn with_exchange(self, exchange: Exchange) -> Self {
+        WebhookClient { exchange: Some(exchange), ..self }
     }
 
     /// Whether the `caBundle` can be used at all; the error is upstream's text.
@@ -116,7 +126,11 @@ impl WebhookClient {
         let url = config.url();
         let (uri, shown) = address(&url, timeout).ok_or_else(|| format!("parse {}: invalid URL", go::quote(&url)))?;
         let wrapped = |why: String| format!("Post {}: {why}", go::quote(&shown));
-        let reply = call.post(config, uri, body.into()).await.map_err(|fault| match fault {
+        let reply = match &self.exchange {
+            None => call.post(config, uri, body.into()).await,
+            Some(exchange) => call.post_through(exchange, uri, body.into()).await,
+        };
+        let reply = reply.map_err(|fault| match fault {
             Fault::Request(why) => wrapped(why),
             Fault::Deadline => wrapped("context deadline exceeded".to_owned()),
             Fault::Body(why) => {
@@ -260,6 +274,12 @@ impl Call<'_> {
             slept.map_err(|_| Fault::Deadline)?;
         }
         Err(Fault::Deadline)
+    }
+
+    async fn post_through(&self, exchange: &Exchange, uri: Uri, body: Bytes) -> Result<Reply, Fault> {
+        let response = timeout_at(self.deadline, exchange(uri, body)).await.map_err(|_| Fault::Deadline)?;
+        let (head, body) = response.ok_or_else(|| Fault::Request("connection refused".to_owned()))?.into_parts();
+        Ok(Reply { status: head.status, headers: head.headers, body })
     }
 
     /// One exchange with its redirects.
