@@ -7,13 +7,14 @@ use apiserver::internal::simulated::NODE_LABEL;
 use client::resources::NODES;
 use client::{Cache, DeleteParams, Result};
 use kinds::read::Read;
-use object::internal::version::gate_enabled;
+use object::internal::version::{self, Version, gate_enabled};
 use object::{Map, Value, map};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The key that stands for the set of nodes.
 const ALL: &str = "";
+const KUBELET_VERSION: [&str; 3] = ["status", "nodeInfo", "kubeletVersion"];
 
 /// Creates the configured number of nodes, and maintains their status and taints.
 pub struct Nodes {
@@ -49,6 +50,7 @@ impl Controller for Nodes {
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         if key == ALL {
             self.scale().await?;
+            self.upgrade().await?;
         } else if let Some(node) = self.nodes.get_key(key).filter(|node| is_simulated(node)) {
             self.maintain(&node).await?;
         }
@@ -82,6 +84,20 @@ impl Nodes {
         Ok(())
     }
 
+    /// Gives the nodes of an earlier Kubernetes version the selected one. This happens only at the start, so that a test
+    /// can still edit a node's version.
+    async fn upgrade(&self) -> Result<()> {
+        for node in self.nodes.list().into_iter().filter(|node| is_simulated(node)) {
+            let reported = node.str_at(&KUBELET_VERSION).and_then(|text| text.parse::<Version>().ok());
+            if reported.is_some_and(|reported| reported < version::selected()) {
+                let mut node = Value::clone(&node);
+                report_version(&mut node);
+                self.context.api(&NODES).update_status(&node).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// Makes a new node ready, and updates the taints that depend on its readiness.
     async fn maintain(&self, node: &Value) -> Result<()> {
         let api = self.context.api(&NODES);
@@ -89,10 +105,7 @@ impl Nodes {
         if pods::condition(&node, "Ready").is_none() {
             let time = pods::seconds(self.context.now());
             node.set_at(&["status"], status(node.name(), &time).into());
-            if gate_enabled("NodeDeclaredFeatures") {
-                let features: Vec<&str> = DECLARED_FEATURES.into_iter().filter(|gate| gate_enabled(gate)).collect();
-                node.set_at(&["status", "declaredFeatures"], features.into());
-            }
+            report_version(&mut node);
             node = api.update_status(&node).await?;
         }
         let taints = self.taints(&node);
@@ -115,6 +128,15 @@ impl Nodes {
         let is_ready = |node: &Value| Health::of(node) == Health::Ready;
         let any_is_ready = is_ready(node) || self.nodes.list().iter().any(|other| is_ready(other));
         node_health::taints(node, any_is_ready, self.context.now())
+    }
+}
+
+/// Sets the parts of a node's status that depend on the Kubernetes version.
+fn report_version(node: &mut Value) {
+    node.set_at(&KUBELET_VERSION, format!("v{}.0", version::selected()).into());
+    if gate_enabled("NodeDeclaredFeatures") {
+        let features: Vec<&str> = DECLARED_FEATURES.into_iter().filter(|gate| gate_enabled(gate)).collect();
+        node.set_at(&["status", "declaredFeatures"], features.into());
     }
 }
 
@@ -165,7 +187,6 @@ fn status(name: &str, time: &str) -> Map {
         "nodeInfo" => map! {
             "architecture" => "amd64", "operatingSystem" => "linux", "kernelVersion" => "simulated",
             "osImage" => "simulated", "containerRuntimeVersion" => "simulated://1",
-            "kubeletVersion" => format!("v{}.0", object::internal::version::selected()),
             "kubeProxyVersion" => "", "machineID" => "", "systemUUID" => "", "bootID" => "",
         },
     }
