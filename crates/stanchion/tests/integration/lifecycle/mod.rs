@@ -2,9 +2,12 @@
 
 mod failures;
 mod installation;
+mod process;
 mod release_0_3;
 mod release_outputs;
 mod releases;
 mod simulated;
 pub mod support;
+mod upgrades;
 mod versions;
+mod write_errors;
