@@ -1,5 +1,6 @@
 //! How the server ends: asked by a signal, in steps that lose nothing.
 
+use futures_util::FutureExt;
 use std::io;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -13,6 +14,11 @@ impl Ending {
     /// From now on these signals end nothing by themselves.
     pub fn catch() -> io::Result<Self> {
         Ok(Ending { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+    }
+
+    /// Returns whether a signal has arrived that has not been waited for.
+    pub fn is_pending(&mut self) -> bool {
+        self.signalled().now_or_never().is_some()
     }
 
     /// Waits for the next one: the first asks for the end, each further one for less patience.

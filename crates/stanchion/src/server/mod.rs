@@ -247,11 +247,11 @@ pub fn run(mut args: Args) -> Result<(), Error> {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(crate::process::STACK).build()?;
     let outcome = runtime.block_on(serve(args, received, verbosity, started));
-    // Whatever still runs must not hold the process back.
+    // The runtime still catches signals, so any delay before a restart could lose one.
+    let outcome = outcome.and_then(|restart| restart.map_or(Ok(()), |restart| Err(restart.execute().into())));
+    // Remaining tasks must not delay the exit.
     runtime.shutdown_timeout(Duration::from_millis(200));
-    let Some(restart) = outcome? else { return Ok(()) };
-    let version = restart.version;
-    Err(format!("failed to restart as Kubernetes {version}: {}", restart.execute()).into())
+    outcome
 }
 
 /// Serves until a signal arrives, or until the server has to restart as another Kubernetes version.
@@ -325,6 +325,10 @@ async fn serve(
     let settings = Settings { queues, ..settings(&args, &pki)? };
     let (url, kubeconfig) = (url(address), folder.path.join("admin.kubeconfig"));
     let version = storage.plan(has_restarted).await?;
+    if ending.is_pending() {
+        storage.close(false).await;
+        return Ok(None);
+    }
     if version != version::selected() {
         storage.close(true).await;
         return Ok(Some(Restart { version, socket: spare_socket }));
@@ -404,7 +408,7 @@ async fn serve(
         audit.finish(END).await;
     }
     storage.close(matches!(restart, Ok(Some(_)))).await;
-    Ok(restart?)
+    Ok(restart?.filter(|_| !ending.is_pending()))
 }
 
 /// Reads the flags and files that determine API behavior.

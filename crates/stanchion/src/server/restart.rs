@@ -44,11 +44,12 @@ impl Restart {
         // The file may have been replaced or deleted since the start.
         let program = std::env::current_exe().ok().filter(|path| path.exists());
         let mut words = std::env::args_os();
-        Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
+        let error = Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
             .arg0(words.next().unwrap_or_else(|| OsString::from("stanchion")))
             .args(words)
             .env(VARIABLE, format!("{}:{}", std::process::id(), self.version))
             .stdin(self.socket)
-            .exec()
+            .exec();
+        io::Error::new(error.kind(), format!("failed to restart as Kubernetes {}: {error}", self.version))
     }
 }

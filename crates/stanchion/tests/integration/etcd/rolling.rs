@@ -176,13 +176,19 @@ async fn an_upgrade_can_be_abandoned_before_the_last_restart() {
     assert_eq!(served(&later).await, "33");
 }
 
-/// Reacts to probes as release 0.3.0 does, and reports each. A store whose prefix is that of the CRDs does not hide them.
-async fn earlier_release(etcd: &Etcd) -> (JoinHandle<()>, UnboundedReceiver<(Key, Bytes)>) {
+/// Watches the probes for earlier releases. A store whose prefix is that of the CRDs does not hide them.
+async fn watch_probes(etcd: &Etcd) -> (store_etcd::Etcd, store::Watch) {
     const CRDS: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
     let options = store_etcd::Options::at([etcd.endpoint.as_str()]);
     let options = store_etcd::Options { root: CRDS.into(), prefix: CRDS.into(), compaction: Duration::ZERO, ..options };
     let view = store_etcd::Etcd::open(options).await.unwrap();
-    let mut events = view.watch(&Range::prefix(format!("{CRDS}%")), view.revision()).await.unwrap();
+    let events = view.watch(&Range::prefix(format!("{CRDS}%")), view.revision()).await.unwrap();
+    (view, events)
+}
+
+/// Reacts to probes as release 0.3.0 does, and reports each.
+async fn earlier_release(etcd: &Etcd) -> (JoinHandle<()>, UnboundedReceiver<(Key, Bytes)>) {
+    let (view, mut events) = watch_probes(etcd).await;
     let (sender, probes) = unbounded_channel();
     let task = tokio::spawn(async move {
         loop {
@@ -242,4 +248,20 @@ async fn an_upgrade_waits_for_a_server_of_an_earlier_release() {
     let written = store.write(Write::put(key.clone(), Expect::Absent, probe)).await.unwrap();
     apiserver::Server::new(store.clone(), apiserver::Options::default()).await.unwrap();
     assert!(store.get(&key, None).await.unwrap().unwrap().mod_revision > written);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
+async fn a_start_that_is_interrupted_does_not_upgrade() {
+    let etcd = Etcd::require(&[]);
+    let mut server = start(&etcd, 33);
+    server.kill();
+    let (_view, mut probes) = watch_probes(&etcd).await;
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_stanchion"));
+    command.args(["server", "--listen=127.0.0.1:0", "--data-dir"]).arg(server.folder()).args(flags(&etcd, 36));
+    let mut interrupted = command.spawn().unwrap();
+    timeout(PATIENCE, probes.next()).await.unwrap().unwrap();
+    assert!(kill().args(["-INT", &interrupted.id().to_string()]).status().unwrap().success());
+    assert!(block_in_place(|| interrupted.wait()).unwrap().success());
+    block_in_place(|| server.restart()).unwrap();
 }
