@@ -330,13 +330,13 @@
 - send: POST /api/v1/namespaces/default/pods
   body: {metadata: {name: claims}, spec: {containers: *containers, resourceClaims: [{name: gpu, resourceClaimTemplateName: gpu}]}}
   v33: "201"
-- send: &claims PATCH /api/v1/namespaces/default/pods/claims/status
+- send: &status_of_pod PATCH /api/v1/namespaces/default/pods/claims/status
   body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 4294967295, gid: 0}}}]}}
   v33: "422 user.linux.uid"
   v37: "200 uid:4294967295"
-- {send: *claims, body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 4294967296, gid: 0}}}]}}, v33: "422 user.linux.uid"}
-- {send: *claims, body: {status: {resourceClaimStatuses: [{name: gpu, resourceClaimName: generated}]}}, v34: "200 generated"}
-- {send: *claims, body: {status: {resourceClaimStatuses: null}}, v34: "200 without generated", v37: "200 generated"}
+- {send: *status_of_pod, body: {status: {containerStatuses: [{name: c, user: {linux: {uid: 4294967296, gid: 0}}}]}}, v33: "422 user.linux.uid"}
+- {send: *status_of_pod, body: {status: {resourceClaimStatuses: [{name: gpu, resourceClaimName: generated}]}}, v34: "200 generated"}
+- {send: *status_of_pod, body: {status: {resourceClaimStatuses: null}}, v34: "200 without generated", v37: "200 generated"}
 - send: POST /api/v1/namespaces/default/pods/claims/binding?dryRun=All
   body: {metadata: {name: claims}, target: {name: Upper}}
   v33: "201"
