@@ -246,6 +246,13 @@ mod tests {
     }
 
     #[test]
+    fn the_lost_end_of_a_stored_trace_is_read() {
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lost-end.fixture.jsonl");
+        assert_eq!(outline(&fixture)[1..], ["1", "-40"]);
+        assert!(has_lost_end(&fixture));
+    }
+
+    #[test]
     fn a_segment_without_a_header_is_a_lost_end() {
         let directory = tempfile::tempdir().unwrap();
         append(&mut start(directory.path(), "a", 1 << 20)).unwrap();

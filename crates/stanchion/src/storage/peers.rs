@@ -123,7 +123,8 @@ mod tests {
             (&["1.33"], 34, 1),
             (&["next"], 34, 1),
         ] {
-            let records: Vec<String> = others.iter().map(|text| format!(r#"{{"{FIELD}":"{text}"}}"#)).collect();
+            let records: Vec<String> =
+                others.iter().map(|text| format!(r#"{{"kubernetesVersion":"{text}"}}"#)).collect();
             let limit = limit(records.iter().map(|record| ("id", record.as_bytes())), version(34), version(36));
             assert_eq!((limit.version, limit.servers.len()), (version(expected), preventing), "{others:?}");
         }
