@@ -99,6 +99,17 @@ def test_a_pool_limits_a_new_namespace_outside_tenants(c: Cluster) -> None:
     assert c.delete(POOL, "lone").ok
 
 
+def test_the_first_writes_in_a_namespace_share_the_default_of_a_pool(c: Cluster) -> None:
+    limit = team_limit(POOL, "early", 1)
+    limit["spec"]["defaults"] = {"secrets": 2}
+    c.apply(limit)
+    with ThreadPoolExecutor(8) as threads:
+        for i in range(5):
+            c.apply(new("Namespace", f"early-{i}", {"team": "early"}))
+            assert sum(response.ok for response in threads.map(c.create, [new("Secret", f"early-{i}/s{j}") for j in range(8)])) <= 2
+    assert c.delete(POOL, "early").ok
+
+
 def test_entries_that_limit_nothing_are_rejected_or_reported(c: Cluster) -> None:
     typo = {"requests.cpu": "1", "limit.memory": "1Gi"}
     assert "rules[0].quota[0].hard[limit.memory]" in c.create(new("Tenant", "typo", spec={"rules": shared(typo)})).message

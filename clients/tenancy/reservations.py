@@ -115,8 +115,7 @@ def test_a_later_version_settles_the_reservation_of_an_update(_: Cluster) -> Non
         c.tenant("undone")
         c.apply(sized("undone-1/a", "1"))
         c.reconcile(quota("undone-1/q", 6, SIZES))
-        for _ in range(5):
-            assert all(c.patch("ConfigMap", "undone-1/a", {"data": {"size": size}}, "undone").ok for size in "51")
+        assert all(c.patch("ConfigMap", "undone-1/a", {"data": {"size": size}}, "undone").ok for size in "51" * 5)
         eventually(lambda: reserved(c, "undone-1/q"), "0", seconds=BEFORE_EXPIRY)
 
 

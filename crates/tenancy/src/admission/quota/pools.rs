@@ -5,6 +5,7 @@ use super::{check_resource_quotas, native_request, resource_quotas};
 use crate::pool::spec::{Pool, quota_name};
 use crate::quota::ledger;
 use crate::shared::Shared;
+use jiff::{SignedDuration, Timestamp};
 use kinds::admission::quota as native;
 use kinds::read::Read;
 use object::Value;
@@ -14,6 +15,10 @@ use std::time::Duration;
 
 /// How long a write waits before it is rejected with a status that clients retry.
 const QUOTA_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time that an external API server gets to observe a new ResourceQuota. It counts no write before then.
+const PROPAGATION: Duration = Duration::from_secs(1);
+/// Up to which age a ResourceQuota counts as new.
+const NEW: SignedDuration = SignedDuration::from_secs(4);
 
 /// Waits until the ResourceQuota of each pool that limits a write is in force, and rejects a write that exceeds it.
 pub(super) async fn await_quotas(
@@ -26,7 +31,7 @@ pub(super) async fn await_quotas(
     if shared.is_controller(request.user) && request.namespace == ledger::namespace(shared) {
         return Ok(());
     }
-    let mut is_limited = false;
+    let (mut is_limited, mut is_new) = (false, false);
     for pool in shared.pools.list() {
         let limited = limited_resources(&pool, request, object, namespace);
         if limited.is_empty() {
@@ -34,6 +39,8 @@ pub(super) async fn await_quotas(
         }
         let (quotas, name) = (resource_quotas(shared), quota_name(pool.name()));
         let is_ready = || quotas.get(request.namespace, &name).is_some_and(|quota| enforces(&quota, &limited));
+        let created = quotas.get(request.namespace, &name).and_then(|it| it.meta_str("creationTimestamp").parse().ok());
+        is_new |= !is_ready() || created.is_some_and(|created: Timestamp| shared.now().duration_since(created) < NEW);
         if tokio::time::timeout(QUOTA_TIMEOUT, wait_until(is_ready)).await != Ok(true) {
             return Err(Rejection::Unavailable(format!("the ResourceQuota {name} is not in force yet; try again")));
         }
@@ -42,6 +49,9 @@ pub(super) async fn await_quotas(
     if is_limited {
         // The cache of kube-apiserver's own plugin may still lack a new ResourceQuota.
         check_resource_quotas(shared, request, object).await?;
+    }
+    if is_new && shared.limits.registration.get().is_some() {
+        tokio::time::sleep(PROPAGATION).await;
     }
     Ok(())
 }
