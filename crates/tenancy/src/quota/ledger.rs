@@ -56,10 +56,18 @@ pub async fn settle(shared: &Shared, budget: &Budget) -> Result<Settlement, Erro
         _ => Some(budget.open_watches(shared).await?),
     };
     let _guard = lock(shared, budget).await;
+    // Admission waits for the lock, so a busy ledger is not read if the conditional write is going to verify it.
+    let mut remembered = Ledger::remembered(shared, budget).filter(|(_, it)| it.reservations.len() >= BUSY);
     for _ in 0..ATTEMPTS {
-        let mut ledger = Ledger::read(shared, budget).await?;
-        let is_busy = ledger.reservations.len() >= BUSY;
-        let usage = ledger.measure(shared, budget, watches.as_ref()).await?;
+        let (is_read, mut ledger) = match remembered.take() {
+            Some((_, ledger)) => (false, ledger),
+            None => (true, Ledger::read(shared, budget).await?),
+        };
+        let count = ledger.reservations.len();
+        let (is_busy, usage) = (count >= BUSY, ledger.measure(shared, budget, watches.as_ref()).await?);
+        if !is_read && ledger.reservations.len() == count {
+            continue;
+        }
         let is_needed = ledger.stored.is_some() || matches!(budget.source, Source::Global | Source::Custom(_));
         if !is_needed || ledger.write(shared, budget).await? {
             return Ok(Settlement { usage, again: (!ledger.reservations.is_empty()).then_some(RESETTLE), is_busy });
