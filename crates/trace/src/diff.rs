@@ -40,9 +40,15 @@ impl Differ {
     }
 
     /// Lists the fields of a new object, two levels deep.
-    pub fn created(&self, object: &Value, exposure: impl Into<Exposure>) -> Changes {
+    pub fn created(&self, object: &Value, exposure: crate::Exposure) -> Changes {
+        self.created_with(object, exposure.into())
+    }
+
+    /// Like [`Differ::created`], with any exposure.
+    #[doc(hidden)]
+    pub fn created_with(&self, object: &Value, exposure: Exposure) -> Changes {
         let mut walk = Walk::new(&self.0);
-        let exposure = exposure.into().of_value(Some(object));
+        let exposure = exposure.of_value(Some(object));
         for (key, value) in fields(Some(object)).iter().filter(|(key, _)| !is_type(key)) {
             walk.at_field(key, |walk| {
                 let exposure = exposure.of_field(key).of_value(Some(value));
@@ -59,9 +65,15 @@ impl Differ {
     }
 
     /// Lists the fields in which two states of an object differ.
-    pub fn updated(&self, old: &Value, new: &Value, exposure: impl Into<Exposure>) -> Changes {
+    pub fn updated(&self, old: &Value, new: &Value, exposure: crate::Exposure) -> Changes {
+        self.updated_with(old, new, exposure.into())
+    }
+
+    /// Like [`Differ::updated`], with any exposure.
+    #[doc(hidden)]
+    pub fn updated_with(&self, old: &Value, new: &Value, exposure: Exposure) -> Changes {
         let mut walk = Walk::new(&self.0);
-        let exposure = exposure.into().of_value(Some(new));
+        let exposure = exposure.of_value(Some(new));
         for (key, old, new) in fields(Some(old)).join(fields(Some(new))).filter(|(key, ..)| !is_type(key)) {
             let exposure = exposure.of_field(key);
             walk.at_field(key, |walk| match key {
@@ -224,6 +236,7 @@ fn index<'v>(items: &'v [Value], key: &'static str) -> Option<HashMap<Cow<'v, st
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Exposure;
 
     fn lines(changes: &Changes) -> Vec<String> {
         let text = |value: &Option<String>| value.clone().unwrap_or_else(|| "-".to_owned());

@@ -55,9 +55,9 @@ fn is_stored_at(resource: &Resource, key: &str) -> bool {
 
 fn effect(tracer: &Tracer, resource: &Resource, written: Written<'_>, after: Revision) -> Effect {
     let exposure = || tracer.exposure(&resource.storage.group, &resource.plural, &resource.storage.prefix);
-    let diff = |old: Previous<'_>, new| tracer.differ.updated(&stored_form(resource, old), new, exposure());
+    let diff = |old: Previous<'_>, new| tracer.differ.updated_with(&stored_form(resource, old), new, exposure());
     let (action, object, old, changes) = match written {
-        Written::Created(new) => (Action::Created, new, None, tracer.differ.created(new, exposure())),
+        Written::Created(new) => (Action::Created, new, None, tracer.differ.created_with(new, exposure())),
         Written::Updated(old, new) => (Action::Updated, new, Some(old), diff(old, new)),
         Written::Unchanged(old) => (Action::Unchanged, old.object, Some(old), Changes::default()),
         Written::Deleted(old, new) => {

@@ -144,7 +144,17 @@ fn etcd_values_open_whole_with_their_resource_versions() {
         let etcd = Etcd::require(&[]);
         let (cluster, expected) = restore(&release, Source::Etcd(&etcd), &["--controllers=-*"]);
         let dump = read(&cluster.server.folder().join("etcd.json"));
-        assert_whole(&cluster, &expected, |path, _| Some(dump.at(&["versions", path]).unwrap().clone()));
+        // The start encrypts the resources that keep copies of Secrets, and etcd versions every write.
+        let is_rewritten = |path: &str| {
+            let is_of = |(group, resource): (&str, &str)| {
+                path.starts_with(&format!("/apis/{group}/")) && path.rsplit('/').nth(1) == Some(resource)
+            };
+            confidential::HOLDERS.into_iter().any(is_of)
+        };
+        assert_whole(&cluster, &expected, |path, served| match is_rewritten(path) {
+            true => served.at(&["metadata", "resourceVersion"]).cloned(),
+            false => Some(dump.at(&["versions", path]).unwrap().clone()),
+        });
     }
 }
 
