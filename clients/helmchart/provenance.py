@@ -6,9 +6,9 @@ import json
 from collections.abc import Callable
 
 from applications import UNCONFINE, is_confined, tenant
-from cluster import Json, eventually, new
+from cluster import Cluster, Json, eventually, new
 from fixture import Environment, Release, hook
-from trust import listed
+from trust import RECORDS, listed
 
 SOURCES = [{"kind": "ConfigMap", "name": "values"}]
 
@@ -101,3 +101,28 @@ def test_trusted_revisions_are_the_target_of_a_rollback(e: Environment) -> None:
     release.deploy("not a key", chart=e.allowed.publish("back", "2.0.0", invalid), options={"atomic": True})
     assert not e.cluster.get("ConfigMap", "default/back")
     release.delete()
+
+
+def test_trusted_values_and_revisions_survive_the_upgrade(e: Environment) -> None:
+    with Cluster() as c:
+        c.start_server("--manager", *e.flags())
+        tenant(c, "old")
+        for name in ("values", "unused"):
+            c.apply(new("ConfigMap", f"old-1/{name}", data={"values.yaml": "color: red"}))
+        release = Release(c, "old-1", e.allowed.publish("old", "1.0.0", hook("pre-delete")))
+        release.deploy(valuesFrom=SOURCES)
+        c.stop("server")
+        # Release 0.3.0 has left neither records nor digests.
+        c.start_server()
+        assert c.send("DELETE", RECORDS).ok
+        for tracker in c.get("ResourceTracker")["items"]:
+            assert c.patch("ResourceTracker", tracker["metadata"]["name"], {"metadata": {"annotations": {"tracker.stanchion.dev/helm-revisions": None}}}).ok
+        c.stop("server")
+        c.start_server("--manager", *e.flags())
+        restart(release)
+        release.wait()
+        assert release.history() == ["deployed"]
+        assert {name: reason.partition(":")[0] for name, reason in listed(c, "old-1").items()} == {"Application/app": "Upgrade", "ConfigMap/values": "Upgrade"}
+        assert "unused" not in json.dumps(c.send("GET", RECORDS).body)
+        release.delete()
+        assert release.get("ConfigMap", "pre-delete")

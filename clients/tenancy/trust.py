@@ -115,13 +115,13 @@ def test_members_cannot_write_the_managers_own_records(c: Cluster) -> None:
 
 
 def test_a_copied_object_goes_only_where_the_application_places_it(c: Cluster) -> None:
-    tenant(c, "copy")
-    c.apply(new("Namespace", "copies"))
-    assert c.create(new("ConfigMap", "copy-1/source", data={"by": "member"}), "copy").ok
+    tenant(c, "refer")
+    c.apply(new("Namespace", "referred"))
+    assert c.create(new("ConfigMap", "refer-1/source", data={"by": "member"}), "refer").ok
     component = {"name": "c", "type": "ref-objects", "properties": {"objects": [{"resource": "configmap", "name": "source"}]}}
-    deploy(c, application("copy-1/a", component, policies=[topology("copies")]))
-    assert c.get("ConfigMap", "copies/source")["data"] == {"by": "member"} and not is_confined(c, "copy-1/a")
-    deploy(c, application("copy-1/b", component, policies=[topology("default")]), "copy", "system:stanchion:tenant:copy")
+    deploy(c, application("refer-1/a", component, policies=[topology("referred")]))
+    assert c.get("ConfigMap", "referred/source")["data"] == {"by": "member"} and not is_confined(c, "refer-1/a")
+    deploy(c, application("refer-1/b", component, policies=[topology("default")]), "refer", "system:stanchion:tenant:refer")
 
 
 def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
@@ -238,7 +238,7 @@ def test_statuses_written_between_two_installations_are_not_executed(shared: Clu
         subprocess.run([*resume, "kept"], capture_output=True, timeout=90, check=True)
         eventually(lambda: bool(c.get("ConfigMap", "default/state-intended")))
         eventually(lambda: "is not the one that its step produced" in outcome(c, application("state-1/forged")))
-        eventually(lambda: outcome(c, permit).partition(";")[0], "the snapshot is not the one that the manager rendered")
+        eventually(lambda: "not the one that the manager rendered" in c.get("ResourcePermit", "state-1/p")["status"]["failure"]["message"])
         assert not c.get("ConfigMap", "default/state-escape")
 
 

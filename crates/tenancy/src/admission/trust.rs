@@ -129,7 +129,12 @@ impl Write<'_> {
         let previous = self.old.iter().find(|old| old.key == content.key);
         match previous.map(|previous| record::find(entries, previous)) {
             _ if self.is_review => own(Basis::Reviewed),
-            Some(Some(entry)) if self.author == Author::Controller => Some((entry.basis, entry.user.clone())),
+            // An object of unknown authorship stays listed as such until it is reviewed.
+            Some(Some(entry))
+                if self.author == Author::Controller || matches!(entry.basis, Basis::Upgrade | Basis::Joined) =>
+            {
+                Some((entry.basis, entry.user.clone()))
+            }
             None | Some(Some(_)) => own(Basis::Written),
             Some(None) if self.awaits_upgrade => Some((Basis::Upgrade, String::new())),
             Some(None) => None,
@@ -179,7 +184,7 @@ mod tests {
             (Administrator, "", "", "", "new:Written"),
             (Controller, "", "", "", "new:Written"),
             (Member, "", "", "", ""),
-            (Administrator, "older old", "old", "", "old:Upgrade new:Written"),
+            (Administrator, "older old", "old", "", "old:Upgrade new:Upgrade"),
             (Controller, "old", "old", "", "old:Upgrade new:Upgrade"),
             (Member, "old", "old", "", "old:Upgrade"),
             (Member, "new old", "old", "", "old:Upgrade"),

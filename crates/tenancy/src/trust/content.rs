@@ -132,7 +132,8 @@ mod tests {
 
     #[test]
     fn only_entries_that_can_be_values_have_a_digest() {
-        let keys = |resource, text| of(resource, text).into_iter().map(|it| it.key).collect::<Vec<_>>();
+        let keys =
+            |resource: &Resource, text: &str| of(resource, text).into_iter().map(|it| it.key).collect::<Vec<_>>();
         assert_eq!(keys(&CONFIG_MAPS, "data: {a: 'x: 1', b: word, c: '', d: '[1'}"), ["a", "c"]);
         assert_eq!(keys(&SECRETS, "data: {a: eDogMQ==, b: d29yZA==}"), ["a"]);
         assert!(keys(&SECRETS, "{type: kubernetes.io/dockerconfigjson, data: {a: e30=}}").is_empty());
