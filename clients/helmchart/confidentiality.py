@@ -145,6 +145,9 @@ def use_in_charts(c: Cluster, e: Environment) -> None:
         release.write(release={"namespace": "vault"}, valuesFrom=[{"kind": "Secret", "name": name}])
         release.wait(expected)
     assert value(c, "vault/chart") == MARKER
+    for name, secret in [("get", '(lookup `v1` `Secret` `vault` `database`)'), ("list", '(index (lookup `v1` `Secret` `copies` ``).items 0)')]:
+        chart = e.allowed.publish(name, "1.0.0", new("ConfigMap", f"{{{{ fail (printf `{name} %s` (b64dec {secret}.data.password)) }}}}"))
+        deploy(c, application(f"shop-1/{name}", {"name": name, "type": "helmchart", "properties": {"chart": chart}}), expected=f"{name} ***")
 
 
 def use_in_tenancy(c: Cluster) -> None:

@@ -34,7 +34,7 @@ def test_values_of_any_size_and_content_reach_the_chart(e: Environment) -> None:
         release.deploy(values=values)
         assert release.settings()["color"] == f"red-{size}"
     text = "".join(map(chr, [*range(0xA1), 0x2028, 0x2029, 0xFEFF, 0xFFFD, 0xFFFE, 0xFFFF, 0x1F600]))
-    values = {"text": text, "<<": {"a": 1}, "yes": "no", "unset": None, "empty": [{}, [], ""], "numbers": [0, -1, 0.5, 1e-7, 1e21, 2**53]}
+    values = {"text": text, "<<": {"a": 1}, "yes": "no", "k" * 1100: [{"<" * 200: "a"}], "unset": None, "empty": [{}, [], ""], "numbers": [0, -1, 0.5, 1e-7, 1e21, 2**53]}
     # A merge patch of the first Application would drop the null.
     release = Release(e.cluster, "content", e.allowed.publish("sizes", "1.0.0"))
     release.deploy(values=values)

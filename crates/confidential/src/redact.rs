@@ -60,6 +60,7 @@ impl Redactor {
     fn insert(&mut self, text: &str) {
         if text.len() >= SHORTEST {
             self.values.insert(text.to_owned());
+            self.values.extend(as_go_float(text));
         }
     }
 
@@ -88,6 +89,14 @@ impl Redactor {
     }
 }
 
+/// Returns a number as Go prints a float with an exponent. Helm holds every number in values as a float.
+fn as_go_float(text: &str) -> Option<String> {
+    let number = text.parse::<f64>().ok().filter(|number| number.is_finite())?;
+    let scientific = format!("{number:e}");
+    let (digits, exponent) = scientific.split_once('e')?;
+    Some(format!("{digits}e{:+03}", exponent.parse::<i32>().ok()?))
+}
+
 /// An API server quotes the whole object when it cannot decode a patched one, as JSON or as a Go map.
 fn without_manifest(message: &str) -> String {
     let start = ["{", "map["].into_iter().filter_map(|open| message.find(open)).min();
@@ -104,7 +113,7 @@ fn for_each_text(value: &Value, visit: &mut impl FnMut(&str)) {
         Value::Object(fields) => fields.values().for_each(|field| for_each_text(field, visit)),
         Value::Array(items) => items.iter().for_each(|item| for_each_text(item, visit)),
         Value::String(text) => visit(text),
-        Value::Int(number) => visit(&number.to_string()),
+        Value::Int(_) | Value::Float(_) => visit(&json::to_string(value)),
         _ => {}
     }
 }
@@ -116,13 +125,14 @@ mod tests {
     #[test]
     fn values_are_removed_in_the_forms_that_errors_quote() {
         let list = r#"items: [{kind: ConfigMap, data: {a: public}}, {kind: Secret, data: {a: aHVudGVyMg==},
-            stringData: {user: app, file: "db: {password: swordfish}", odd: 'a"b<c\d'}}]"#;
+            stringData: {user: app, file: "db: {password: swordfish, pin: 73619284}", odd: 'a"b<c\d'}}]"#;
         let mut redactor = Redactor::default();
         redactor.note_secrets(&object::yaml::parse(list.as_bytes()).unwrap());
         for (message, expected) in [
             (r#"Invalid value: "hunter2" or "aHVudGVyMg==""#, r#"Invalid value: "***" or "***""#),
             ("failed to reach db://app:swordfish@host", "failed to reach db://app:***@host"),
             (r#"a"b<c\d, a\"b<c\\d, a\"b\u003cc\\d"#, "***, ***, ***"),
+            ("bad 73619284 or 7.3619284e+07", "bad *** or ***"),
             ("app is public", "app is public"),
         ] {
             assert_eq!(redactor.redact(message), expected);

@@ -40,7 +40,7 @@ pub(super) struct Deployment<'a> {
     pub creates_namespace: bool,
     pub skips_schema: bool,
     pub archive: &'a [u8],
-    /// The values as JSON. Helm reads them from its standard input, so that they never reach the disk.
+    /// The encoded values. Helm reads them from its standard input, so that they never reach the disk.
     pub values: &'a [u8],
 }
 

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use super::error::{Error, Result};
 use super::inventory::{Inventory, Role, bears_data, is_run};
 use super::provenance::Trusted;
-use super::record::Record;
+use super::record::{Record, parse_name};
 use super::rollback::{Name, Rollback, name_of};
 use super::sha256;
 use super::tracked::Target;
@@ -97,10 +97,25 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
         }
         let is_watch = request.uri().query().is_some_and(|query| query.split('&').any(|it| it == "watch=true"));
-        if !is_watch && path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace)) {
-            return self.read_secrets(request).await;
+        let is_of_release = path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace));
+        let is_lookup = !is_watch && may_look_up_secrets(request.uri());
+        let response =
+            if !is_watch && is_of_release { self.read_secrets(request).await? } else { self.send(request).await? };
+        if is_lookup { self.note_secrets(response).await } else { Ok(response) }
+    }
+
+    /// Notes the values of the Secrets in a response, because an error of the chart can quote them.
+    async fn note_secrets(&self, response: Response) -> Result<Response> {
+        let (head, body) = response.into_parts();
+        let bytes = body.try_collect::<Vec<Bytes>>().await?.concat();
+        let body = json::parse(&bytes).unwrap_or_default();
+        let secrets = body.get("items").and_then(Value::as_array).unwrap_or(std::slice::from_ref(&body));
+        let writer = self.inventory.writer;
+        let redactor = writer.fleet.journal.redactor(writer.owner);
+        for data in secrets.iter().filter(|it| parse_name(it.name()).is_none()).filter_map(|it| it.get("data")) {
+            redactor.lock().note_values(data);
         }
-        self.send(request).await
+        Ok(Response::from_parts(head, client::whole(bytes)))
     }
 
     /// Hides the revisions that are not trusted from an uninstallation and a rollback, which would execute them. An
@@ -289,6 +304,13 @@ impl Write {
 
 fn silence() -> client::Error {
     client::Error::Transport(format!("the cluster did not respond within {TIMEOUT:?}"))
+}
+
+/// Returns whether a read can be a template's `lookup` of Secrets. Helm lists its own revisions by label.
+fn may_look_up_secrets(uri: &http::Uri) -> bool {
+    let segments: Vec<&str> = uri.path().split('/').collect();
+    matches!(segments[..], ["", "api", "v1", "secrets"] | ["", "api", "v1", "namespaces", _, "secrets", ..])
+        && !uri.query().is_some_and(|query| query.contains("owner%3Dhelm"))
 }
 
 async fn parse_body(response: Response) -> Result<Value, client::Error> {

@@ -5,10 +5,11 @@ use object::{Value, json};
 /// The size of the buffer through which Helm 4 reads values, in bytes.
 const READ_BUFFER: usize = 4096;
 
-/// Returns values as JSON that Helm, which reads it as YAML, receives unchanged.
+/// Returns values as one line of YAML that Helm reads unchanged.
 pub(super) fn encode(values: &Value) -> Vec<u8> {
-    let mut text = String::new();
-    for character in json::to_string(values).chars() {
+    let (mut flow, mut text) = (String::new(), String::new());
+    write(&mut flow, values);
+    for character in flow.chars() {
         match character {
             // YAML rejects these, or treats them as a line break or a byte order mark.
             '\u{7f}'..='\u{9f}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
@@ -20,6 +21,33 @@ pub(super) fn encode(values: &Value) -> Vec<u8> {
     // See `loses_last_line`.
     text.push('\n');
     text.into_bytes()
+}
+
+/// Writes JSON in which a long key is marked with `?`. YAML limits other keys to 1,024 characters, including escapes.
+fn write(out: &mut String, value: &Value) {
+    const LONGEST_PLAIN_KEY: usize = 128;
+    match value {
+        Value::Object(fields) => {
+            out.push('{');
+            for (index, (key, field)) in fields.iter().enumerate() {
+                out.push_str(if index > 0 { "," } else { "" });
+                out.push_str(if key.len() > LONGEST_PLAIN_KEY { "? " } else { "" });
+                json::write_string(out, key);
+                out.push(':');
+                write(out, field);
+            }
+            out.push('}');
+        }
+        Value::Array(items) => {
+            out.push('[');
+            for (index, item) in items.iter().enumerate() {
+                out.push_str(if index > 0 { "," } else { "" });
+                write(out, item);
+            }
+            out.push(']');
+        }
+        scalar => json::write(out, scalar),
+    }
 }
 
 /// Returns whether Helm 4 silently ignores the last line of a values file. It does so if the line has no line break and
