@@ -119,6 +119,24 @@ def test_entries_that_limit_nothing_are_rejected_or_reported(c: Cluster) -> None
     assert "job.batch: the resource is not served" in warnings and "hard[example.com/gpu]: no object uses" in warnings, warnings
 
 
+def test_pools_and_quotas_for_each_namespace_report_entries_that_limit_nothing(c: Cluster) -> None:
+    c.tenant("misspelt")
+    limit = pool("misspelt", {"services": 6, "count/secret": 3})
+    limit["spec"]["defaults"] = {"limits.example.com/gpu": 1}
+    warnings = c.create(limit).warnings
+    assert "secret: the resource is not served" in warnings and "limits.example.com/gpu" in warnings, warnings
+    eventually(lambda: "secret: the resource is not served" in c.condition(POOL, "misspelt", "Enforced"))
+    eventually(lambda: "the ResourcePool misspelt is not fully enforced" in c.condition("Tenant", "misspelt", "Enforced"))
+    assert c.delete(POOL, "misspelt").ok
+
+    def items(name: str) -> Json:
+        return {"spec": {"resourceQuotas": {"scope": "Namespace", "items": [{"hard": {name: "1"}}]}}}
+
+    assert "items[0].hard[limit.memory]" in c.patch("Tenant", "misspelt", items("limit.memory")).message
+    assert "secret: the resource is not served" in c.patch("Tenant", "misspelt", items("count/secret")).warnings
+    eventually(lambda: "items[0]: failed to count secret" in c.condition("Tenant", "misspelt", "Enforced"))
+
+
 def test_stored_limits_with_a_bad_entry_enforce_the_others_and_say_so(_: Cluster) -> None:
     with Cluster() as c:
         c.start("embedded").tenant("solar")

@@ -10,7 +10,7 @@ use crate::api::{POOL_CLAIMS, POOLS, discovery};
 use crate::generated::{Generated, delete_unchanged, ignore_gone};
 use crate::index::is_terminating;
 use crate::quota::Budget;
-use crate::quota::native::quota_spec;
+use crate::quota::native::{quota_spec, without_invalid_entries};
 use crate::quota::usage::{Amounts, amounts};
 use crate::shared::Shared;
 use crate::status::ready_status;
@@ -30,7 +30,8 @@ use tokio::task::JoinSet;
 const BY_POOL: &str = "pool";
 const BY_NAME: &str = "name";
 const WORKERS: usize = 4;
-/// When to check again on a ResourceQuota that is being lowered. The watch misses one that has lost its labels.
+/// When to check again on a resource that is not served, or on a ResourceQuota that is being lowered. The watch misses
+/// one that has lost its labels.
 const RECHECK: Duration = Duration::from_secs(10);
 
 struct Pools {
@@ -183,8 +184,10 @@ impl Pools {
         if is_deleted(&object) && errors.is_empty() && allocation.grants.is_empty() {
             return ignore_gone(self.set_finalizer(object, false).await).map(|()| None);
         }
-        self.report(object, pool, &plan, &errors).await?;
-        errors.into_iter().next().map_or(Ok((!allocation.shrinking.is_empty()).then_some(RECHECK)), Err)
+        let idle = pool.entries(&object).idle_entries(&self.shared).await;
+        let is_waiting = !allocation.shrinking.is_empty() || !idle.is_empty();
+        self.report(object, pool, &plan, &errors, idle).await?;
+        errors.into_iter().next().map_or(Ok(is_waiting.then_some(RECHECK)), Err)
     }
 
     /// Deletes an obsolete ResourceQuota. A deleted pool is not reconciled again, so it also deletes one that has changed.
@@ -197,13 +200,21 @@ impl Pools {
         ignore_gone(api.delete(quota.namespace(), quota.name(), &params).await)
     }
 
-    /// Writes the whole status of a pool.
-    async fn report(&self, object: Value, pool: &Pool, plan: &Plan, errors: &[Error]) -> Result<(), Error> {
+    /// Writes the whole status of a pool. `idle` describes the entries that limit nothing.
+    async fn report(
+        &self,
+        object: Value,
+        pool: &Pool,
+        plan: &Plan,
+        errors: &[Error],
+        idle: Vec<String>,
+    ) -> Result<(), Error> {
         let allocation = &plan.allocation;
         let mut problems: Vec<Error> = errors.iter().filter(|error| !error.is_conflict()).cloned().collect();
         problems
             .extend(status::overdraft(pool, &allocation.grants).filter(|_| !is_deleted(&object)).map(Error::Content));
         let mut warnings = spec::warnings(&object, pool);
+        warnings.extend(idle);
         warnings.extend(status::overuse(allocation, &plan.state.quotas));
         let mut status = ready_status(&self.shared, &object, &problems, &warnings);
         let exhausted = [status::exhausted(allocation)];
@@ -306,7 +317,7 @@ impl Pools {
         let (quotas, name, mut failures) = (self.quotas(), quota_name(object.name()), BTreeMap::new());
         for (namespace, hard) in &allocation.limits {
             let mut quota = quotas.object((&POOLS, object), namespace, &name, object.name());
-            quota.set_at(&["spec"], quota_spec(object.sub("spec").sub("quota"), hard));
+            quota.set_at(&["spec"], without_invalid_entries(&quota_spec(object.sub("spec").sub("quota"), hard)));
             // After a conflict, the change that caused it triggers another reconciliation.
             if let Some(error) = ignore_gone(quotas.write(&quota).await).err().filter(|error| !error.is_conflict()) {
                 failures.insert(namespace.clone(), error);

@@ -1,7 +1,8 @@
 //! The specs of pools and claims, and their validation.
 
 use crate::index::is_terminating;
-use crate::quota::native::check_quota;
+use crate::quota::Budget;
+use crate::quota::native::{check_quota, quota_spec};
 use crate::quota::usage::{Amounts, quantity};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
@@ -54,6 +55,12 @@ impl Pool {
             defaults.entry(name.clone()).or_insert(Quantity::of_integer(0));
         }
         Ok(Pool { selectors: Selectors::read(pool)?, hard, defaults, is_ordered: config.flag("orderedQueue") })
+    }
+
+    /// Returns a budget with every entry that the pool's ResourceQuotas can have. `object` is the pool.
+    pub fn entries(&self, object: &Value) -> Budget {
+        let all = self.defaults.clone().into_iter().chain(self.hard.clone()).collect();
+        Budget::detached(&quota_spec(object.sub("spec").sub("quota"), &all))
     }
 
     /// Checks that the pool called `name` can serve a claim. `is_selected` refers to the claim's namespace.

@@ -183,6 +183,13 @@ pub fn confined_to(quota: &Value) -> Option<&str> {
     selector.str_at(&["matchLabels", TENANT_LABEL])
 }
 
+/// Returns the items of a Tenant's `resourceQuotas` if they have the scope `Namespace`, each with its path.
+pub fn per_namespace(tenant: &Value) -> Vec<(String, Budget)> {
+    let quotas = tenant.sub("spec").sub("resourceQuotas");
+    let items = quotas.list("items").iter().enumerate().filter(|_| quotas.text("scope") == "Namespace");
+    items.map(|(i, spec)| (format!("spec.resourceQuotas.items[{i}]"), Budget::detached(spec))).collect()
+}
+
 /// An entry of a Tenant's `rules[].quota`.
 pub struct RuleQuota<'a> {
     pub name: &'a str,

@@ -4,7 +4,7 @@ use super::ledger::Settlement;
 use super::native::without_invalid_entries;
 use super::pace::Pauses;
 use super::usage::{Amounts, Usage, add, excess, get, to_map};
-use super::{Budget, Source, confined_to, covers, digest, ledger};
+use super::{Budget, Source, confined_to, covers, digest, ledger, per_namespace};
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
 use crate::generated::{Generated, QUOTA_ANNOTATIONS};
 use crate::shared::Shared;
@@ -14,7 +14,7 @@ use client::{Cache, Error, Patch, PatchParams, Queue};
 use kinds::read::Read;
 use object::{Map, Value, map};
 use runtime::runner::Reconciler;
-use runtime::status::is_deleted;
+use runtime::status::{is_deleted, is_observed};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,6 +73,10 @@ impl Reconciler for GlobalQuotas {
         if is_busy {
             self.reconciling.start(&quota, BUSY_PAUSE);
         }
+        // Lowering every share would also delay the next settlement, and so let the ledger grow.
+        if (is_busy || again.is_some()) && is_observed(&quota) && self.lowering.remaining(&quota).is_none() {
+            self.lowering.start(&quota, BUSY_PAUSE);
+        }
         let template = without_invalid_entries(quota.sub("spec").sub("quota"));
         let name = format!("capsule-global-quota-{}", digest(key, 10));
         let mark = if object::names::label_value(key).is_empty() { key } else { &name };
@@ -116,6 +120,14 @@ pub async fn reconcile_tenant(
     problems: &mut Vec<String>,
 ) -> Result<Option<Duration>, Error> {
     let mut next = None;
+    for (path, budget) in per_namespace(tenant) {
+        let idle = budget.idle_entries(shared).await;
+        next = next.or((!idle.is_empty()).then_some(RECHECK));
+        problems.extend(idle.iter().map(|problem| format!("{path}: {problem}")));
+    }
+    for quota in quotas.iter_mut() {
+        quota.set_at(&["spec"], without_invalid_entries(quota.sub("spec")));
+    }
     for budget in Budget::of_tenant(tenant) {
         let Settlement { usage, again, .. } = ledger::settle(shared, &budget).await?;
         next = earliest([next, again, recheck(&usage)]);
@@ -125,7 +137,6 @@ pub async fn reconcile_tenant(
                 for quota in
                     quotas.iter_mut().filter(|quota| quota.label(labels::RESOURCE_QUOTA) == Some(&i.to_string()))
                 {
-                    quota.set_at(&["spec"], without_invalid_entries(quota.sub("spec")));
                     set_share(quota, &budget, &usage);
                     annotate(quota, &budget, &usage);
                 }

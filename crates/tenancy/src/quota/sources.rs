@@ -88,6 +88,11 @@ impl Budget {
         Ok(self.problems(&self.read_each(shared, probe).await?.unmeasured))
     }
 
+    /// Returns a message for each entry that limits nothing in a ResourceQuota, for which the manager counts no objects.
+    pub async fn idle_entries(&self, shared: &Shared) -> Vec<String> {
+        self.problems(&self.resources(shared).await.unmeasured)
+    }
+
     /// Returns a message for each entry that limits nothing, and for each resource that a measurement lacks.
     pub fn problems(&self, unmeasured: &[Unmeasured]) -> Vec<String> {
         let mut problems = Vec::new();

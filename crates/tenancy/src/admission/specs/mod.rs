@@ -74,7 +74,11 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         "globalresourcequotas" => {
             // A Tenant that was stored with an invalid entry still generates its quota.
             let tolerated = if shared.is_controller(request.user) { Some(object) } else { request.old };
-            quotas::check_entries("spec.quota", object.sub("spec"), tolerated.map(|quota| quota.sub("spec")))?;
+            quotas::check_entries(
+                "spec.quota",
+                object.sub("spec").sub("quota"),
+                tolerated.map(|it| it.sub("spec").sub("quota")),
+            )?;
             quotas::validate("spec.quota", object.sub("spec"), request.old)
         }
         _ => Ok(()),

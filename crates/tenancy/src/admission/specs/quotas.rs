@@ -5,9 +5,10 @@ use super::super::quota::selection;
 use super::{check_selector, each, require};
 use crate::index::is_owned_by;
 use crate::limits::{Kind, Limit};
+use crate::pool::spec::Pool;
 use crate::quota::native::check_entry;
 use crate::quota::usage::{amounts, get};
-use crate::quota::{Budget, of_rules};
+use crate::quota::{Budget, of_rules, per_namespace};
 use crate::shared::Shared;
 use kinds::read::Read;
 use object::Value;
@@ -30,14 +31,23 @@ pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value
         }
         let live = shared.global_quotas.get("", &quota.object_name).filter(|live| is_owned_by(live, tenant));
         validate(&quota.path, &quota.spec, live.as_deref())?;
-        check_entries(&quota.path, &quota.spec, stored.iter().find(|it| it.name == quota.name).map(|it| &it.spec))?;
+        check_entries(
+            &quota.path,
+            quota.spec.sub("quota"),
+            stored.iter().find(|it| it.name == quota.name).map(|it| it.spec.sub("quota")),
+        )?;
+    }
+    let [items, stored] =
+        [tenant, old.unwrap_or(&Value::Null)].map(|it| it.sub("spec").sub("resourceQuotas").list("items"));
+    for (i, item) in items.iter().enumerate() {
+        check_entries(&format!("spec.resourceQuotas.items[{i}]"), item, stored.get(i))?;
     }
     Ok(())
 }
 
-/// Rejects the entries that a ResourceQuota cannot have, except those that were already invalid in the `stored` spec.
-pub(super) fn check_entries(path: &str, spec: &Value, stored: Option<&Value>) -> Result<(), String> {
-    let (path, quota, stored) = (format!("{path}.hard"), spec.sub("quota"), stored.map(|spec| spec.sub("quota")));
+/// Rejects the entries that a ResourceQuota cannot have, except those that were already invalid in the `stored` version.
+pub(super) fn check_entries(path: &str, quota: &Value, stored: Option<&Value>) -> Result<(), String> {
+    let path = format!("{path}.hard");
     let was_invalid =
         |name: &str| stored.is_some_and(|it| it.sub("hard").has(name) && check_entry(&path, it, name).is_err());
     let is_quantity = |name: &str| amounts(quota.members("hard")).get(name).is_some_and(|limit| limit.sign().is_ge());
@@ -47,13 +57,18 @@ pub(super) fn check_entries(path: &str, spec: &Value, stored: Option<&Value>) ->
 
 /// Warns of what a Tenant, a quota or a pool with a new `spec` is not going to enforce.
 pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value, context: &mut Context<'_>) {
-    let (mut limits, mut budgets) = (Vec::new(), Vec::new());
+    // The manager counts the objects of `budgets`, and the API server alone those of `native`.
+    let (mut limits, mut budgets, mut native) = (Vec::new(), Vec::new(), Vec::new());
     if let Some(kind) = Kind::of(request.group, request.resource) {
         let limit = Limit { kind, object: Arc::new(object.clone()) };
         budgets.extend((kind == Kind::GlobalQuota).then(|| Budget::global(&limit.object)).map(|it| (it.field(), it)));
+        if kind == Kind::Pool {
+            native.extend(Pool::read(object).map(|pool| ("the pool".to_owned(), pool.entries(object))));
+        }
         limits.push(limit);
     } else if request.resource == "tenants" {
         budgets.extend(Budget::of_tenant(&Arc::new(object.clone())).into_iter().map(|it| (it.field(), it)));
+        native = per_namespace(object);
         for rule in of_rules(object) {
             budgets.push((rule.path.clone(), Budget::detached(rule.spec.sub("quota"))));
             limits.push(Limit::of_rule(rule));
@@ -62,11 +77,16 @@ pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value,
     for limit in &limits {
         context.warnings.extend(selection::warning(shared, limit).await);
     }
+    let describe = |path: &str, problem: &String| format!("{path} is not fully enforced: {problem}");
     let inspect = async {
+        for (path, budget) in &native {
+            let problems = budget.idle_entries(shared).await;
+            context.warnings.extend(problems.iter().map(|problem| describe(path, problem)));
+        }
         for (path, budget) in budgets.iter().filter(|(_, budget)| !budget.counts_namespaces()) {
             // After a passing failure, the conditions still report a lasting one.
             let problems = budget.inspect(shared).await.unwrap_or_default();
-            context.warnings.extend(problems.iter().map(|problem| format!("{path} is not fully enforced: {problem}")));
+            context.warnings.extend(problems.iter().map(|problem| describe(path, problem)));
         }
     };
     let _ = tokio::time::timeout(INSPECTION_TIMEOUT, inspect).await;
