@@ -5,8 +5,8 @@ import gzip
 import json
 from collections.abc import Callable
 
-from applications import UNCONFINE, is_confined, tenant
-from cluster import Cluster, Json, eventually, new
+from applications import UNCONFINE, application, deploy, is_confined, tenant, topology
+from cluster import Cluster, Json, eventually, new, replication
 from fixture import Environment, Release, hook
 from trust import RECORDS, listed
 
@@ -49,7 +49,10 @@ def test_trusted_values_are_those_that_an_administrator_wrote(e: Environment) ->
     eventually(lambda: bool(c.get("ConfigMap", "default/target")))
     release.wait()
     assert listed(c, "values-1") == {"Application/app": "Written: written by admin", "ConfigMap/values": "Written: written by admin"}
-    assert c.patch("ConfigMap", "values-1/values", {"data": {"values.yaml": "target: kube-public"}}, "values").ok
+    # Restoring the trusted value needs no review, but any other edit may retain what the member wrote.
+    for actor, value, warns in [("values", "kube-public", True), ("", "default", False), ("values", "other", True), ("", "kube-public", True)]:
+        response = c.patch("ConfigMap", "values-1/values", {"data": {"values.yaml": f"target: {value}"}}, actor)
+        assert response.ok and ("is not trusted" in response.warnings) == warns, (actor, value, response)
     restart(release)
     release.wait("system:stanchion:tenant:values")
     assert is_confined(c, release.key) and not c.get("ConfigMap", "kube-public/target")
@@ -61,12 +64,56 @@ def test_trusted_values_are_required_from_outside_a_tenant_too(e: Environment) -
     tenant(c, "into")
     assert c.create(new("ConfigMap", "into-1/values", data={"values.yaml": "color: red"}), "into").ok
     release = Release(c, "platform", e.allowed.publish("into", "1.0.0"))
-    release.deploy("no administrator is known", release={"namespace": "into-1"}, valuesFrom=SOURCES)
+    release.deploy("a member may have written", release={"namespace": "into-1"}, valuesFrom=SOURCES)
     assert not c.get("ConfigMap", "into-1/settings") and not is_confined(c, release.key)
     version = c.get("ConfigMap", "into-1/values")["metadata"]["resourceVersion"]
     assert c.patch("ConfigMap", "into-1/values", {"metadata": {"annotations": {UNCONFINE: version}}}).ok
     restart(release)
     release.wait()
+
+
+def test_trusted_values_are_copied_only_from_trusted_sources(e: Environment) -> None:
+    c = e.cluster
+    tenant(c, "copied", 2)
+    for name, actor in [("replicated", "copied"), ("referred", "copied"), ("platform", "")]:
+        assert c.create(new("ConfigMap", f"copied-1/{name}", data={"values.yaml": "color: red"}), actor).ok
+    items = [{"apiVersion": "v1", "kind": "ConfigMap", "namespace": "copied-1", "name": name} for name in ("replicated", "platform")]
+    c.reconcile(replication("copied", "copied", {"namespacedItems": items}, resyncPeriod="10s"))
+    component = {"name": "c", "type": "ref-objects", "properties": {"objects": [{"resource": "configmap", "name": "referred"}]}}
+    deploy(c, application("copied-1/copier", component, policies=[topology("copied-2")]))
+    for color in ("red", "blue"):
+        c.reconcile(new("TenantResource", "copied-2/raw", spec={"resources": [{"rawItems": [new("ConfigMap", "raw", data={"values.yaml": f"color: {color}"})]}]}))
+    release = Release(c, "copied-2", e.allowed.publish("copied", "1.0.0"))
+
+    def untrusted() -> list[str]:
+        found: list[str] = []
+        for name in ("replicated", "referred", "platform", "raw"):
+            release.properties["valuesFrom"] = [{"kind": "ConfigMap", "name": name}]
+            found += [name] * ("is not trusted" in c.create(release.manifest(), dry_run=True).warnings)
+        return found
+
+    assert untrusted() == ["replicated", "referred"]
+    version = c.get("ConfigMap", "copied-1/replicated")["metadata"]["resourceVersion"]
+    assert c.patch("ConfigMap", "copied-1/replicated", {"metadata": {"annotations": {UNCONFINE: version}}}).ok
+    eventually(untrusted, ["referred"])
+    release.write(valuesFrom=[{"kind": "ConfigMap", "name": "referred"}])
+    eventually(lambda: is_confined(c, release.key))
+
+
+def test_trusted_values_cannot_be_withdrawn_by_a_member(e: Environment) -> None:
+    c = e.cluster
+    tenant(c, "optional")
+    c.apply(new("ConfigMap", "optional-1/values", data={"values.yaml": "color: pink"}))
+    release = Release(c, "optional-1", e.allowed.publish("optional", "1.0.0"))
+    release.deploy(valuesFrom=[{"kind": "ConfigMap", "name": name, "optional": True} for name in ("values", "absent")])
+    assert c.delete("ConfigMap", "optional-1/values", "optional").ok
+    restart(release)
+    release.wait("has been removed")
+    assert release.history() == ["deployed"]
+    c.apply(new("ConfigMap", "optional-1/values", data={"values.yaml": ""}))
+    restart(release)
+    release.wait()
+    assert release.history() == ["superseded", "deployed"]
 
 
 def test_trusted_revisions_supply_the_delete_hooks(e: Environment) -> None:

@@ -291,18 +291,20 @@ def test_clean_up_releases_what_belongs_to_another_tenant(c: Cluster) -> None:
     only_second = {"matchLabels": {"kubernetes.io/metadata.name": "giver-2"}}
     deploy(c, application("giver-1/a", objects(new("ConfigMap", "own"), volume("giver-2/data"))), "giver")
     deploy(c, application("giver-2/moved", objects(new("ConfigMap", "moved"), volume("giver-3/data"))), "giver")
+    deploy(c, application("giver-1/trusted", objects(volume("giver-2/trusted"), new("ConfigMap", "giver-2/trusted"))))
     for name, actor in [("member", "giver"), ("platform", "")]:
         block = {"namespaceSelector": only_second, "rawItems": [volume(name), new("ConfigMap", name)]}
         deploy(c, new("TenantResource", f"giver-1/{name}", spec={"resources": [block]}), actor)
     label(c, "giver-2", {TENANT: "taker"})
     eventually(lambda: c.can("giver", "get", "pods", "giver-2"), False)
-    for kind, key in [("Application", "giver-1/a"), ("Application", "giver-2/moved"), ("TenantResource", "giver-1/member"), ("TenantResource", "giver-1/platform")]:
+    applications = [("Application", key) for key in ("giver-1/a", "giver-1/trusted", "giver-2/moved")]
+    for kind, key in [*applications, ("TenantResource", "giver-1/member"), ("TenantResource", "giver-1/platform")]:
         assert c.delete(kind, key).ok
         eventually(lambda kind=kind, key=key: c.get(kind, key), {})  # type: ignore[misc]
-    for key in ("giver-2/data", "giver-3/data", "giver-2/member", "giver-2/platform"):
+    for key in ("giver-2/data", "giver-3/data", "giver-2/trusted", "giver-2/member", "giver-2/platform"):
         assert is_live(c, "PersistentVolumeClaim", key), key
         assert not {"app.oam.dev/name", "projectcapsule.dev/protected-by"} & set(c.get("PersistentVolumeClaim", key)["metadata"].get("labels", {}))
-    assert [key for key in ("giver-1/own", "giver-2/moved", "giver-2/member", "giver-2/platform") if c.get("ConfigMap", key)] == ["giver-2/member"]
+    assert [key for key in ("giver-1/own", "giver-2/moved", "giver-2/trusted", "giver-2/member", "giver-2/platform") if c.get("ConfigMap", key)] == ["giver-2/trusted", "giver-2/member"]
 
 
 def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
@@ -311,7 +313,12 @@ def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
     parent = new("TenantResource", "wait-1/r", spec={"resources": [{"rawItems": [new("ConfigMap", "replicated")]}]})
     deploy(c, app, "wait")
     deploy(c, parent, "wait")
+    trusted = application("wait-1/trusted", objects(volume("wait-2/data")))
+    deploy(c, trusted)
     label(c, "wait-2", {CORDONED: "true"})
+    assert c.delete("Application", "wait-1/trusted", "wait").ok
+    eventually(lambda: "is cordoned" in outcome(c, trusted))
+    assert is_live(c, "PersistentVolumeClaim", "wait-2/data")
     assert c.patch("Application", "wait-1/a", {"spec": {"components": [objects(new("ConfigMap", "own"))]}}, "wait").ok
     assert c.delete("TenantResource", "wait-1/r", "wait").ok
     for obj in (app, parent):
@@ -319,6 +326,7 @@ def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
     assert c.get("ConfigMap", "wait-2/applied") and c.get("ConfigMap", "wait-2/replicated")
     label(c, "wait-2", {CORDONED: None})
     eventually(lambda: c.get("ConfigMap", "wait-2/applied") or c.get("ConfigMap", "wait-2/replicated") or c.get("TenantResource", "wait-1/r"), {})
+    eventually(lambda: is_live(c, "PersistentVolumeClaim", "wait-2/data"), False)
 
 
 def test_clean_up_does_not_override_an_admission_policy(c: Cluster) -> None:

@@ -77,6 +77,6 @@ pub mod internal {
     /// Admission for the record that confines an Application.
     pub mod confinement {
         pub use crate::admission::confinement::{concerns, executed_kinds, mutate, validate, warnings};
-        pub use crate::helm::{ValuesReference, values_references};
+        pub use crate::helm::{ValuesReference, declared_values, values_references};
     }
 }

@@ -1,11 +1,12 @@
 //! Passes the tenant boundary from `tenancy` to `application`. Neither imports the other.
 
-use application::internal::confinement::{ValuesReference, executed_kinds, values_references};
+use application::internal::confinement::{ValuesReference, declared_values, executed_kinds, values_references};
 use application::internal::{ALLOWED_CLUSTERS, Author, Tenant};
 use client::{BoxFuture, Error, Resource};
 use keeper::internal::Territory;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::confinement::UNCONFINE;
 use std::sync::Arc;
 use tenancy::internal::{Boundary, Family, ValuesSource};
 
@@ -35,6 +36,10 @@ impl application::internal::Boundary for Tenants {
         Box::pin(self.0.enforce(kind, object))
     }
 
+    fn mark_copy(&self, source: &Value, copy: &mut Value) {
+        self.0.mark_copy(source, copy);
+    }
+
     fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error> {
         self.0.territory(home)
     }
@@ -53,6 +58,32 @@ pub fn application_inputs() -> Family {
             Box::pin(async { Ok(values_references(client).await?.into_iter().map(source).collect()) })
         }),
     }
+}
+
+/// Returns a warning for each source of values that would confine an administrator's Application. One that cannot be read
+/// is left to the controller.
+pub(crate) async fn values_warnings(
+    admission: &tenancy::admission::Admission,
+    client: &client::Client,
+    application: &Value,
+) -> Vec<String> {
+    let (boundary, mut warnings) = (Boundary::new(admission), Vec::new());
+    for ValuesReference { resource, namespace, name, key, is_confined } in declared_values(application) {
+        // Reading elsewhere would reveal objects to an author who may not see them.
+        if !is_confined
+            && namespace == application.namespace()
+            && boundary.guards(&namespace).await.is_ok_and(|is_guarded| is_guarded)
+            && let Ok(Some(object)) = client.api(&resource).find(&namespace, &name).await
+            && object.at(&["data", &key]).is_some()
+            && boundary.verify(&resource, &object, &key).await.is_ok_and(|is_trusted| !is_trusted)
+        {
+            let (kind, version) = (&resource.kind, object.meta_str("resourceVersion"));
+            warnings.push(format!(
+                "key {key} of {kind} {name} in valuesFrom is not trusted, and will confine the Application; after a review, annotate the {kind} and then the Application with {UNCONFINE} (the {kind}'s version is {version})"
+            ));
+        }
+    }
+    warnings
 }
 
 /// Returns the author of a write to one of the Application controller's inputs.

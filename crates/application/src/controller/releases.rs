@@ -25,7 +25,7 @@ impl Controller {
         &self,
         application: &Value,
         run: &Run,
-        dispatcher: &Dispatcher<'_>,
+        dispatcher: &mut Dispatcher<'_>,
         status: &mut Status,
     ) -> bool {
         if !matches!(run.phase, RunPhase::Succeeded | RunPhase::Failed) || !publish_version(application).is_empty() {

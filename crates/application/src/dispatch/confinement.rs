@@ -7,10 +7,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use client::{Patch, PatchParams};
+use keeper::internal::prune::Rules;
 use keeper::internal::{Cleanup, Standing};
 use keeper::tracking::{MANAGED_BY, OF_ANOTHER, PROTECTED_BY, PROTECTION_PREFIX};
 use keeper::{Cluster, Identity};
-use object::{Map, Value};
+use object::{Map, Status, Value};
 use tokio::sync::Mutex;
 
 use super::write::{Applied, MANAGER, Writer};
@@ -49,10 +50,32 @@ impl Writer<'_> {
 
     /// Returns whether clean-up must release an object instead of deleting it, because it now belongs to another tenant.
     pub(crate) async fn is_foreign(&self, object: &Identity) -> Result<bool, Error> {
-        let is_elsewhere = self.is_confined() && object.namespace != self.home();
-        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| is_elsewhere) else { return Ok(false) };
-        let standing = async { boundary.territory(self.home())?.standing_of(object).await };
-        Ok(standing.await.map_err(|error| Error::request(object, error))? == Standing::Foreign)
+        Ok(object.namespace != self.home() && self.standing(object).await? == Standing::Foreign)
+    }
+
+    /// Checks that a trusted Application does not delete data in a cordoned namespace. A confined one deletes nothing there.
+    pub(super) async fn check_cordon(&self, object: &Identity) -> Result<(), Error> {
+        let is_data = Rules::default().bears_data(&object.object());
+        match is_data && !self.is_confined() && self.standing(object).await? == Standing::Cordoned {
+            true => {
+                let message = "its namespace is cordoned; clean-up continues when the cordon is lifted";
+                Err(Error::request(object, Status::new(403, "Forbidden", message).into()))
+            }
+            false => Ok(()),
+        }
+    }
+
+    /// Returns what an object's namespace is to the Application's tenant. That also limits the clean-up of a trusted
+    /// Application, because members can delete it.
+    async fn standing(&self, object: &Identity) -> Result<Standing, Error> {
+        let Some(boundary) = &self.fleet.limits().boundary else { return Ok(Standing::Open) };
+        let standing = async {
+            match self.is_confined() || boundary.guards(self.home()).await? {
+                true => boundary.territory(self.home())?.standing_of(object).await,
+                false => Ok(Standing::Open),
+            }
+        };
+        standing.await.map_err(|error| Error::request(object, error))
     }
 
     /// Returns the namespace of the Application.

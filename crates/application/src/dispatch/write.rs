@@ -388,6 +388,7 @@ impl Writer<'_> {
             Some(patch) => cluster.patch(id, &Patch::Merge(patch), &patching(false)).await.map(|_| true),
             None if is_deleted(live) => return Ok(false),
             None => {
+                self.check_cordon(id).await?;
                 let deleted = cluster.delete(id, &exactly(live, propagation)).await;
                 deleted.map(|deleted| deleted == Deleted::Gone)
             }

@@ -146,8 +146,9 @@ impl Operation<'_, '_, '_> {
             return Err(format!("release {} already belongs to component {}", target.name, other.component).into());
         }
         dispatcher.update(Slot::Current, |tracker| release.store(tracker)).await?;
-        drop(dispatcher);
         let loaded = loaded?;
+        super::provenance::track_optional_sources(&mut dispatcher, target, &request.sources, &loaded).await?;
+        drop(dispatcher);
         loaded.require_trust(*writer).await?;
         let mut values = loaded.merged;
         if request.sources.iter().any(|source| source.is_secret) {

@@ -37,7 +37,7 @@ pub(crate) use error::is_busy;
 pub use input::loses_last_line;
 pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
-pub use sources::{ValuesReference, values_references};
+pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::run_delete_hooks;
 pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};

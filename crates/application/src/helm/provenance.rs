@@ -9,12 +9,16 @@ use super::error::Result;
 use super::inventory::Inventory;
 use super::record::Record;
 use super::tracked::Target;
+use super::values::{Loaded, Source};
 use crate::api::spec::list;
+use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
 use crate::tracker::{Tracker, Trackers};
 
 /// Annotation of a tracker: for each release, the digests of its trusted revisions, oldest first, as JSON.
 const REVISIONS: &str = "tracker.stanchion.dev/helm-revisions";
+/// Annotation of a tracker: for each release, the optional sources of values in tenants that have existed, as JSON.
+const OPTIONAL_SOURCES: &str = "tracker.stanchion.dev/helm-optional-sources";
 /// The number of digests that are retained for a release.
 const MOST: usize = 64;
 
@@ -55,13 +59,49 @@ impl Inventory<'_, '_, '_> {
             Trusted::All => recorded(&self.dispatcher.lock().await.trackers, &self.target).unwrap_or_default(),
         };
         deduplicate(&mut digests);
-        let store = |tracker: &mut Tracker| {
-            let mut all = tracker.json_annotation(REVISIONS).unwrap_or_default();
-            all.set_at(&[&key(&self.target)], digests.into());
-            tracker.set_json_annotation(REVISIONS, &all)
-        };
-        Ok(self.dispatcher.lock().await.update(Slot::Current, store).await?)
+        let change = |tracker: &mut Tracker| store(tracker, REVISIONS, &self.target, digests.into());
+        Ok(self.dispatcher.lock().await.update(Slot::Current, change).await?)
     }
+}
+
+/// Records which optional sources in tenants exist, and fails if one has disappeared. A member may have deleted it to
+/// restore the defaults of the chart.
+pub(super) async fn track_optional_sources(
+    dispatcher: &mut Dispatcher<'_>,
+    target: &Target,
+    sources: &[Source],
+    loaded: &Loaded,
+) -> Result<()> {
+    let writer = dispatcher.writer;
+    let lists = dispatcher.trackers.iter().filter_map(|tracker| {
+        Some((tracker.position(), tracker.json_annotation(OPTIONAL_SOURCES)?.get(&key(target))?.clone()))
+    });
+    let known = lists.max_by_key(|(position, _)| *position).map(|(_, known)| known).unwrap_or_default();
+    let (mut names, mut missing) = (Vec::new(), None);
+    for source in sources.iter().filter(|source| source.is_optional) {
+        let name = Value::from(format!("{}/{}/{}/{}", source.kind(), source.namespace, source.name, source.key));
+        let is_missing = !loaded.has(source) && !writer.is_confined() && list(&known, &[]).contains(&name);
+        if (is_missing || loaded.has(source)) && writer.fleet.guards(&source.namespace).await? {
+            names.push(name);
+            missing = missing.or(is_missing.then_some(source));
+        }
+    }
+    if !names.is_empty() || !known.is_null() {
+        dispatcher.update(Slot::Current, |tracker| store(tracker, OPTIONAL_SOURCES, target, names.into())).await?;
+    }
+    let Some(source @ Source { namespace, name, key, .. }) = missing else { return Ok(()) };
+    Err(format!(
+        "failed to load values: key {key} of {} {namespace}/{name} has been removed, possibly by a member; restore it, even empty, or remove it from valuesFrom",
+        source.kind()
+    )
+    .into())
+}
+
+/// Sets a release's entry in an annotation. Returns whether it changed.
+fn store(tracker: &mut Tracker, annotation: &str, target: &Target, entry: Value) -> bool {
+    let mut all = tracker.json_annotation(annotation).unwrap_or_default();
+    all.set_at(&[&key(target)], entry);
+    tracker.set_json_annotation(annotation, &all)
 }
 
 fn key(Target { cluster, namespace, name }: &Target) -> String {

@@ -35,10 +35,7 @@ pub async fn values_references(client: Client) -> Result<Vec<ValuesReference>, E
     let (mut all, mut confined) = (Vec::new(), HashMap::new());
     visit(&client, &APPLICATIONS, false, |application| {
         confined.insert(client::cache::key(application), is_confined(application));
-        for properties in list(application, &["spec", "components"]).iter().filter_map(|it| it.get("properties")) {
-            let namespace = properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace());
-            all.extend(references(properties, namespace, is_confined(application)));
-        }
+        all.extend(declared_values(application));
     })
     .await?;
     visit(&client, &TRACKERS, true, |tracker| {
@@ -48,6 +45,16 @@ pub async fn values_references(client: Client) -> Result<Vec<ValuesReference>, E
     })
     .await?;
     Ok(all)
+}
+
+/// Returns the sources that the components of an Application name.
+pub fn declared_values(application: &Value) -> Vec<ValuesReference> {
+    let all = list(application, &["spec", "components"]).iter().filter_map(|component| component.get("properties"));
+    all.flat_map(|properties| {
+        let namespace = properties.str_at(&["release", "namespace"]).unwrap_or(application.namespace());
+        references(properties, namespace, is_confined(application))
+    })
+    .collect()
 }
 
 fn references(holder: &Value, namespace: &str, is_confined: bool) -> Vec<ValuesReference> {

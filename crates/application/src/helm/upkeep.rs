@@ -19,16 +19,18 @@ pub(crate) fn has_values_sources(dispatcher: &Dispatcher<'_>) -> bool {
 }
 
 /// Returns a release whose `valuesFrom` sources have changed since its step ran. Unreadable sources change nothing.
-pub(crate) async fn changed_values(dispatcher: &Dispatcher<'_>, app_namespace: &str) -> Option<String> {
+pub(crate) async fn changed_values(dispatcher: &mut Dispatcher<'_>, app_namespace: &str) -> Option<String> {
     for Release { target, sources, values_digest, .. } in releases(dispatcher) {
         if sources.is_empty() {
             continue;
         }
         let hub = dispatcher.writer.fleet.client_as("", dispatcher.writer.actor).ok()?;
-        let loaded = values::load(&hub, &sources, app_namespace, &target.namespace).await;
-        if loaded.is_ok_and(|values| sha256(&json::to_vec(&values.merged)) != values_digest) {
+        let Ok(loaded) = values::load(&hub, &sources, app_namespace, &target.namespace).await else { continue };
+        if sha256(&json::to_vec(&loaded.merged)) != values_digest {
             return Some(target.name);
         }
+        // An earlier release has not recorded them. A failure is repeated by the next call, or reported by the next run.
+        _ = super::provenance::track_optional_sources(dispatcher, &target, &sources, &loaded).await;
     }
     None
 }

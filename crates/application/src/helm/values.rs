@@ -27,6 +27,11 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
+    /// Returns whether a source exists.
+    pub fn has(&self, source: &Source) -> bool {
+        self.objects.iter().any(|(known, _)| known == source)
+    }
+
     /// Checks that no member's values would get more than a tenant's permissions, and confines the Application otherwise.
     /// An Application outside all tenants cannot be confined, and only fails.
     pub async fn require_trust(&self, writer: Writer<'_>) -> Result<()> {
@@ -35,8 +40,7 @@ impl Loaded {
                 continue;
             }
             let Source { namespace, name, key, .. } = source;
-            let reason =
-                format!("no administrator is known to have written key {key} of {} {namespace}/{name}", source.kind());
+            let reason = format!("a member may have written key {key} of {} {namespace}/{name}", source.kind());
             if writer.fleet.guards(writer.home()).await? {
                 writer.fleet.confine(writer.owner, "", &reason).await?;
                 return Err(format!("the Application is confined, because {reason}").into());

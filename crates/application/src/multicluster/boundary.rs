@@ -43,6 +43,9 @@ pub trait Boundary: Send + Sync {
     /// Returns an object as it is if it is trusted or confined. Otherwise confines it first.
     fn enforce<'a>(&'a self, kind: &'a Resource, object: Value) -> BoxFuture<'a, Result<Value, Error>>;
 
+    /// Annotates the copy of a ConfigMap or Secret with the keys that are not trusted in its source.
+    fn mark_copy(&self, source: &Value, copy: &mut Value);
+
     /// Returns the namespaces as one clean-up for an Application in `home` sees them.
     fn territory(&self, home: &str) -> Result<Arc<dyn Territory>, Error>;
 }

@@ -57,6 +57,9 @@ pub(crate) async fn referred(
     }
     let source = |live: &Value| {
         let mut object = portable(live);
+        if let Some(boundary) = &fleet.limits().boundary {
+            boundary.mark_copy(live, &mut object);
+        }
         if !live.namespace().is_empty() {
             object.set_at(&["metadata", "namespace"], live.namespace().into());
         }

@@ -1,7 +1,7 @@
 //! The admission chain: tenancy, then Applications.
 
 use super::ExplicitRules;
-use crate::boundary::{application_inputs, author};
+use crate::boundary::{application_inputs, author, values_warnings};
 use crate::families::Families;
 use application::admission::{Checks, definitions, identity, is_application};
 use application::internal::{Restrictions, confinement};
@@ -247,6 +247,9 @@ impl Admission {
             confinement::validate(request, object, author)?;
             if is_application(request) {
                 context.warnings.extend(confinement::warnings(request, object, author, self.authenticates));
+                if author == application::internal::Author::Administrator {
+                    context.warnings.extend(Box::pin(values_warnings(&self.tenancy, self.client()?, object)).await);
+                }
             }
         }
         if let Some(object) = object.filter(|_| self.families.applications) {

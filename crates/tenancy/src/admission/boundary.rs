@@ -70,6 +70,13 @@ impl Boundary {
         self.shared()?.trust.enforce(resource, object).await
     }
 
+    /// Annotates the copy of a ConfigMap or Secret with the keys that are not trusted in its source.
+    pub fn mark_copy(&self, source: &Value, copy: &mut Value) {
+        if let Ok(shared) = self.shared() {
+            shared.trust.mark_copy(source, copy);
+        }
+    }
+
     /// Returns the namespaces as one clean-up for a parent in `home` sees them.
     ///
     /// # Errors

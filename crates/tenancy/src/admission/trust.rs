@@ -2,9 +2,8 @@
 
 use super::rejection::Rejection;
 use super::{Context, confinement, is};
-use crate::api::GLOBAL_TENANT_RESOURCES;
 use crate::shared::Shared;
-use crate::trust::content::{Content, contents, holds_values, is_revision};
+use crate::trust::content::{Content, UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::record::{self, Basis, Entry};
 use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
@@ -48,8 +47,8 @@ pub(super) async fn record(
     if !trust.is_guarded(request.namespace) || is_revision(&resource) && holds_confined(object) {
         return Ok(());
     }
-    let (new, cached) = (contents(&resource, object), trust.cached_entries(object));
-    let old = request.old.map(|old| contents(&resource, old)).unwrap_or_default();
+    let (mut new, cached) = (contents(&resource, object), trust.cached_entries(object));
+    let mut old = request.old.map(|old| contents(&resource, old)).unwrap_or_default();
     if new.iter().all(|content| old.contains(content) && record::find(&cached, content).is_some()) {
         return Ok(());
     }
@@ -57,6 +56,17 @@ pub(super) async fn record(
         Author::Controller if holds_values(&resource) && is_derived(object) => Author::Member,
         author => author,
     };
+    if author == Author::Controller && holds_values(&resource) {
+        new.retain(|content| !is_untrusted_copy(object, content) || old.contains(content));
+        // The manager replaces a value with its parent's, and never edits it.
+        if shared.is_controller(request.user) {
+            let was_copy = |content: &Content| request.old.is_some_and(|old| is_untrusted_copy(old, content));
+            old.retain(|it| {
+                let stays = new.contains(it) && (is_untrusted_copy(object, it) || !was_copy(it));
+                stays || record::find(&cached, it).is_some()
+            });
+        }
+    }
     let is_review = author == Author::Administrator && is_review(&resource, request.old, object);
     let was_confined = !holds_values(&resource) && request.old.is_some_and(is_confined);
     if author == Author::Member && cached.is_empty() || was_confined && !is_review {
@@ -66,18 +76,27 @@ pub(super) async fn record(
         trust.join(request.namespace).await?;
         let awaits_upgrade = !old.is_empty() && !trust.is_upgraded(group).await?;
         let write = Write { old, new, author, user: request.user, is_review, awaits_upgrade, now: shared.now() };
-        let is_trusted = parking_lot::Mutex::new(true);
-        let change = |entries: &[Entry]| {
-            let entries = write.apply(entries);
-            *is_trusted.lock() = write.new.iter().all(|content| record::find(&entries, content).is_some());
-            entries
+        let distrusted = parking_lot::Mutex::new(None);
+        let change = |before: &[Entry]| {
+            let after = write.apply(before);
+            // Few ConfigMaps and Secrets are used as values, so only a key that was trusted is worth a warning.
+            let matters = |content: &Content| match holds_values(&resource) {
+                true => !write.old.contains(content) && before.iter().any(|entry| entry.content.key == content.key),
+                false => author == Author::Administrator,
+            };
+            *distrusted.lock() = write.new.iter().find(|it| record::find(&after, it).is_none() && matters(it)).cloned();
+            after
         };
         trust.update(&resource, object, &change).await?;
-        Ok::<_, Error>(is_trusted.into_inner())
+        Ok::<_, Error>(distrusted.into_inner())
     };
     let warning = match stored.await {
-        Ok(true) => return Ok(()),
-        Ok(false) => format!(
+        Ok(None) => return Ok(()),
+        Ok(Some(Content { key, .. })) if holds_values(&resource) => format!(
+            "key {key} is not trusted, because a member has changed it: an Application that reads Helm values from it is confined, unless an administrator restores it, recreates the {}, or sets the annotation {UNCONFINE} to its resourceVersion",
+            resource.kind
+        ),
+        Ok(Some(_)) => format!(
             "no administrator is known to have written the previous version of this {}, so it is not trusted; after a review, set the annotation {UNCONFINE} to its generation",
             resource.kind
         ),
@@ -85,10 +104,7 @@ pub(super) async fn record(
         Err(error) if error.is_unserved() || error.is_forbidden() => format!("failed to record trust: {error}"),
         Err(error) => return Err(Rejection::Unavailable(format!("failed to record trust: {error}"))),
     };
-    // Few ConfigMaps and Secrets are ever used as values.
-    if author == Author::Administrator && !holds_values(&resource) {
-        context.warnings.push(warning);
-    }
+    context.warnings.push(warning);
     Ok(())
 }
 
@@ -112,7 +128,8 @@ impl Write<'_> {
             }
         }
         let is_needed = |entry: &Entry| self.old.contains(&entry.content) || self.new.contains(&entry.content);
-        result.retain(|entry| is_needed(entry) || entry.is_recent(self.now));
+        let needed: Vec<Content> = self.old.iter().chain(&self.new).cloned().collect();
+        result = record::without_outdated(&result, &needed, self.now);
         let mut surplus = result.iter().filter(|entry| !is_needed(entry)).count().saturating_sub(MOST_PENDING);
         result.retain(|entry| {
             let is_dropped = surplus > 0 && !is_needed(entry);
@@ -158,13 +175,16 @@ fn holds_confined(revision: &Value) -> bool {
     revision.sub("spec").as_object().into_iter().flat_map(Map::values).any(is_confined)
 }
 
-/// Returns whether the manager may have derived a ConfigMap or Secret from a member's input: for a TenantResource, a
-/// permit, a definition or a workflow.
+/// Returns whether the manager may have derived a ConfigMap or Secret from a member's input: for a permit, a definition or
+/// a workflow.
 fn is_derived(object: &Value) -> bool {
-    let owners = object.sub("metadata").list("ownerReferences");
-    let is_global = owners.iter().any(|owner| owner.text("kind") == GLOBAL_TENANT_RESOURCES.kind);
-    object.label(keeper::tracking::MANAGED_BY).is_some() && !is_global
-        || owners.iter().any(|owner| owner.text("apiVersion").starts_with("core.oam.dev/"))
+    let mut owners = object.sub("metadata").list("ownerReferences").iter();
+    object.label(keeper::tracking::MANAGED_BY) == Some(keeper::Family::ResourcePermit.label())
+        || owners.any(|owner| owner.text("apiVersion").starts_with("core.oam.dev/"))
+}
+
+fn is_untrusted_copy(object: &Value, content: &Content) -> bool {
+    object.annotation(UNTRUSTED_KEYS).is_some_and(|keys| keys.split(',').any(|key| key == content.key))
 }
 
 #[cfg(test)]

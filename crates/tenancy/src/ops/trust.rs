@@ -2,7 +2,7 @@
 
 use crate::api::TRUST_RECORDS;
 use crate::index::TENANT_LABEL;
-use crate::trust::content::{contents, holds_values, is_revision};
+use crate::trust::content::{UNTRUSTED_KEYS, contents, holds_values, is_revision};
 use crate::trust::family::{self, Family};
 use crate::trust::record::{self, Basis, Entry, UPGRADE_PREFIX};
 use client::resources::NAMESPACES;
@@ -54,6 +54,9 @@ pub async fn trusted_inputs(
     applications: Family,
     namespace: &str,
 ) -> Result<Vec<TrustedInput>, Error> {
+    if !namespace.is_empty() {
+        client.api(&NAMESPACES).get("", namespace).await?;
+    }
     let records = family::list(client, &TRUST_RECORDS, "", |_| true).await?;
     let records: HashMap<&str, &Value> = records.iter().map(|record| (record.name(), record)).collect();
     let mut families = vec![applications, Family::tenancy()];
@@ -116,6 +119,12 @@ fn reason(resource: &Resource, object: &Value, entry: Option<&Entry>) -> String 
             .annotation(CONFINED_BECAUSE)
             .unwrap_or("a member wrote it, or it was labelled as confined")
             .to_owned(),
+        None if object.annotation(UNTRUSTED_KEYS).is_some() => {
+            "it is a copy of values that are not trusted; review their source".to_owned()
+        }
+        None if holds_values(resource) => {
+            "a member may have written this value, or one that it was edited from".to_owned()
+        }
         None => UNRECORDED.to_owned(),
     }
 }

@@ -9,6 +9,7 @@ use crate::resources::render::{self, Moment, Names, Rendered, sanitise};
 use crate::resources::{boundary, inventory};
 use crate::shared::Shared;
 use crate::shared::rules::template_data;
+use crate::trust::Trust;
 use client::{Client, Clock};
 use keeper::{Deletion, Desired};
 use kinds::read::Read;
@@ -115,6 +116,8 @@ pub(super) struct Collector<'a> {
     start: (usize, usize),
     /// For each block, whether it is stored without a policy.
     lacks_policy: Vec<bool>,
+    /// Absent in a preview.
+    trust: Option<&'a Trust>,
     pub failures: Failures,
     /// The time that the failed renderings took.
     wasted: Duration,
@@ -135,6 +138,7 @@ impl<'a> Collector<'a> {
             return Err(format!("namespace {:?} belongs to no tenant", parent.namespace));
         }
         Ok(Collector {
+            trust: None,
             parent,
             metadata,
             tenancy,
@@ -163,7 +167,7 @@ impl<'a> Collector<'a> {
         let metadata = object::map! { "metadata" => object.sub("metadata").clone() }.into();
         let collector = Self::new(parent, metadata, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()))?;
         let lacks_policy = object.sub("spec").list("resources").iter().map(|block| !block.has("policy")).collect();
-        Ok(Collector { lacks_policy, ..collector })
+        Ok(Collector { lacks_policy, trust: Some(&shared.trust), ..collector })
     }
 
     /// Returns the namespaces of the selected tenants.
@@ -318,7 +322,8 @@ impl<'a> Collector<'a> {
                     if is_copy || source.namespace() == namespace || !copied.insert(key) {
                         continue;
                     }
-                    let object = render::copy(source, reference);
+                    let mut object = render::copy(source, reference);
+                    self.trust.iter().for_each(|trust| trust.mark_copy(source, &mut object));
                     rendered.push(Rendered { object, origin: "replica".to_owned() });
                 }
             }

@@ -20,6 +20,9 @@ const VOLATILE: [&str; 6] = [
     "reconcile.projectcapsule.dev/requestedAt",
 ];
 
+/// Annotation of a copied ConfigMap or Secret: the keys that were not trusted in its source, separated by commas.
+pub(crate) const UNTRUSTED_KEYS: &str = "app.stanchion.dev/untrusted-keys";
+
 /// A part of an object that is trusted as a whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Content {

@@ -11,8 +11,8 @@ pub(crate) mod upkeep;
 use crate::api::TRUST_RECORDS;
 use crate::index::{TENANT_LABEL, Tenancy};
 use client::resources::NAMESPACES;
-use client::{Api, Cache, Client, Clock, Error, Patch, PatchParams, Resource};
-use content::{Content, contents};
+use client::{Api, Cache, Client, Clock, Error, ListParams, Patch, PatchParams, Resource};
+use content::{Content, UNTRUSTED_KEYS, contents, holds_values};
 use family::Family;
 use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use object::{Status, Value};
@@ -154,6 +154,27 @@ impl Trust {
         self.add(resource, object, contents(resource, object), Basis::Written).await
     }
 
+    /// Annotates the copy of a ConfigMap or Secret with the keys that are not trusted in its source. Admission would
+    /// otherwise record them as written by the manager.
+    pub fn mark_copy(&self, source: &Value, copy: &mut Value) {
+        let is_meant = |it: &Resource| {
+            holds_values(it) && copy.str_at(&["kind"]) == Some(&*it.kind) && copy.str_at(&["apiVersion"]) == Some("v1")
+        };
+        let Some((resource, _)) = self.kind(is_meant) else { return };
+        // A namespace that the cache does not have yet may be a tenant's.
+        if self.tenancy.namespace(source.namespace()).is_some_and(|namespace| !self.has_had_tenant(&namespace)) {
+            return;
+        }
+        let entries = self.cached_entries(source);
+        let untrusted = contents(&resource, source).into_iter().filter(|it| record::find(&entries, it).is_none());
+        let (keys, path) =
+            (untrusted.map(|it| it.key).collect::<Vec<_>>(), ["metadata", "annotations", UNTRUSTED_KEYS]);
+        match keys.is_empty() {
+            true => _ = copy.remove_at(&path),
+            false => copy.set_at(&path, keys.join(",").into()),
+        }
+    }
+
     pub fn cached_entries(&self, object: &Value) -> Vec<Entry> {
         Entry::all(self.records.get("", object.meta_str("uid")).as_deref())
     }
@@ -256,8 +277,21 @@ impl Trust {
                 && is_wanted(&source.namespace)
                 && let Some(object) = self.client.api(&source.resource).find(&source.namespace, &source.name).await?
             {
-                let read = contents(&source.resource, &object).into_iter().filter(|it| it.key == source.key).collect();
-                self.add(&source.resource, &object, read, basis).await?;
+                // A copy has the name of its source, through which an administrator goes on editing it.
+                let params =
+                    ListParams { field_selector: format!("metadata.name={}", source.name), ..ListParams::default() };
+                let mut all = match object.label(keeper::tracking::MANAGED_BY).or(object.label("app.oam.dev/name")) {
+                    Some(_) => self.client.api(&source.resource).list(namespace, &params).await?.items,
+                    None => vec![object.clone()],
+                };
+                all.retain(|it| {
+                    is_wanted(it.namespace()) && it.at(&["data", &source.key]) == object.at(&["data", &source.key])
+                });
+                for object in all {
+                    let read =
+                        contents(&source.resource, &object).into_iter().filter(|it| it.key == source.key).collect();
+                    self.add(&source.resource, &object, read, basis).await?;
+                }
             }
         }
         Ok(())

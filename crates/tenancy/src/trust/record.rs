@@ -92,6 +92,21 @@ pub(crate) fn find<'a>(entries: &'a [Entry], content: &Content) -> Option<&'a En
     entries.iter().find(|entry| entry.content == *content)
 }
 
+/// Returns the entries for `current` content and the recent ones. Of a key whose current value is not trusted, the last
+/// entry stays too, so that an administrator can restore that value.
+pub(crate) fn without_outdated(entries: &[Entry], current: &[Content], now: Timestamp) -> Vec<Entry> {
+    let is_restorable = |entry: &Entry| {
+        let key = &entry.content.key;
+        let mut values = current.iter().filter(|content| content.key == *key).peekable();
+        !key.is_empty()
+            && values.peek().is_some()
+            && values.all(|content| find(entries, content).is_none())
+            && entries.iter().rfind(|other| other.content.key == *key) == Some(entry)
+    };
+    let is_kept = |entry: &&Entry| current.contains(&entry.content) || entry.is_recent(now) || is_restorable(entry);
+    entries.iter().filter(is_kept).cloned().collect()
+}
+
 /// Returns a record without entries.
 pub(crate) fn new(name: &str, subject: Option<(&Resource, &Value)>) -> Value {
     let mut record = Value::from(map! {
@@ -126,6 +141,32 @@ mod tests {
     use super::*;
     use crate::api::TENANT_RESOURCES;
     use crate::trust::content::contents;
+
+    #[test]
+    fn outdated_entries_are_dropped_unless_they_can_be_restored() {
+        let content = |text: &str| Content {
+            key: text.trim_end_matches(char::is_numeric).into(),
+            digest: text.into(),
+            generation: 0,
+        };
+        let entry = |text| Entry {
+            content: content(text),
+            basis: Basis::Written,
+            user: String::new(),
+            time: Timestamp::UNIX_EPOCH,
+        };
+        for (recorded, current, age, expected) in [
+            ("1 2", "2", 60, "1 2"),
+            ("1 2", "2", 600, "2"),
+            ("1 2", "3", 600, ""),
+            ("a1 a2 b1", "a3", 600, "a2"),
+            ("a1 a2", "a1", 600, "a1"),
+        ] {
+            let entries: Vec<Entry> = recorded.split(' ').map(entry).collect();
+            let kept = without_outdated(&entries, &[content(current)], Timestamp::from_second(age).unwrap());
+            assert_eq!(kept.iter().map(|it| it.content.digest.as_str()).collect::<Vec<_>>().join(" "), expected);
+        }
+    }
 
     #[test]
     fn the_stored_format_is_read_and_written_unchanged() {

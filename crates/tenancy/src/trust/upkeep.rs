@@ -79,14 +79,13 @@ impl Trust {
         let live = self.client.api(&resource).find(subject.text("namespace"), subject.text("name")).await?;
         let current = live.map(|live| contents(&resource, &live)).unwrap_or_default();
         let before = Entry::all(Some(&*record));
-        let mut after = before.clone();
-        after.retain(|entry| current.contains(&entry.content) || entry.is_recent(now));
+        let after = record::without_outdated(&before, &current, now);
         if after.is_empty() {
             self.delete(&record).await?;
         } else if after != before {
             self.api().update(&record::with_entries(Value::clone(&record), &after)).await?;
         }
-        let is_settled = after.iter().all(|entry| current.contains(&entry.content));
+        let is_settled = after.iter().all(|entry| current.contains(&entry.content) || !entry.is_recent(now));
         Ok(Some(resync_after(if is_settled { SWEEP_PERIOD } else { GRACE.unsigned_abs() })))
     }
 }
