@@ -152,7 +152,7 @@ def use_in_charts(c: Cluster, e: Environment) -> None:
 
 def use_in_tenancy(c: Cluster) -> None:
     context = {"resources": [SOURCE | {"index": "source"}]}
-    secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: NAME, namespace: copies}\ndata:\n  password: {{ (index .source 0).data.password }}\n"
+    secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: NAME, namespace: copies, annotations: {a: '{{ (index .source 0).data.password }}'}}\ndata:\n  password: {{ (index .source 0).data.password }}\n"
     failing = "{{ fail (b64dec (index .source 0).data.password) }}"
     for name, text, expected in [("generated", secret, "succeeded"), ("fail", failing, "***")]:
         block = {"context": context, "generators": [{"template": text.replace("NAME", name)}]}

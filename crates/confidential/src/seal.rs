@@ -10,7 +10,7 @@ use object::{Value, json};
 use ring::{aead, hmac};
 
 use crate::fields::is_secret;
-use crate::mentions_secret;
+use crate::{Redactor, mentions_secret};
 
 const PREFIX: &str = "sealed:v1:";
 /// The first byte of a plaintext: a base64 string, which is stored decoded to save space, or any other value as JSON.
@@ -93,9 +93,9 @@ impl SealingKey {
         self.decrypt(&scope.label(&[]), sealed).ok_or(UnsealError)
     }
 
-    /// Seals the data of a Secret, and the annotations that repeat it. `stringData` moves into `data`. Other kinds stay
-    /// as they are.
-    pub fn seal_secret(&self, scope: Scope<'_>, object: &mut Value) {
+    /// Seals the data of a Secret, and the annotations that repeat it or one of the `sources` that it was rendered from.
+    /// `stringData` moves into `data`. Other kinds stay as they are.
+    pub fn seal_secret(&self, scope: Scope<'_>, object: &mut Value, sources: &Redactor) {
         if !is_secret(object) {
             return;
         }
@@ -104,8 +104,14 @@ impl SealingKey {
                 object.set_at(&["data", key], value.as_str().map_or(value.clone(), |it| STANDARD.encode(it).into()));
             }
         }
+        let mut known = sources.clone();
+        known.note_secrets(object);
         for (path, label, value) in secret_values(scope, object) {
-            let is_copy = value.as_str().is_some_and(|text| mentions_secret(text.as_bytes()));
+            // The controller reads its own annotations while the Secret is sealed.
+            let is_own = path.last().is_some_and(|key| key.starts_with("app.stanchion.dev/"));
+            let is_copy = value
+                .as_str()
+                .is_some_and(|text| mentions_secret(text.as_bytes()) || !is_own && known.redact(text) != text);
             if path[0] == "data" || is_copy || is_sealed(&value) {
                 object.set_at(&Vec::from_iter(path.iter().map(String::as_str)), self.encrypt(&label, &value));
             }
@@ -234,11 +240,11 @@ mod tests {
     #[test]
     fn a_sealed_secret_shows_only_its_keys() {
         let key = SealingKey::new(&[1; 32]);
-        let metadata = r#"{name: db, annotations: {team: a, copy: '{"kind":"Secret","data":{"a":"hunter2"}}'}}"#;
+        let metadata = r#"{name: db, annotations: {team: a, url: "db://hunter2@host", copy: '{"kind":"Secret","data":{"a":"hunter2"}}'}}"#;
         let mut secret = parse(&format!(
             "{{kind: Secret, metadata: {metadata}, data: {{a: aHVudGVyMg==}}, stringData: {{b: hunter2}}}}"
         ));
-        key.seal_secret(PERMIT, &mut secret);
+        key.seal_secret(PERMIT, &mut secret, &Redactor::default());
         let text = json::to_string(&secret);
         assert!(has_sealed_values(&secret) && !text.contains("hunter2") && !text.contains("aHVudGVy"), "{text}");
         assert_eq!(secret.annotation("team"), Some("a"));

@@ -2,7 +2,7 @@
 
 use client::Error;
 use client::events::EventType;
-use confidential::Scope;
+use confidential::{Redactor, Scope};
 use object::Value;
 use runtime::internal::sealing;
 
@@ -18,7 +18,7 @@ impl Controller {
         if !secrets.is_empty() {
             let key = sealing::key(&self.client).await?;
             let scope = Scope::Revisions { namespace: application.namespace(), application: application.name() };
-            secrets.into_iter().for_each(|secret| key.seal_secret(scope, secret));
+            secrets.into_iter().for_each(|secret| key.seal_secret(scope, secret, &Redactor::default()));
         }
         Ok(())
     }

@@ -113,16 +113,22 @@ pub async fn plan(client: &Client, fleet: &Fleet, application: &Value, files: &[
     Ok(forecast(client, Clusters::all(fleet), application, files).await?.into())
 }
 
-/// Unseals the Secrets of a recorded version, if the user can read the key. Otherwise the preview omits their components.
-async fn unseal_referred(client: &Client, application: &Value, version: &mut Version) -> Result<(), Error> {
+/// Unseals the Secrets of a recorded version, if the user can read the key. Otherwise the preview omits their components,
+/// and this returns a warning for each.
+async fn unseal_referred(client: &Client, application: &Value, version: &mut Version) -> Result<Vec<String>, Error> {
+    let mut warnings = Vec::new();
     let sealed: Vec<_> = version.components.iter().filter(|it| version.definitions.is_sealed(it)).collect();
     let keys = if sealed.is_empty() { Vec::new() } else { runtime::internal::sealing::visible_keys(client).await? };
     for component in sealed {
         if !keys.iter().any(|key| version.definitions.unseal(key, application, component).is_ok()) {
             version.definitions.forget_referred(component);
+            warnings.push(format!(
+                "component {} has sealed Secrets, and you can list no key for them; if the manager has lost it, the current objects are copied",
+                component.name
+            ));
         }
     }
-    Ok(())
+    Ok(warnings)
 }
 
 /// Like [`plan`], for the clusters that the caller can see.
@@ -167,7 +173,7 @@ pub(super) async fn forecast(
         return Ok(forecast);
     }
     version.definitions.load_referred(fleet, None, namespace, &version.components).await.map_err(Error::Rejected)?;
-    unseal_referred(client, application, &mut version).await?;
+    warnings.extend(unseal_referred(client, application, &mut version).await?);
     let assumed = clusters.directory(live.as_ref().unwrap_or(application));
     let preview = version.validate().and_then(|()| {
         let directory: &dyn Directory = if clusters.denial.is_some() { &assumed } else { fleet };

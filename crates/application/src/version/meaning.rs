@@ -12,7 +12,7 @@ use crate::api::spec::{Component, bare};
 use crate::health::{self, observe};
 use crate::policy::placement::{self, overridden_under};
 use crate::render::{Context, Definitions, propagates};
-use crate::workflow::{Mode, Step};
+use crate::workflow::{self, Mode, Step};
 
 /// The most differences of one kind that are reported.
 const MAX_REPORTED: usize = 5;
@@ -41,7 +41,11 @@ impl Version {
 
     fn override_differences(&self) -> BTreeSet<String> {
         let mut found = BTreeSet::new();
-        for policies in self.deploy_policies() {
+        let environments = self.plan.all().filter(|step| bare(&step.kind) == "deploy2env").filter_map(|step| {
+            let properties = workflow::environment(&self.application, &step.properties).ok()?;
+            placement::of_step(&self.application, &properties).ok()
+        });
+        for policies in self.deploy_policies().chain(environments) {
             let under = |semantics| overridden_under(semantics, self.components.clone(), &policies);
             let (Ok(before), Ok(now)) = (under(Semantics::V0_2), under(Semantics::V0_3)) else { continue };
             let mut names: Vec<&str> =
@@ -214,6 +218,9 @@ mod tests {
         let step_object = format!(
             "{{components: [], workflow: {{steps: [{{name: s, type: apply-object, properties: {{value: {map}}}}}]}}}}"
         );
+        let binding =
+            policy("{envs: [{name: e, patch: {components: [{name: web, type: worker, properties: {image: b}}]}}]}")
+                .replace("type: override", "type: env-binding");
         for (metadata, spec, expected) in [
             ("", format!("{{components: [{job}, {dependent}]}}"), "step web does not wait for Job migrate"),
             (
@@ -244,6 +251,7 @@ mod tests {
                 "",
             ),
             ("", renamed("web"), "policy o: component web-admin is overridden by a part of its name"),
+            ("", binding, "component web-admin is overridden"),
             ("", renamed("^web$"), ""),
             ("", renamed("web*"), ""),
             ("", policy("{components: [{name: web-admin, type: task, properties: {image: b}}]}"), "loses its traits"),

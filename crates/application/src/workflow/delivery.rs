@@ -87,7 +87,7 @@ fn by_name(items: Vec<Value>) -> Map {
 }
 
 /// Translates an environment of a deprecated `env-binding` policy into the properties of a `deploy` step.
-fn environment(application: &Value, arguments: &Value) -> Result<Value, String> {
+pub(crate) fn environment(application: &Value, arguments: &Value) -> Result<Value, String> {
     let (policy, name) = (string(arguments, &["policy"]), string(arguments, &["env"]));
     let binding = items(application, &["spec", "policies"]).iter().find(|known| match policy {
         "" => matches!(string(known, &["type"]), "env-binding" | "envbinding"),

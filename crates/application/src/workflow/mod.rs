@@ -13,6 +13,7 @@ mod state;
 mod steps;
 pub(crate) mod upgrade;
 
+pub(crate) use delivery::environment;
 pub(crate) use state::duration;
 pub use state::{Phase, Reason, Run, RunPhase, StepOutcome, StepState, backoff};
 pub use steps::{Mode, Plan, Step, plan};

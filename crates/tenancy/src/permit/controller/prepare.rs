@@ -119,8 +119,11 @@ impl Step<'_> {
         let out_of_reach = self.out_of_reach(&snapshot.blocks, reach, &loader).await;
         snapshot.problems.extend(out_of_reach);
         let redactor = redactor_of(&context);
-        let recorded =
-            if redactor.has_read_secret() { self.seal(&snapshot.blocks).await } else { Ok(snapshot.blocks.clone()) };
+        let recorded = if redactor.has_read_secret() {
+            self.seal(&snapshot.blocks, &redactor).await
+        } else {
+            Ok(snapshot.blocks.clone())
+        };
         match recorded {
             Err(Error::Content(message)) => {
                 return self.trouble(from, Trouble::Wait { reason: "SealingFailed", message }, Map::new()).await;

@@ -1,7 +1,7 @@
 //! Seals the Secrets in a snapshot that was rendered from other Secrets. The requester can read it before any approval.
 
 use client::Error;
-use confidential::{Scope, has_sealed_values};
+use confidential::{Redactor, Scope, has_sealed_values};
 use object::Value;
 use runtime::internal::sealing;
 
@@ -10,9 +10,9 @@ use crate::resources::block;
 
 impl Step<'_> {
     /// Returns the blocks of a snapshot with sealed Secrets.
-    pub(super) async fn seal(&self, blocks: &[Value]) -> Result<Vec<Value>, Error> {
+    pub(super) async fn seal(&self, blocks: &[Value], sources: &Redactor) -> Result<Vec<Value>, Error> {
         let (key, mut blocks) = (sealing::key(&self.shared.client).await?, blocks.to_vec());
-        targets(&mut blocks).for_each(|target| key.seal_secret(self.scope(), target));
+        targets(&mut blocks).for_each(|target| key.seal_secret(self.scope(), target, sources));
         Ok(blocks)
     }
 
