@@ -37,13 +37,24 @@ contexts:
 current-context: stanchion
 "
     );
-    match replace(path, &text) {
+    replace(path, &text)
+}
+
+/// Like [`write_admin`], but on a full disk it succeeds, and writes the file once there is space.
+pub fn write_admin_eventually(path: &Path, url: &str, pki: &Pki, serving: &Path) -> Result<(), PkiError> {
+    match write_admin(path, url, pki, serving) {
         Err(error) if error.is_disk_full() => {
-            tracing::error!(%error, url, "failed to update the admin kubeconfig");
-            Ok(())
+            tracing::error!(%error, url, "failed to update the admin kubeconfig; retrying once there is space");
         }
-        result => result,
+        result => return result,
     }
+    let (path, url, pki, serving) = (path.to_owned(), url.to_owned(), pki.clone(), serving.to_owned());
+    tokio::spawn(async move {
+        while write_admin(&path, &url, &pki, &serving).is_err() {
+            tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        }
+    });
+    Ok(())
 }
 
 /// Returns the first certificate of a PEM file, which can also contain a chain and the private key.

@@ -224,6 +224,10 @@ pub struct Args {
     /// The kube-apiserver flags that were given but have no effect, with the reasons.
     #[arg(skip)]
     pub ignored_flags: Vec<(String, String)>,
+
+    /// Whether this process only checks the flags and files for its parent, which holds the port and the data directory.
+    #[arg(skip)]
+    is_rehearsal: bool,
 }
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
@@ -232,7 +236,12 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 pub fn run(mut args: Args) -> Result<(), Error> {
     let started = Instant::now();
     let received = Restart::received()?;
-    version::select(received.as_ref().map_or(args.kubernetes_version, |restart| restart.version));
+    let rehearsed = restart::rehearsed_version();
+    version::select(received.as_ref().map(|restart| restart.version).or(rehearsed).unwrap_or(args.kubernetes_version));
+    if rehearsed.is_some() {
+        args.is_rehearsal = true;
+        args.listen.set_port(0);
+    }
     let level = match args.verbosity {
         Some(number) => logging::filter(&number.to_string(), &args.log_level)?,
         None => args.log_level.clone(),
@@ -278,7 +287,7 @@ async fn serve(
     args.network.apply(&mut cluster, address.port());
     crate::process::prepare()?;
     let folder = Folder::of(&args)?;
-    let _lock = storage::lock(&folder.path)?;
+    let _lock = (!args.is_rehearsal).then(|| storage::lock(&folder.path)).transpose()?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
     let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
@@ -324,6 +333,9 @@ async fn serve(
     };
     let settings = Settings { queues, ..settings(&args, &pki)? };
     let (url, kubeconfig) = (url(address), folder.path.join("admin.kubeconfig"));
+    if args.is_rehearsal {
+        return Ok(None);
+    }
     let version = storage.plan(has_restarted).await?;
     if ending.is_pending() {
         storage.close(false).await;
@@ -333,7 +345,7 @@ async fn serve(
         storage.close(true).await;
         return Ok(Some(Restart { version, socket: spare_socket }));
     }
-    kubeconfig::write_admin(&kubeconfig, &url, &pki, &files.certificate)?;
+    kubeconfig::write_admin_eventually(&kubeconfig, &url, &pki, &files.certificate)?;
     // This changes the data for good, so every check of a flag or a file must precede it.
     storage.commit().await?;
     let server = match apiserver::Server::with_settings(store, options, cluster).await {
@@ -374,7 +386,7 @@ async fn serve(
 
     let next = tokio::select! {
         () = ending.signalled() => Ok(None),
-        next = storage.next_version() => next.map(Some),
+        next = storage.next_version(restart::rehearse) => next.map(Some),
     };
     let mut restart = next.map(move |version| version.map(|version| Restart { version, socket: spare_socket }));
     server.announce_end();

@@ -94,7 +94,7 @@ impl Reload {
         }
         if now.administrator != loaded.administrator {
             let (file, url) = &self.kubeconfig;
-            match kubeconfig::write_admin(file, url, &self.pki, &self.files.certificate) {
+            match kubeconfig::write_admin_eventually(file, url, &self.pki, &self.files.certificate) {
                 Ok(()) => loaded.administrator = now.administrator,
                 Err(error) => kept("the administrator's kubeconfig", &error),
             }

@@ -2,7 +2,7 @@
 
 use super::keys::Keys;
 use super::peers::{MAX_PROBE_PAUSE, Peers};
-use super::upgrade::{Upgrade, WayBack};
+use super::upgrade::{Rehearsal, Upgrade, WayBack};
 use super::version::{Record, VersionError};
 use super::{Backend, Error, ServerArgs, backup, open_etcd, with_remedy};
 use bytes::Bytes;
@@ -125,8 +125,8 @@ impl Opened {
     }
 
     /// Waits until the server has to restart as another Kubernetes version, and returns that.
-    pub async fn next_version(&self) -> Result<Version, VersionError> {
-        self.upgrade.next_version().await
+    pub async fn next_version(&self, rehearse: impl Rehearsal) -> Result<Version, VersionError> {
+        self.upgrade.next_version(rehearse).await
     }
 
     /// Closes the store. A server that `will_restart` stays registered.

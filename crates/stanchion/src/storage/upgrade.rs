@@ -23,6 +23,11 @@ const SETTLED: usize = 6;
 const LEASE: &str = "/registry/leases/kube-system/kube-controller-manager";
 const EARLIER_RELEASE: &str = "a server of Stanchion 0.3.0 or earlier";
 
+/// Checks that this server could restart as a version, with its flags and files as they are now.
+pub trait Rehearsal: AsyncFn(Version) -> std::io::Result<()> {}
+
+impl<T: AsyncFn(Version) -> std::io::Result<()>> Rehearsal for T {}
+
 /// How an upgrade can be undone.
 pub(super) enum WayBack {
     /// The data belongs to a test.
@@ -91,11 +96,11 @@ impl Upgrade {
 
     /// Waits until the data has another version than this process, and returns it. Meanwhile, it upgrades the data as soon
     /// as the other servers allow that. Fails if the data has become too new.
-    pub async fn next_version(&self) -> Result<Version, VersionError> {
+    pub async fn next_version(&self, rehearse: impl Rehearsal) -> Result<Version, VersionError> {
         let Some(peers) = &self.peers else { return std::future::pending().await };
         let upgrade = async {
             if version::selected() < self.requested {
-                self.upgrade_when_allowed(peers).await;
+                self.upgrade_when_allowed(peers, &rehearse).await;
             }
             std::future::pending().await
         };
@@ -125,7 +130,7 @@ impl Upgrade {
     }
 
     /// Completes a rolling upgrade whose last earlier server was removed instead of restarted.
-    async fn upgrade_when_allowed(&self, peers: &Peers) {
+    async fn upgrade_when_allowed(&self, peers: &Peers, rehearse: &impl Rehearsal) {
         let (stored, mut allowed, mut probe_pause) = (version::selected(), 0, POLL);
         loop {
             sleep(POLL).await;
@@ -134,7 +139,7 @@ impl Upgrade {
             if allowed < SETTLED {
                 continue;
             }
-            match self.try_upgrade(peers).await {
+            match self.try_upgrade(peers, target, rehearse).await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(error) => tracing::error!(%error, "failed to upgrade the stored data; retrying"),
@@ -144,47 +149,54 @@ impl Upgrade {
         }
     }
 
-    async fn try_upgrade(&self, peers: &Peers) -> Result<bool, Error> {
+    async fn try_upgrade(&self, peers: &Peers, target: Version, rehearse: &impl Rehearsal) -> Result<bool, Error> {
+        if peers.has_earlier_release().await? {
+            return Ok(false);
+        }
+        rehearse(target).await?;
+        // Other servers may have started during the rehearsal.
         if peers.has_earlier_release().await? {
             return Ok(false);
         }
         let record = Record::read(&*self.store, self.requested).await?;
-        let target = peers.limit(record.version).await?.version;
-        Ok(target > record.version && self.raise(&record, target).await?.is_some())
+        let is_allowed = target > record.version && peers.limit(record.version).await?.version >= target;
+        Ok(is_allowed && self.raise(&record, target).await?.is_some())
     }
 
-    /// Provides a way back, records a later version and logs that. Returns `None` if another server was first.
+    /// Provides a way back, logs the upgrade and records it. Returns `None` if another server was first.
+    ///
+    /// The log precedes the write, whose response may never be seen: the write also makes this server restart.
     async fn raise(&self, record: &Record, target: Version) -> Result<Option<Record>, Error> {
-        let (store, stored) = (&*self.store, record.version);
+        let (store, stored, revision) = (&*self.store, record.version, self.store.revision());
         if self.is_empty() {
             return Ok(record.raise(store, target).await?);
         }
-        let backup = match &self.way_back {
+        if store.replica().get(KEY, None)?.map_or(0, |entry| entry.mod_revision) != record.revision() {
+            return Ok(None);
+        }
+        let (way_back, backup) = match &self.way_back {
+            WayBack::None => (String::new(), None),
             WayBack::Backup(data_dir, transformer) => {
-                Some(backup::save(store, data_dir, stored, &**transformer).await?)
+                let path = backup::save(store, data_dir, stored, &**transformer).await?;
+                (
+                    format!(" The earlier data is in {}; delete it once you will not go back.", path.display()),
+                    Some(path),
+                )
             }
-            _ => None,
-        };
-        let raised = record.raise(store, target).await;
-        let raised = raised.inspect_err(|_| backup.iter().for_each(|path| backup::discard(path)))?;
-        let Some(raised) = raised else { return Ok(None) };
-        let way_back = match (&self.way_back, backup) {
-            (_, Some(path)) => {
-                format!(" The earlier data is in {}; delete it once you will not go back.", path.display())
-            }
-            (WayBack::Export(_, history), _) => {
+            WayBack::Export(_, history) => {
                 let time =
                     if history.is_zero() { "before etcd is compacted".into() } else { format!("within {history:?}") };
-                let (command, revision) = (self.export_command(stored), raised.revision() - 1);
-                format!(" To keep a way back, run {time}: {command} --revision {revision}")
+                (
+                    format!(" To keep a way back, run {time}: {} --revision {revision}", self.export_command(stored)),
+                    None,
+                )
             }
-            _ => String::new(),
         };
         tracing::warn!(
-            "upgraded the stored data from Kubernetes {stored} to {target} because of --kubernetes-version \
+            "upgrading the stored data from Kubernetes {stored} to {target} because of --kubernetes-version \
              (STANCHION_KUBERNETES_VERSION), so {stored} can no longer open it.{way_back}"
         );
-        Ok(Some(raised))
+        Ok(record.raise(store, target).await.inspect_err(|_| backup.iter().for_each(|path| backup::discard(path)))?)
     }
 
     fn export_command(&self, version: Version) -> String {

@@ -1,6 +1,7 @@
 //! Raising the Kubernetes version of several servers over one etcd.
 
 use super::{COLLECTION, Targets, WRITERS, ask, client, text, until, version, watch, write};
+use crate::lifecycle::process::KillOnDrop;
 use bytes::Bytes;
 use compat::client::{Client, Request};
 use compat::etcd::Etcd;
@@ -264,4 +265,27 @@ async fn a_start_that_is_interrupted_does_not_upgrade() {
     assert!(kill().args(["-INT", &interrupted.id().to_string()]).status().unwrap().success());
     assert!(block_in_place(|| interrupted.wait()).unwrap().success());
     block_in_place(|| server.restart()).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
+async fn a_waiting_server_upgrades_only_if_it_can_restart_and_logs_the_way_back() {
+    let (etcd, directory) = (Etcd::require(&[]), tempfile::tempdir().unwrap());
+    let (tokens, log) = (directory.path().join("tokens.csv"), directory.path().join("log"));
+    let earlier = start(&etcd, 33);
+    std::fs::write(&tokens, "a,a,a").unwrap();
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_stanchion"));
+    command.args(["server", "--listen=127.0.0.1:0", "--data-dir"]).arg(directory.path()).args(flags(&etcd, 36));
+    let output = std::fs::File::create(&log).unwrap();
+    command.arg("--token-auth-file").arg(&tokens).stdout(output.try_clone().unwrap()).stderr(output);
+    let _waiting = KillOnDrop(command.spawn().unwrap());
+    let count = |text: &str| std::fs::read_to_string(&log).unwrap().matches(text).count();
+    eventually("the start", async || count("is ready") == 1).await;
+    std::fs::remove_file(&tokens).unwrap();
+    signal(&earlier, "-TERM");
+    eventually("the failed check", async || count("could not restart as Kubernetes 1.36") > 0).await;
+    assert_eq!(count("upgrading the stored data"), 0);
+    std::fs::write(&tokens, "a,a,a").unwrap();
+    eventually("the restart", async || count("is ready") == 2).await;
+    assert_eq!((count("from Kubernetes 1.33 to 1.36"), count(" --revision ")), (1, 1));
 }

@@ -2,7 +2,7 @@
 
 mod failures;
 mod installation;
-mod process;
+pub mod process;
 mod release_0_3;
 mod release_outputs;
 mod releases;

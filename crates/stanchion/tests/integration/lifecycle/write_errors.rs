@@ -2,7 +2,7 @@
 
 #![cfg(target_os = "linux")]
 
-use super::process::{run_once, succeed};
+use super::process::{KillOnDrop, run_once, succeed};
 use super::support::{APPLICATIONS, CONFIG_MAPS, Cluster, PROGRAM, application, eventually};
 use std::fs::{self, File};
 use std::io::Write;
@@ -168,4 +168,20 @@ fn a_first_start_on_a_full_disk_has_a_readable_error() {
     let volume = Volume::new("64k");
     let log = run_once(&volume.join("data"), &[]).unwrap_err();
     assert!(log.lines().last().is_some_and(|line| line.contains("space") && !line.contains('{')), "{log}");
+}
+
+#[test]
+#[ignore = "needs permission to mount a tmpfs"]
+fn the_admin_kubeconfig_is_updated_once_there_is_space() {
+    let volume = Volume::new("8m");
+    let (data_dir, port) = (volume.join("data"), compat::ports::free_port());
+    run_once(&data_dir, &[]).unwrap();
+    volume.fill();
+    let mut command = Command::new(PROGRAM);
+    command.args(["server", &format!("--listen=127.0.0.1:{port}"), &volume.flag("data-dir", "data")]);
+    let mut server = KillOnDrop(command.stdout(Stdio::piped()).spawn().unwrap());
+    std::io::Read::read_exact(server.0.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+    volume.free();
+    let is_current = || fs::read_to_string(data_dir.join("admin.kubeconfig")).unwrap().contains(&format!(":{port}"));
+    eventually("the new port", is_current);
 }
