@@ -1,9 +1,9 @@
 //! `stanchion export`.
 
 use super::output::{self, Output};
-use super::{Error, Location, block_on};
+use super::{Error, Location, block_on, repair};
 use crate::cluster::{Connection, Kubeconfig};
-use crate::storage::{self, Backend, REMEDY, ROOT};
+use crate::storage::{self, Backend, ROOT};
 use crate::terminal::note;
 use apiserver::export::{OBJECTS_HEADER, PATH};
 use bytes::Bytes;
@@ -60,7 +60,7 @@ pub fn export(args: &ExportArgs) -> Result<(), Error> {
                     found => found?,
                 };
                 if let Some(damage) = found.damage() {
-                    return Err(format!("failed to read {damage}\n{REMEDY}").into());
+                    return Err(format!("failed to read {damage}\n{}", repair::remedy(&found)).into());
                 }
                 found.findings.iter().for_each(|finding| note!("warning: {finding}"));
                 (dir.display().to_string(), found.revision, found.entries)

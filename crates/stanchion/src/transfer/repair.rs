@@ -7,7 +7,10 @@ use apiserver::registry::Stored;
 use bytes::Bytes;
 use clap::Args;
 use std::path::PathBuf;
-use store::{Doubt, Inspection, Severity};
+use store::{Doubt, Finding, Inspection, Severity};
+
+const KEY_REMEDY: &str =
+    "Pass the server's --encryption-provider-config, with all keys that the data was written with.";
 
 /// The flags of `stanchion store verify`.
 #[derive(Debug, Args)]
@@ -42,7 +45,7 @@ pub(super) fn verify(args: &VerifyArgs) -> Result<(), Error> {
             let found = inspect(&args.location)?;
             objects = found.entries.len();
             if found.damage().is_some() {
-                return Err(format!("verification failed; {objects} objects are readable\n{REMEDY}").into());
+                return Err(format!("verification failed; {objects} objects are readable\n{}", remedy(&found)).into());
             }
             found.revision
         }
@@ -60,7 +63,21 @@ pub(super) fn salvage(args: &SalvageArgs) -> Result<(), Error> {
     if found.entries.is_empty() {
         return Err("no object is readable; restore a backup".into());
     }
+    if found.findings.iter().any(is_about_keys) {
+        note!("warning: the export lacks the objects that cannot be decrypted. {KEY_REMEDY}");
+    }
     output::write(Some(&args.output), found.revision, found.entries)
+}
+
+/// Returns what to do about the errors in a data directory. Salvaging intact data without its keys would lose objects.
+pub(super) fn remedy(found: &Inspection) -> &'static str {
+    let mut errors = found.findings.iter().filter(|finding| finding.severity == Severity::Error);
+    if errors.all(is_about_keys) { KEY_REMEDY } else { REMEDY }
+}
+
+/// Returns whether a value could not be decrypted. The released `Finding` has only a text to go by.
+fn is_about_keys(finding: &Finding) -> bool {
+    finding.to_string().contains("the value is encrypted with")
 }
 
 /// Reads a data directory and prints what is wrong with it.

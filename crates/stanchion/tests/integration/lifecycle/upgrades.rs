@@ -122,10 +122,18 @@ fn an_upgrade_is_logged_and_leaves_an_encrypted_backup_of_a_directory() {
         "{log}"
     );
     assert_eq!(export(backup, &[&encrypted]), before);
+    for words in [&["export"][..], &["store", "verify"]] {
+        let output = Command::new(PROGRAM).args(words).arg("--data-dir").arg(backup).output().unwrap();
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            error.contains("Pass the server's --encryption-provider-config") && !error.contains("salvage"),
+            "{error}"
+        );
+    }
     for file in backup.join("store").read_dir().unwrap() {
         assert!(!String::from_utf8_lossy(&std::fs::read(file.unwrap().path()).unwrap()).contains("marker"));
     }
-    assert!(!run_once(data_dir, &[&flag("1.36"), &encrypted]).unwrap().contains("upgraded"));
+    assert!(!run_once(data_dir, &[&flag("1.36"), &encrypted]).unwrap().contains("upgrading"));
     assert_eq!(backups(data_dir).len(), 1);
     run_once(backup, &[&encrypted]).unwrap();
 }
