@@ -130,12 +130,13 @@ def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
     deploy(c, application("left-1/own", objects(new("ConfigMap", "own"))), "left")
     deploy(c, application("left-1/platform", outside("left-platform")))
     label(c, "left-1", {TENANT: None})
+    # Until the webhooks select the namespace by its new label, a member's write is rejected.
+    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"])
+    eventually(lambda: CONFINED in c.create(application("left-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
     late = application("left-1/late", outside("left"))
     deploy(c, late, "colleague", "knows no tenant")
     assert c.get("ConfigMap", "left-1/own") and not c.get("ConfigMap", "default/left")
     # An administrator's writes are still recorded.
-    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"])
-    eventually(lambda: CONFINED in c.create(application("left-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
     assert c.patch("Application", "left-1/platform", {"spec": {"components": [outside("left-next")]}}).ok
     eventually(lambda: bool(c.get("ConfigMap", "default/left-next")))
     assert c.send("DELETE", f"{RECORDS}/namespace-left-1").ok
