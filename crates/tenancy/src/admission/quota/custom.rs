@@ -101,7 +101,10 @@ pub(super) async fn charges(
             _ => (request.old, object),
         };
         let evaluate = |object| spec.evaluate(request.group, request.kind, object);
-        let (before, after) = in_turn(shared, quota, || (old.map(evaluate).unwrap_or_default(), evaluate(new))).await;
+        let both = || (old.map(evaluate).unwrap_or_default(), evaluate(new));
+        // A count by labels runs no expression, so it need not wait for its turn.
+        let is_expensive = spec.reads_content(request.group, request.kind);
+        let (before, after) = if is_expensive { in_turn(shared, quota, both).await } else { both() };
         if let (Some(problem), None) = (after.problem, before.problem) {
             return Err(format!("failed to calculate the usage of {}: {problem}", describe(quota)).into());
         }

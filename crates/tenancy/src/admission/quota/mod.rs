@@ -94,13 +94,16 @@ pub(super) async fn admit(
         }
     }
     let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace, context) };
-    if !custom.is_empty() {
-        charges.extend(Box::pin(custom::charges(shared, request, object, &custom)).await?);
-    }
-    if charges.is_empty() {
+    if charges.is_empty() && custom.is_empty() {
         return Ok(());
     }
-    let charged = Box::pin(charge::charge(shared, batches, request, object, charges, context));
+    let charged = Box::pin(async {
+        charges.extend(custom::charges(shared, request, object, &custom).await?);
+        if charges.is_empty() {
+            return Ok(());
+        }
+        charge::charge(shared, batches, request, object, charges, context).await
+    });
     if shared.limits.registration.get().is_none() {
         return charged.await;
     }
