@@ -71,8 +71,7 @@ pub(super) fn salvage(args: &SalvageArgs) -> Result<(), Error> {
 
 /// Returns what to do about the errors in a data directory. Salvaging intact data without its keys would lose objects.
 pub(super) fn remedy(found: &Inspection) -> &'static str {
-    let mut errors = found.findings.iter().filter(|finding| finding.severity == Severity::Error);
-    if errors.all(is_about_keys) { KEY_REMEDY } else { REMEDY }
+    if found.findings.iter().any(is_about_keys) { KEY_REMEDY } else { REMEDY }
 }
 
 /// Returns whether a value could not be decrypted. The released `Finding` has only a text to go by.
