@@ -308,6 +308,16 @@ def test_clean_up_releases_what_belongs_to_another_tenant(c: Cluster) -> None:
     assert [key for key in ("giver-1/own", "giver-2/moved", "giver-2/trusted", "giver-2/member", "giver-2/platform") if c.get("ConfigMap", key)] == ["giver-2/trusted", "giver-2/member"]
 
 
+def test_healing_does_not_restore_a_secret_in_another_tenant(c: Cluster) -> None:
+    with_parents(c, "healer", 2)
+    c.tenant("heir", 0)
+    deploy(c, application("healer-1/a", objects(new("Secret", "healer-2/key"))))
+    label(c, "healer-2", {TENANT: "heir"})
+    assert c.delete("Secret", "healer-2/key").ok
+    eventually(lambda: "belongs to another tenant" in str(c.get("Application", "healer-1/a")["status"]), True)
+    assert not c.get("Secret", "healer-2/key")
+
+
 def test_clean_up_waits_for_a_cordon(c: Cluster) -> None:
     with_parents(c, "wait", 2)
     app = application("wait-1/a", objects(new("ConfigMap", "own"), new("ConfigMap", "wait-2/applied")))

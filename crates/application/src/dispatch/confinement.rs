@@ -53,6 +53,18 @@ impl Writer<'_> {
         Ok(object.namespace != self.home() && self.standing(object).await? == Standing::Foreign)
     }
 
+    /// Checks that healing does not restore an object in another tenant, which may have taken the namespace's name since.
+    pub(super) async fn check_restorable(&self, object: &Identity) -> Result<(), Error> {
+        match !self.is_confined() && self.is_foreign(object).await? {
+            true => {
+                let message = "its namespace belongs to another tenant, so it is not restored; \
+                    an administrator can deploy it with `stanchion app restart`";
+                Err(Error::request(object, Status::new(403, "Forbidden", message).into()))
+            }
+            false => Ok(()),
+        }
+    }
+
     /// Checks that a trusted Application does not delete data in a cordoned namespace. A confined one deletes nothing there.
     pub(super) async fn check_cordon(&self, object: &Identity) -> Result<(), Error> {
         let is_data = Rules::default().bears_data(&object.object());

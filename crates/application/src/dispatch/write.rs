@@ -254,6 +254,9 @@ impl Writer<'_> {
                 if live.as_ref() == Some(&*wanted) || is_applied && self.policies.apply_once {
                     return Ok((Applied::Done { written: false }, live));
                 }
+                if stage == Stage::Keep && !is_applied && (live.is_none() || id.kind.kind == "Secret") {
+                    self.check_restorable(id).await?;
+                }
                 if stage == Stage::Keep {
                     let kept = super::autoscaling::keep_replicas(self.fleet, entry, live.as_ref(), &mut wanted).await;
                     kept.map_err(|error| Error::request(id, error))?;
