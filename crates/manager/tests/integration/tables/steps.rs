@@ -234,13 +234,13 @@ impl Row<'_> {
         }
     }
 
-    /// What was forbidden until a moment ago is accepted soon.
+    /// Repeats a write while it is forbidden, and then requires it to succeed.
     async fn soon(&self, write: impl AsyncFn() -> client::Result<Value>) {
         for _ in 0..PATIENCE {
-            if !write().await.is_err_and(|error| error.is_forbidden()) {
-                return;
+            match write().await {
+                Err(error) if error.is_forbidden() => tokio::time::sleep(Duration::from_millis(25)).await,
+                result => return self.accepted(result),
             }
-            tokio::time::sleep(Duration::from_millis(25)).await;
         }
         self.accepted(write().await);
     }

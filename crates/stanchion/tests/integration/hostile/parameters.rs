@@ -123,7 +123,25 @@ async fn selectors_may_have_thousands_of_terms() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn absurd_paths_and_methods_are_refused() {
+async fn paths_that_name_nothing_are_rejected_for_every_method() {
+    let server = server().await;
+    let paths = [
+        "/api/v2",
+        "/apis/x/y/",
+        "/../../etc/passwd",
+        "/api/v1/namespaces/%2e%2e/configmaps/a",
+        "/api/v1/namespaces/default/configmaps/a/b/c/d/e",
+        "/apis/hostile.example.com/v9/foos",
+        "/apis/HOSTILE.example.com/v1/foos",
+    ];
+    let methods = ["GET", "POST", "PUT", "PATCH", "DELETE", "TRACE", "X"];
+    let requests = paths.into_iter().flat_map(|path| methods.map(|method| Request::new(method, path.to_owned())));
+    let codes = send_all(&server.target, requests).await;
+    assert!(codes.iter().all(|code| (400..500).contains(code)), "{codes:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn odd_paths_and_methods_get_a_response() {
     let server = server().await;
     let long = "a".repeat(30_000);
     let deep = "/a".repeat(10_000);

@@ -4,7 +4,7 @@ use crate::hostile::support::*;
 use compat::client::{Client, Request};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn garbage_is_no_patch() {
+async fn odd_patches_get_a_response_and_malformed_ones_are_rejected() {
     let server = server().await;
     let bodies = [
         "",
@@ -17,8 +17,6 @@ async fn garbage_is_no_patch() {
         "[1]",
         "[{}]",
         "[[]]",
-        "{\"a\":",
-        "\u{0}",
         "[{\"op\":1}]",
         "[{\"op\":\"nope\",\"path\":\"/a\"}]",
         r#"[{"op":"add"}]"#,
@@ -52,11 +50,17 @@ async fn garbage_is_no_patch() {
         r#"{"metadata":{"ownerReferences":[{"uid":1},2]}}"#,
         r#"{"metadata":{"$retainKeys":"x"}}"#,
         r#"{"metadata":{"ownerReferences":[{"$patch":"replace"},1]}}"#,
-        "a: [b",
-        "&a [*a]",
     ];
+    send_all(&server.target, patches_with(&bodies)).await;
+    let codes = send_all(&server.target, patches_with(&["{\"a\":", "\u{0}", "a: [b", "&a [*a]"])).await;
+    assert!(codes.iter().all(|code| (400..500).contains(code)), "{codes:?}");
+    well(&server).await;
+}
+
+/// Returns a patch of each type for each kind of target, with each body.
+fn patches_with(bodies: &[&'static str]) -> Vec<Request> {
     let mut requests = Vec::new();
-    for body in bodies {
+    for &body in bodies {
         for media_type in PATCHES.into_iter().chain(["application/json", "", "application/apply-patch+cbor"]) {
             for one in [
                 format!("{CONFIG_MAPS}/a?fieldManager=m"),
@@ -73,8 +77,7 @@ async fn garbage_is_no_patch() {
             }
         }
     }
-    send_all(&server.target, requests).await;
-    well(&server).await;
+    requests
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
