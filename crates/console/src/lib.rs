@@ -2,7 +2,7 @@
 //!
 //! The page calls named operations, which the commands also print as JSON. `docs/console.md` lists the security rules.
 //!
-//! This crate is internal. Its Rust items and its routes can change in any release.
+//! Its routes are internal, and can change in any release.
 
 mod access;
 mod assets;

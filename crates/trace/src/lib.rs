@@ -3,7 +3,7 @@
 //! A trace is a directory of JSON Lines files, which `docs/trace-format.md` specifies. The API server appends
 //! [records](record) with a [`Writer`], and tools stream them with a [`Reader`] into an [`analysis`].
 //!
-//! This crate is internal. Its Rust items can change in any release; the file format is versioned.
+//! The file format is versioned.
 
 pub mod analysis;
 mod diff;
