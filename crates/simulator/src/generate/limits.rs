@@ -1,0 +1,63 @@
+//! Users compete for the capacity of a pool, and for that of a quota that namespaces share.
+
+use super::manifests::{namespace, object, tenant, tenant_namespace};
+use super::{Dice, Workload};
+use crate::id::{Id, TENANT};
+use crate::scenario::{Actor, Operation, User};
+use serde_json::{Value, json};
+
+const NAMESPACES: [&str; 2] = ["one", "two"];
+
+pub const POOLS: Workload = Workload {
+    name: "pools",
+    weight: 1,
+    target: Actor::Manager,
+    resources: &["resourcepools", "resourcepoolclaims", "resourcequotas", "namespaces"],
+    set_up: |_| {
+        let spec = json!({
+            "selectors": [{"matchLabels": {"pool": "shared"}}], "quota": {"hard": {"pods": "6"}}, "config": {"defaultsZero": true},
+        });
+        vec![pooled("one"), pooled("two"), object("ResourcePool", "shared", json!({"spec": spec}))]
+    },
+    next: |dice| {
+        let namespace = dice.pick(&NAMESPACES);
+        let path = format!("{namespace}/{}", dice.pick(&["first", "second"]));
+        let spec = json!({"pool": "shared", "claim": {"pods": dice.small(5).to_string()}});
+        let operation = match dice.below(100) {
+            0..60 => Operation::Apply(object("ResourcePoolClaim", &path, json!({"spec": spec}))),
+            60..88 => Operation::Delete(Id::new("ResourcePoolClaim", &path)),
+            88..92 => Operation::Delete(Id::new("Namespace", namespace)),
+            _ => Operation::Apply(pooled(namespace)),
+        };
+        (User::Admin, operation)
+    },
+};
+
+pub const QUOTAS: Workload = Workload {
+    name: "quotas",
+    weight: 1,
+    target: Actor::Manager,
+    resources: &["quantityledgers", "secrets", "resourcequotas", "globalresourcequotas", "globalcustomquotas"],
+    set_up: set_up_quota,
+    next: |dice| {
+        let path = format!("{}/secret-{}", dice.pick(&NAMESPACES), dice.below(3));
+        let create = Operation::Apply(object("Secret", &path, json!({})));
+        (User::Member, if dice.percent(70) { create } else { Operation::Delete(Id::new("Secret", &path)) })
+    },
+};
+
+fn pooled(name: &str) -> Value {
+    namespace(name, json!({"pool": "shared"}))
+}
+
+fn set_up_quota(dice: &mut Dice) -> Vec<Value> {
+    let is_custom = dice.percent(50);
+    let rules = json!({"rules": [{"quota": [{"name": "few", "hard": {"secrets": "3"}}]}]});
+    let mut objects = vec![tenant("solar", if is_custom { json!({}) } else { rules })];
+    objects.extend(NAMESPACES.map(|name| tenant_namespace(name, "solar")));
+    let spec = json!({
+        "limit": 3, "namespaceSelectors": [{"matchLabels": {TENANT: "solar"}}], "sources": [{"kind": "Secret", "op": "count"}],
+    });
+    objects.extend(is_custom.then(|| object("GlobalCustomQuota", "solar", json!({"spec": spec}))));
+    objects
+}

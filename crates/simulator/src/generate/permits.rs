@@ -1,0 +1,41 @@
+//! Users request, approve and end permits. One of the two templates lets them expire during the run.
+
+use super::manifests::{config_map, namespace, object};
+use super::{Dice, Workload};
+use crate::id::Id;
+use crate::scenario::{Actor, Choice, Operation, User};
+use serde_json::{Value, json};
+
+pub const WORKLOAD: Workload = Workload {
+    name: "permits",
+    weight: 1,
+    target: Actor::Manager,
+    resources: &["resourcepermits", "rolebindings", "configmaps", "globalresourcepermittemplates"],
+    set_up: |_| vec![namespace("site", json!({})), template("long", "24h"), template("short", "10s")],
+    next,
+};
+
+fn next(dice: &mut Dice) -> (User, Operation) {
+    let name = dice.pick(&["long", "short"]);
+    let path = format!("site/{name}");
+    let id = Id::new("ResourcePermit", &path);
+    let spec = json!({"template": {"kind": "GlobalResourcePermitTemplate", "name": name}});
+    let operation = match dice.below(100) {
+        0..35 => Operation::Apply(object("ResourcePermit", &path, json!({"spec": spec}))),
+        35..75 => Operation::Approve(id, Choice::First),
+        75..90 => Operation::Expire(id),
+        _ => Operation::Delete(id),
+    };
+    (User::Admin, operation)
+}
+
+fn template(name: &str, duration: &str) -> Value {
+    let grant = json!({
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"},
+        "subjects": [{"kind": "User", "name": "bob"}],
+    });
+    let targets =
+        [object("RoleBinding", &format!("granted-by-{name}"), grant), config_map(name, json!({"note": "granted"}))];
+    let spec = json!({"defaultDuration": duration, "resources": [{"targets": targets}]});
+    object("GlobalResourcePermitTemplate", name, json!({"spec": spec}))
+}

@@ -1,0 +1,47 @@
+//! An administrator edits TenantResources and GlobalTenantResources, and moves objects between them.
+
+use super::manifests::{claim, config_map, object, tenant, tenant_namespace};
+use super::{Dice, Workload};
+use crate::id::Id;
+use crate::scenario::{Actor, Operation, User};
+use serde_json::{Value, json};
+
+const PARENTS: [(&str, &str); 3] =
+    [("TenantResource", "solar-a/first"), ("TenantResource", "solar-a/second"), ("GlobalTenantResource", "global")];
+
+pub const WORKLOAD: Workload = Workload {
+    name: "replications",
+    weight: 4,
+    target: Actor::Manager,
+    resources: &["tenantresources", "globaltenantresources", "namespaces", "configmaps", "persistentvolumeclaims"],
+    set_up: |_| vec![tenant("solar", json!({})), tenant_namespace("solar-a", "solar")],
+    next,
+};
+
+fn next(dice: &mut Dice) -> (User, Operation) {
+    let (kind, path) = dice.pick(&PARENTS);
+    let parent = Id::new(kind, path);
+    let copy = Id::new("ConfigMap", &format!("solar-a/{}", parent.name));
+    let operation = match dice.below(100) {
+        0..65 => Operation::Apply(object(kind, path, json!({"spec": spec(dice, &parent)}))),
+        65..80 => Operation::Delete(parent),
+        80..87 => Operation::Apply(tenant_namespace("solar-b", "solar")),
+        87..90 => Operation::Delete(Id::new("Namespace", "solar-b")),
+        90..95 => Operation::Tamper(copy, json!({"data": {"value": "changed"}})),
+        _ => Operation::Delete(copy),
+    };
+    (User::Admin, operation)
+}
+
+fn spec(dice: &mut Dice, parent: &Id) -> Value {
+    let own = config_map(&parent.name, json!({"value": dice.below(3).to_string()}));
+    // Parents of the same kind can declare the same object.
+    let shared = claim(&format!("{}-data", parent.kind.to_lowercase()));
+    let retained = claim(&format!("{}-archive-{}", parent.name, dice.below(4)));
+    let blocks = [
+        json!({"rawItems": [own], "policy": {"protect": dice.percent(50)}}),
+        json!({"rawItems": [shared]}),
+        json!({"rawItems": [retained], "policy": {"creation": "Merge", "deletion": "Orphan"}}),
+    ];
+    json!({"resyncPeriod": "24h", "resources": dice.subset(&blocks, 55)})
+}

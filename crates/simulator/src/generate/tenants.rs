@@ -1,0 +1,62 @@
+//! An administrator edits Tenants, and moves namespaces between them.
+
+use super::manifests::{claim, config_map, namespace, object, tenant_namespace};
+use super::{Dice, Workload};
+use crate::id::Id;
+use crate::scenario::{Actor, Operation, User};
+use serde_json::{Value, json};
+
+const TENANTS: [&str; 2] = ["solar", "wind"];
+const NAMESPACES: [&str; 3] = ["one", "two", "three"];
+
+pub const WORKLOAD: Workload = Workload {
+    name: "tenants",
+    weight: 4,
+    target: Actor::Manager,
+    resources: &["tenants", "tenants", "namespaces", "namespaces", "rolebindings", "rulestatuses", "configmaps"],
+    set_up: |dice| {
+        let mut objects = TENANTS.map(|name| tenant(dice, name)).to_vec();
+        for name in NAMESPACES {
+            objects.extend([placed(dice, name), config_map(&format!("{name}/settings"), json!({}))]);
+        }
+        objects
+    },
+    next,
+};
+
+fn next(dice: &mut Dice) -> (User, Operation) {
+    let (name, namespace) = (dice.pick(&TENANTS), dice.pick(&NAMESPACES));
+    let operation = match dice.below(100) {
+        0..45 => Operation::Apply(tenant(dice, name)),
+        45..50 => Operation::Delete(Id::new("Tenant", name)),
+        50..55 => Operation::Orphan(Id::new("Tenant", name)),
+        55..85 => Operation::Apply(placed(dice, namespace)),
+        85..88 => Operation::Delete(Id::new("Namespace", namespace)),
+        88..96 => Operation::Apply(config_map(&format!("{namespace}/settings"), json!({}))),
+        _ => Operation::Apply(claim(&format!("{namespace}/data"))),
+    };
+    (User::Admin, operation)
+}
+
+/// Returns a namespace in one of the tenants, or in none.
+fn placed(dice: &mut Dice, name: &str) -> Value {
+    if dice.percent(30) { namespace(name, json!({})) } else { tenant_namespace(name, dice.pick(&TENANTS)) }
+}
+
+fn tenant(dice: &mut Dice, name: &str) -> Value {
+    let managed = json!({"apiGroups": ["v1"], "kinds": ["ConfigMap"], "labels": {"backup": {"managed": "off"}}});
+    let features = [
+        ("cordoned", json!(true)),
+        ("namespaceOptions", json!({"additionalMetadata": {"labels": {"tier": "gold"}}})),
+        ("networkPolicies", json!({"items": [{"podSelector": {}, "policyTypes": ["Ingress"]}]})),
+        ("limitRanges", json!({"items": [{"limits": [{"type": "Pod", "max": {"cpu": "1"}}]}]})),
+        (
+            "additionalRoleBindings",
+            json!([{"clusterRoleName": "view", "subjects": [{"kind": "User", "name": "carol"}]}]),
+        ),
+        ("rules", json!([{"enforce": {"metadata": [managed]}}])),
+    ];
+    let mut spec = Value::from_iter(dice.subset(&features, 30));
+    spec["owners"] = json!([{"kind": "User", "name": dice.pick(&["alice", "bob"])}]);
+    object("Tenant", name, json!({"spec": spec}))
+}

@@ -1,0 +1,76 @@
+//! An approval covers only what it named.
+
+use super::Invariant;
+use crate::id::{Id, items, label, text, uid};
+use crate::outcome::Report;
+use crate::scenario::Operation;
+use crate::state::{Commit, State};
+use crate::user::Accepted;
+use std::collections::BTreeSet;
+
+/// A ConfigMap with `data.gate` is written only after that step was approved in a run of the same `data.release`.
+#[derive(Default)]
+pub struct Gates {
+    /// Pairs of a step and a release.
+    approved: BTreeSet<(String, String)>,
+}
+
+impl Invariant for Gates {
+    fn operation(&mut self, state: &State, operation: &Operation, accepted: &Accepted) {
+        let Some(step) = &accepted.step else { return };
+        let run = text(&accepted.seen, "/status/workflow/appRevision");
+        let (name, _hash) = run.split_once(':').unwrap_or((run, ""));
+        let application = operation.id();
+        for (id, revision) in state.of_kind("ApplicationRevision") {
+            let is_own =
+                id.namespace == application.namespace && label(revision, "app.oam.dev/name") == application.name;
+            if !is_own || id.name != name && revision["metadata"]["annotations"]["app.oam.dev/publishVersion"] != run {
+                continue;
+            }
+            for component in items(revision, "/spec/application/spec/components") {
+                let release = text(component, "/properties/objects/0/data/release");
+                self.approved.insert((step.clone(), release.to_owned()));
+            }
+        }
+    }
+
+    fn commit(&mut self, _: &State, commit: &Commit, report: &Report) {
+        let Some(object) = commit.after.as_deref().filter(|_| commit.id.kind == "ConfigMap") else { return };
+        let (step, release) = (text(object, "/data/gate"), text(object, "/data/release"));
+        if step.is_empty() {
+            return;
+        }
+        report.count("checked workflow approval");
+        if !self.approved.contains(&(step.to_owned(), release.to_owned())) {
+            let detail = format!("{} has release {release}, whose step {step} nobody approved", commit.id);
+            report.violate("unapproved: workflow step", detail);
+        }
+    }
+}
+
+/// A permit's RoleBinding is created only while the permit that was approved exists.
+#[derive(Default)]
+pub struct Permits {
+    approved: BTreeSet<String>,
+}
+
+impl Invariant for Permits {
+    fn operation(&mut self, _: &State, operation: &Operation, accepted: &Accepted) {
+        if matches!(operation, Operation::Approve(..)) {
+            self.approved.insert(uid(&accepted.seen).to_owned());
+        }
+    }
+
+    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+        let Commit { id, before: None, after: Some(_) } = commit else { return };
+        let Some(permit) = id.name.strip_prefix("granted-by-").filter(|_| id.kind == "RoleBinding") else { return };
+        report.count("checked permit approval");
+        let permit = Id { kind: "ResourcePermit".to_owned(), namespace: id.namespace.clone(), name: permit.to_owned() };
+        if !state.get(&permit).is_some_and(|permit| self.approved.contains(uid(permit))) {
+            report.violate(
+                "unapproved: permit",
+                format!("{id} was created, but {permit} is not the one that was approved"),
+            );
+        }
+    }
+}

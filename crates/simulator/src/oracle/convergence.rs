@@ -1,0 +1,188 @@
+//! After the faults, a cluster equals a fresh installation of its final specs, apart from history.
+
+use super::limits::number;
+use crate::id::{Id, TENANT, is_terminating, items, label, text};
+use crate::outcome::Report;
+use crate::state::State;
+use serde_json::{Map, Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The kinds whose names or contents record how the cluster got here.
+const HISTORICAL_KINDS: [&str; 8] = [
+    "ApplicationRevision",
+    "ResourceTracker",
+    "ControllerRevision",
+    "ReplicaSet",
+    "Pod",
+    "PersistentVolume",
+    "EndpointSlice",
+    "Endpoints",
+];
+/// The cluster-scoped kinds that users write or cause.
+const CLUSTER_KINDS: [&str; 6] =
+    ["Namespace", "Tenant", "GlobalTenantResource", "GlobalResourceQuota", "GlobalCustomQuota", "ResourcePool"];
+/// Parts of the paths of fields that record history, or that the server allocates.
+const HISTORICAL_FIELDS: [&str; 18] = [
+    "evision",
+    "rollback",
+    "publishVersion",
+    "-hash",
+    "clusterIP",
+    "volumeName",
+    "controller-uid",
+    "last-applied",
+    "DriftCorrected",
+    ".uid",
+    "trust",
+    "Time",
+    "stanchion.dev/confined",
+    "pv.kubernetes.io",
+    "former-tenant",
+    "annotations.note",
+    "active-until",
+    "template.generation",
+];
+/// The fields of a status that depend on the present specs alone.
+const STATUS_FIELDS: [&str; 13] = [
+    "phase",
+    "status",
+    "state",
+    "size",
+    "owners",
+    "allocation",
+    "usage",
+    "total",
+    "hard",
+    "used",
+    "replicas",
+    "readyReplicas",
+    "succeeded",
+];
+
+/// The fields of each object that do not depend on history.
+pub type View = BTreeMap<Id, BTreeMap<String, Value>>;
+
+/// Returns the objects that concern users.
+pub fn view(state: &State) -> View {
+    let is_system = |namespace: &str| namespace.starts_with("kube-") || namespace.ends_with("-system");
+    let mut view = View::new();
+    for (id, object) in state.all() {
+        let is_shown = match id.namespace.as_str() {
+            "" => CLUSTER_KINDS.contains(&id.kind.as_str()) && !is_system(&id.name),
+            namespace => !is_system(namespace) && !HISTORICAL_KINDS.contains(&id.kind.as_str()),
+        };
+        if is_shown {
+            flatten(String::new(), &project(object), view.entry(id.clone()).or_default());
+        }
+    }
+    for (id, pod) in state.of_kind("Pod").filter(|(_, pod)| !label(pod, "app").is_empty()) {
+        let pods = view.entry(Id { name: label(pod, "app").to_owned(), ..id.clone() }).or_default();
+        let count = pods.entry(format!(".{}", text(pod, "/status/phase"))).or_insert(json!(0));
+        *count = json!(count.as_u64().unwrap_or_default() + 1);
+    }
+    for (_, tracker) in state.of_kind("ResourceTracker") {
+        let [namespace, name] = ["app.oam.dev/namespace", "app.oam.dev/name"].map(|key| label(tracker, key).to_owned());
+        view.entry(Id { kind: "ResourceTracker".to_owned(), namespace, name }).or_default();
+    }
+    view
+}
+
+/// What legitimately depends on history in one run.
+#[derive(Default)]
+pub struct History {
+    /// The namespaces that a user has orphaned, or whose declaration a fresh cluster rejects.
+    pub namespaces: BTreeSet<String>,
+    /// The names of the claims that a user has declared with `deletion: Orphan`.
+    pub retained_claims: BTreeSet<String>,
+}
+
+impl History {
+    /// Notes a manifest that a user has applied.
+    pub fn note_applied(&mut self, object: &Value) {
+        for block in items(object, "/spec/resources").iter().filter(|block| block["policy"]["deletion"] == "Orphan") {
+            self.retained_claims
+                .extend(items(block, "/rawItems").iter().map(|item| text(item, "/metadata/name").to_owned()));
+        }
+    }
+
+    /// Notes that a user has deleted a Tenant with `--cascade=orphan`.
+    pub fn note_orphaned(&mut self, state: &State, tenant: &str) {
+        let members = state.of_kind("Namespace").filter(|(_, namespace)| label(namespace, TENANT) == tenant);
+        self.namespaces.extend(members.map(|(id, _)| id.name.clone()));
+    }
+
+    /// Removes what must not be compared from the views of the cluster with this history and of a fresh one.
+    pub fn remove_from(&self, state: &State, actual: &mut View, fresh: &mut View) {
+        let claimed: u64 =
+            state.of_kind("ResourcePoolClaim").filter_map(|(_, it)| number(&it["spec"]["claim"]["pods"])).sum();
+        // An exhausted pool grants its capacity in the order of arrival.
+        let is_exhausted = state
+            .of_kind("ResourcePool")
+            .any(|(_, pool)| number(&pool["spec"]["quota"]["hard"]["pods"]) < Some(claimed));
+        let in_pool =
+            |id: &Id| state.get(&Id::new("Namespace", &id.namespace)).is_some_and(|it| !label(it, "pool").is_empty());
+        let is_compared = |id: &Id| {
+            !self.namespaces.contains(if id.kind == "Namespace" { &id.name } else { &id.namespace })
+                && !(is_exhausted && (id.kind == "ResourcePool" || in_pool(id)))
+        };
+        // StatefulSets leave their claims behind too.
+        let is_retained = |id: &Id| self.retained_claims.contains(&id.name) || id.name.starts_with("state-");
+        actual.retain(|id, _| is_compared(id) && (fresh.contains_key(id) || !is_retained(id)));
+        fresh.retain(|id, _| is_compared(id));
+        // A claim that is declared again is adopted instead of created, which its labels record.
+        actual.iter_mut().chain(fresh).filter(|(id, _)| is_retained(id)).for_each(|(_, fields)| fields.clear());
+    }
+}
+
+/// Reports each kind of difference between two views.
+pub fn compare(invariant: &str, actual: &View, expected: &View, report: &Report) {
+    report.count(format!("checked {invariant}"));
+    for id in actual.keys().chain(expected.keys()) {
+        let violate = |part: &str, detail: String| report.violate(format!("{invariant}: {} {part}", id.kind), detail);
+        match (actual.get(id), expected.get(id)) {
+            (Some(_), None) => violate("leaked", format!("{id} should not exist")),
+            (None, _) => violate("missing", format!("{id} should exist")),
+            (Some(actual), Some(expected)) => {
+                for path in actual.keys().chain(expected.keys()).filter(|path| actual.get(*path) != expected.get(*path))
+                {
+                    let [is, should] = [actual, expected].map(|fields| fields.get(path).unwrap_or(&Value::Null));
+                    let section = path.split('.').nth(1).unwrap_or_default();
+                    violate(
+                        if section == "labels" { &path[1..] } else { section },
+                        format!("{id} has {path} = {is}, not {should}"),
+                    );
+                }
+            }
+        }
+    }
+}
+
+fn project(object: &Value) -> Value {
+    let (metadata, status) = (&object["metadata"], &object["status"]);
+    let owners = items(metadata, "/ownerReferences").iter().map(|owner| json!([owner["kind"], owner["name"]]));
+    let conditions = items(status, "/conditions").iter().map(|it| (text(it, "/type").to_owned(), it["status"].clone()));
+    let mut kept: Map<String, Value> =
+        STATUS_FIELDS.iter().map(|field| ((*field).to_owned(), status[field].clone())).collect();
+    kept.extend(conditions);
+    json!({
+        "labels": metadata["labels"],
+        "annotations": metadata["annotations"],
+        "finalizers": items(metadata, "/finalizers").iter().filter_map(Value::as_str).collect::<BTreeSet<_>>(),
+        "terminating": is_terminating(object),
+        "owners": owners.collect::<Vec<_>>(),
+        "spec": [&object["spec"], &object["data"], &object["subjects"], &object["roleRef"]],
+        "status": kept,
+    })
+}
+
+fn flatten(path: String, value: &Value, fields: &mut BTreeMap<String, Value>) {
+    match value {
+        Value::Object(map) => map.iter().for_each(|(key, inner)| flatten(format!("{path}.{key}"), inner, fields)),
+        Value::Array(list) => {
+            list.iter().enumerate().for_each(|(i, inner)| flatten(format!("{path}.{i}"), inner, fields))
+        }
+        Value::Null => {}
+        _ if HISTORICAL_FIELDS.iter().any(|part| path.contains(part)) => {}
+        leaf => _ = fields.insert(path, leaf.clone()),
+    }
+}

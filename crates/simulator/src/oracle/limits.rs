@@ -1,0 +1,50 @@
+//! No limit is exceeded. The generator declares limits before it uses them, and does not change them.
+
+use super::Invariant;
+use crate::id::{Id, TENANT, items, label};
+use crate::outcome::Report;
+use crate::state::{Commit, State};
+use serde_json::Value;
+
+pub struct Limits;
+
+impl Invariant for Limits {
+    fn commit(&mut self, state: &State, commit: &Commit, report: &Report) {
+        let Some(namespace) = state.get(&Id::new("Namespace", &commit.id.namespace)) else { return };
+        let check = |kind: &str, used: u64, limit: Option<u64>| {
+            let Some(limit) = limit else { return };
+            report.count(format!("checked {kind}"));
+            if used > limit {
+                report.violate(
+                    format!("exceeded: {kind}"),
+                    format!("{} raised the total to {used} of {limit}", commit.id),
+                );
+            }
+        };
+        let beside = |kind, key| {
+            state.of_kind(kind).filter(move |(id, _)| {
+                state
+                    .get(&Id::new("Namespace", &id.namespace))
+                    .is_some_and(|other| label(other, key) == label(namespace, key))
+            })
+        };
+        if commit.id.kind == "Secret" && commit.before.is_none() {
+            let (name, used) = (label(namespace, TENANT), beside("Secret", TENANT).count() as u64);
+            let rules = state.get(&Id::new("Tenant", name)).map_or(&[][..], |tenant| items(tenant, "/spec/rules"));
+            check("shared quota", used, rules.iter().find_map(|rule| number(&rule["quota"][0]["hard"]["secrets"])));
+            let custom = state.get(&Id::new("GlobalCustomQuota", name));
+            check("custom quota", used, custom.and_then(|quota| number(&quota["spec"]["limit"])));
+        }
+        if commit.id.kind == "ResourceQuota" && commit.after.is_some() {
+            let granted =
+                beside("ResourceQuota", "pool").filter_map(|(_, quota)| number(&quota["spec"]["hard"]["pods"]));
+            let pool = state.get(&Id::new("ResourcePool", label(namespace, "pool")));
+            check("pool", granted.sum(), pool.and_then(|pool| number(&pool["spec"]["quota"]["hard"]["pods"])));
+        }
+    }
+}
+
+/// Reads a quantity without a unit.
+pub fn number(quantity: &Value) -> Option<u64> {
+    quantity.as_u64().or_else(|| quantity.as_str()?.parse().ok())
+}

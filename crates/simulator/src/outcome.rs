@@ -1,0 +1,58 @@
+//! The result of a run.
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Outcome {
+    /// The first violation of each signature.
+    pub violations: Vec<Violation>,
+    /// A hash of the whole trace.
+    pub digest: u64,
+    pub counters: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Violation {
+    /// The invariant and the kind of its subject, without names. Shrinking preserves it, and known failures are listed by it.
+    pub signature: String,
+    pub detail: String,
+}
+
+impl Violation {
+    pub fn new(signature: impl Into<String>, detail: impl Into<String>) -> Self {
+        Violation { signature: signature.into(), detail: detail.into() }
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.signature, self.detail)
+    }
+}
+
+/// Collects the outcome during a run. Clones share their state.
+#[derive(Clone, Default)]
+pub struct Report(Arc<Mutex<Outcome>>);
+
+impl Report {
+    /// Counts an operation that was accepted, a fault that hit, or a case that an invariant judged.
+    pub fn count(&self, name: impl Into<String>) {
+        *self.0.lock().counters.entry(name.into()).or_default() += 1;
+    }
+
+    pub fn violate(&self, signature: impl Into<String>, detail: impl fmt::Display) {
+        let violation = Violation::new(signature, format!("{detail} (at {:.3})", clock::now()));
+        let violations = &mut self.0.lock().violations;
+        if violations.iter().all(|earlier| earlier.signature != violation.signature) {
+            violations.push(violation);
+        }
+    }
+
+    pub fn outcome(&self) -> Outcome {
+        self.0.lock().clone()
+    }
+}

@@ -1,0 +1,36 @@
+//! Removes the steps that a failure does not need.
+
+use crate::Error;
+
+/// Returns a subsequence of `steps` that still `fails`, and from which no single step can be removed.
+pub fn shrink<T: Clone>(mut steps: Vec<T>, fails: impl Fn(&[T]) -> Result<bool, Error>) -> Result<Vec<T>, Error> {
+    let mut size = steps.len().div_ceil(4).max(1);
+    loop {
+        let before = steps.len();
+        // Later steps depend on earlier ones, so removal starts at the end.
+        let mut end = steps.len();
+        while end > 0 {
+            let start = end.saturating_sub(size);
+            let candidate = [&steps[..start], &steps[end..]].concat();
+            if fails(&candidate)? {
+                steps = candidate;
+            }
+            end = start;
+        }
+        if size == 1 && steps.len() == before {
+            return Ok(steps);
+        }
+        size = size.div_ceil(2);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_steps_of_the_failure_remain() {
+        let fails = |steps: &[u32]| Ok([3, 41, 42].iter().all(|step| steps.contains(step)));
+        assert_eq!(shrink((0..60).collect(), fails).unwrap(), [3, 41, 42]);
+    }
+}

@@ -1,0 +1,53 @@
+//! Tests of the `simulate` command. `scripts/test simulator/seeds` runs the generated seeds.
+#![allow(clippy::unwrap_used)]
+
+use std::path::Path;
+use std::process::Command;
+
+/// Runs the command, and returns its exit code and its output.
+fn simulate(arguments: &[&str]) -> (Option<i32>, String) {
+    let directory = tempfile::tempdir().unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_simulate"));
+    let output = command.args(arguments).arg("--output").arg(directory.path()).output().unwrap();
+    (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+/// Replays each scenario in a directory of the crate.
+fn replay_all(directory: &str) -> Vec<(String, Option<i32>, String)> {
+    let files = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(directory)).unwrap();
+    let replay = |path: std::path::PathBuf| {
+        let (code, output) = simulate(&["replay", path.to_str().unwrap()]);
+        (path.display().to_string(), code, output)
+    };
+    let results: Vec<_> = files.map(|entry| replay(entry.unwrap().path())).collect();
+    assert!(!results.is_empty(), "{directory} has no scenario");
+    results
+}
+
+#[test]
+fn a_seed_writes_the_same_trace_in_another_process() {
+    let from = test_seed::vary(0).to_string();
+    let (_, output) = simulate(&["run", "--from", &from, "--seeds", "6", "--twice", "--no-shrink"]);
+    assert!(output.contains("6 seeds:") && !output.contains("not deterministic"), "{output}");
+}
+
+#[test]
+fn saved_regressions_pass() {
+    for (file, code, output) in replay_all("scenarios/fixed") {
+        assert_eq!(code, Some(0), "{file}: {output}");
+    }
+}
+
+#[test]
+fn each_known_race_is_still_detected() {
+    for (file, code, output) in replay_all("scenarios/known") {
+        assert_eq!(code, Some(1), "if the race is fixed, move {file} to scenarios/fixed: {output}");
+        assert!(!output.contains("violation: error"), "{file}: {output}");
+    }
+}
+
+#[test]
+fn a_file_that_is_no_scenario_is_an_error() {
+    let (code, output) = simulate(&["replay", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")]);
+    assert!(code == Some(2) && output.contains("failed to read"), "{output}");
+}
