@@ -100,7 +100,8 @@ impl Fixture {
         self.there(&format!("{CAPSULE}/tenants"));
         self.apply(
             &format!("{CAPSULE}/tenants/solar"),
-            "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: solar}, spec: {owners: []}}",
+            // Without admission nothing is trusted, so a TenantResource has the permissions of the owners.
+            "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: solar}, spec: {owners: [{kind: User, name: owner}]}}",
         );
         self.apply(
             &format!("/api/v1/namespaces/{namespace}"),

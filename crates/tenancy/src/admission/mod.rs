@@ -267,7 +267,11 @@ impl Admission {
                 || request.old.is_some_and(|old| old.label(protection::PROTECTED_BY).is_some());
             // An administrator's write would get no record of trust.
             let is_input = self.applications.get().is_some_and(|family| family.recorded().any(|it| is(request, &it)));
-            let is_governed = is_governed || is_input && !is_part_of_the_cluster(request.user);
+            // Quotas limit administrators too. A deletion never waits, because it may have to free a full disk.
+            let may_be_limited = object.is_some()
+                && !["", "kube-system", "capsule-system"].contains(&request.namespace)
+                && !self.reserved.lock().contains(request.namespace);
+            let is_governed = is_governed || (is_input || may_be_limited) && !is_part_of_the_cluster(request.user);
             if !is_governed && (is_superuser(request) || is_part_of_the_cluster(request.user)) {
                 return Ok(None);
             }
