@@ -53,9 +53,9 @@ def test_only_administrators_move_a_namespace_between_limits(c: Cluster) -> None
         assert label(c, "mover-1", {"other": name}, "mover") == ""
 
     rules = [{"apiGroups": [""], "resources": ["namespaces", "namespaces/status"], "verbs": ["patch"]}]
-    c.apply(new("ClusterRole", "labeller", rules=rules), binding("mover-1/labeller", "labeller", user("operator")))
+    c.apply(new("ClusterRole", "labeller", rules=rules), binding("mover-1/labeller", "labeller", user("system:labeller")))
     status = path(new("Namespace", "mover-1")) + "/status"
-    eventually(lambda: "out of the" in c.send("PATCH", status, {"metadata": {"labels": {"team": None}}}, "operator", MERGE).message)
+    eventually(lambda: "out of the" in c.send("PATCH", status, {"metadata": {"labels": {"team": None}}}, "system:labeller", MERGE).message)
 
     protect(c, None)
     assert "tenant owners can leave or join" in c.create(team_limit(GLOBAL, "unguarded", 1), dry_run=True).warnings

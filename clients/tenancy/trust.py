@@ -125,23 +125,23 @@ def test_a_copied_object_goes_only_where_the_application_places_it(c: Cluster) -
 
 
 def test_a_namespace_that_has_left_lends_no_permissions(c: Cluster) -> None:
-    tenant(c, "left")
-    assert c.create(binding("left-1/colleague", EDITOR, user("colleague")), "left").ok
-    deploy(c, application("left-1/own", objects(new("ConfigMap", "own"))), "left")
-    deploy(c, application("left-1/platform", outside("left-platform")))
-    label(c, "left-1", {TENANT: None})
+    tenant(c, "parted")
+    assert c.create(binding("parted-1/colleague", EDITOR, user("colleague")), "parted").ok
+    deploy(c, application("parted-1/own", objects(new("ConfigMap", "own"))), "parted")
+    deploy(c, application("parted-1/platform", outside("parted-platform")))
+    label(c, "parted-1", {TENANT: None})
     # Until the webhooks select the namespace by its new label, a member's write is rejected.
-    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"])
-    eventually(lambda: CONFINED in c.create(application("left-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
-    late = application("left-1/late", outside("left"))
+    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "parted-1")["metadata"]["labels"])
+    eventually(lambda: CONFINED in c.create(application("parted-1/probe"), "colleague", dry_run=True).body["metadata"]["labels"])
+    late = application("parted-1/late", outside("parted"))
     deploy(c, late, "colleague", "knows no tenant")
-    assert c.get("ConfigMap", "left-1/own") and not c.get("ConfigMap", "default/left")
+    assert c.get("ConfigMap", "parted-1/own") and not c.get("ConfigMap", "default/parted")
     # An administrator's writes are still recorded.
-    assert c.patch("Application", "left-1/platform", {"spec": {"components": [outside("left-next")]}}).ok
-    eventually(lambda: bool(c.get("ConfigMap", "default/left-next")))
-    assert c.send("DELETE", f"{RECORDS}/namespace-left-1").ok
-    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "left-1")["metadata"]["labels"], False)
-    deploy(c, application("left-1/released", outside("left-released")), "colleague")
+    assert c.patch("Application", "parted-1/platform", {"spec": {"components": [outside("parted-next")]}}).ok
+    eventually(lambda: bool(c.get("ConfigMap", "default/parted-next")))
+    assert c.send("DELETE", f"{RECORDS}/namespace-parted-1").ok
+    eventually(lambda: "tenancy.stanchion.dev/former-tenant" in c.get("Namespace", "parted-1")["metadata"]["labels"], False)
+    deploy(c, application("parted-1/released", outside("parted-released")), "colleague")
 
 
 def test_a_namespace_brings_its_applications_into_a_tenant(c: Cluster) -> None:
@@ -287,32 +287,32 @@ def test_an_upgrade_trusts_what_is_not_confined_once(shared: Cluster) -> None:
 
 
 def test_clean_up_releases_what_belongs_to_another_tenant(c: Cluster) -> None:
-    with_parents(c, "giver", 3)
-    c.tenant("taker", 0)
-    only_second = {"matchLabels": {"kubernetes.io/metadata.name": "giver-2"}}
-    deploy(c, application("giver-1/a", objects(new("ConfigMap", "own"), volume("giver-2/data"))), "giver")
-    deploy(c, application("giver-2/moved", objects(new("ConfigMap", "moved"), volume("giver-3/data"))), "giver")
-    deploy(c, application("giver-1/trusted", objects(volume("giver-2/trusted"), new("ConfigMap", "giver-2/trusted"))))
-    for name, actor in [("member", "giver"), ("platform", "")]:
+    with_parents(c, "donor", 3)
+    c.tenant("donee", 0)
+    only_second = {"matchLabels": {"kubernetes.io/metadata.name": "donor-2"}}
+    deploy(c, application("donor-1/a", objects(new("ConfigMap", "own"), volume("donor-2/data"))), "donor")
+    deploy(c, application("donor-2/moved", objects(new("ConfigMap", "moved"), volume("donor-3/data"))), "donor")
+    deploy(c, application("donor-1/trusted", objects(volume("donor-2/trusted"), new("ConfigMap", "donor-2/trusted"))))
+    for name, actor in [("member", "donor"), ("platform", "")]:
         block = {"namespaceSelector": only_second, "rawItems": [volume(name), new("ConfigMap", name)]}
-        deploy(c, new("TenantResource", f"giver-1/{name}", spec={"resources": [block]}), actor)
-    label(c, "giver-2", {TENANT: "taker"})
-    eventually(lambda: c.can("giver", "get", "pods", "giver-2"), False)
-    applications = [("Application", key) for key in ("giver-1/a", "giver-1/trusted", "giver-2/moved")]
-    for kind, key in [*applications, ("TenantResource", "giver-1/member"), ("TenantResource", "giver-1/platform")]:
+        deploy(c, new("TenantResource", f"donor-1/{name}", spec={"resources": [block]}), actor)
+    label(c, "donor-2", {TENANT: "donee"})
+    eventually(lambda: c.can("donor", "get", "pods", "donor-2"), False)
+    applications = [("Application", key) for key in ("donor-1/a", "donor-1/trusted", "donor-2/moved")]
+    for kind, key in [*applications, ("TenantResource", "donor-1/member"), ("TenantResource", "donor-1/platform")]:
         assert c.delete(kind, key).ok
         eventually(lambda kind=kind, key=key: c.get(kind, key), {})  # type: ignore[misc]
-    for key in ("giver-2/data", "giver-3/data", "giver-2/trusted", "giver-2/member", "giver-2/platform"):
+    for key in ("donor-2/data", "donor-3/data", "donor-2/trusted", "donor-2/member", "donor-2/platform"):
         assert is_live(c, "PersistentVolumeClaim", key), key
         assert not {"app.oam.dev/name", "projectcapsule.dev/protected-by"} & set(c.get("PersistentVolumeClaim", key)["metadata"].get("labels", {}))
-    assert [key for key in ("giver-1/own", "giver-2/moved", "giver-2/trusted", "giver-2/member", "giver-2/platform") if c.get("ConfigMap", key)] == ["giver-2/trusted", "giver-2/member"]
+    assert [key for key in ("donor-1/own", "donor-2/moved", "donor-2/trusted", "donor-2/member", "donor-2/platform") if c.get("ConfigMap", key)] == ["donor-2/trusted", "donor-2/member"]
 
 
 def test_healing_does_not_restore_a_secret_in_another_tenant(c: Cluster) -> None:
     with_parents(c, "healer", 2)
-    c.tenant("heir", 0)
+    c.tenant("squatter", 0)
     deploy(c, application("healer-1/a", objects(new("Secret", "healer-2/key"))))
-    label(c, "healer-2", {TENANT: "heir"})
+    label(c, "healer-2", {TENANT: "squatter"})
     assert c.delete("Secret", "healer-2/key").ok
     eventually(lambda: "belongs to another tenant" in str(c.get("Application", "healer-1/a")["status"]), True)
     assert not c.get("Secret", "healer-2/key")
