@@ -11,6 +11,7 @@ pub mod runner;
 mod sealing;
 pub mod status;
 mod synced;
+mod typed;
 mod worker;
 
 /// Items that other crates of this workspace need. They may change in any release.
@@ -26,6 +27,10 @@ pub mod internal {
     /// The key that seals copies of Secret values.
     pub mod sealing {
         pub use crate::sealing::{key, set_namespace, visible_keys};
+    }
+    /// Conversions between dynamic objects and structs.
+    pub mod typed {
+        pub use crate::typed::{Invalid, Raw, compare, read, write};
     }
     pub use crate::worker::{release_worker, resync_after};
 }
