@@ -48,7 +48,8 @@ pub fn report_unenforced(shared: &Shared, limit: &Value, unenforced: &[String]) 
     }
 }
 
-/// Replaces the status of an object if it differs. Empty lists are omitted, except `namespaces`, `targets` and a configuration's `tenants`.
+/// Replaces the status of an object if it differs, and fails with a conflict if the object has changed or was replaced.
+/// Empty lists are omitted, except `namespaces`, `targets` and a configuration's `tenants`.
 pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<(), Error> {
     let required = if api.resource().kind == CONFIGURATIONS.kind { "tenants" } else { "namespaces" };
     status.retain(|key, value| {
@@ -57,6 +58,8 @@ pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<
     if *object.members("status") == status {
         return Ok(());
     }
-    let patch = Patch::Json(vec![map! { "op" => "add", "path" => "/status", "value" => status }].into());
+    let version =
+        map! { "op" => "add", "path" => "/metadata/resourceVersion", "value" => object.meta_str("resourceVersion") };
+    let patch = Patch::Json(vec![version, map! { "op" => "add", "path" => "/status", "value" => status }].into());
     ignore_gone(api.patch(object.namespace(), object.name(), &patch, &PatchParams::status()).await)
 }
