@@ -5,6 +5,7 @@
 
 pub(crate) mod http;
 mod policy;
+mod proxy;
 pub(crate) mod smtp;
 
 use std::sync::Arc;
@@ -43,6 +44,8 @@ pub(crate) enum Error {
     Connect(String, std::io::Error),
     #[error("the connection failed: {0}")]
     Io(#[from] std::io::Error),
+    #[error("the proxy responded: {0}")]
+    Proxy(::http::StatusCode),
     #[error("the request failed: {0}")]
     Http(#[from] hyper::Error),
     #[error("no complete response within {0:?}")]

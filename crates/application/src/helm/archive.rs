@@ -6,7 +6,6 @@ use std::io::Read;
 use flate2::read::MultiGzDecoder;
 use object::{Value, json};
 
-use super::download::host;
 use super::{is_parsable, loses_last_line, sha256};
 use crate::api::spec::text;
 
@@ -141,7 +140,8 @@ fn is_external(schema: &Value) -> bool {
 
 /// Returns whether Helm would request a URL from its proxy, which rejects it. Go connects to loopback addresses directly.
 fn is_proxied(url: &str) -> bool {
-    let name = host(url).split(':').next().unwrap_or_default();
+    let authority = url.split(['/', '?', '#']).nth(2).unwrap_or_default();
+    let name = authority.rsplit('@').next().and_then(|host| host.split(':').next()).unwrap_or_default();
     (url.starts_with("http://") || url.starts_with("https://"))
         && name.contains('.')
         && name.ends_with(char::is_alphabetic)
@@ -154,14 +154,14 @@ fn is_built_in(dialect: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::io::Write;
 
     use super::*;
 
     const METADATA: (&str, u8, &[u8]) = ("a/Chart.yaml", b'0', b"{name: a, version: 1.0.0}");
 
-    fn pack(files: &[(&str, u8, &[u8])]) -> Vec<u8> {
+    pub fn pack(files: &[(&str, u8, &[u8])]) -> Vec<u8> {
         let mut tar = Vec::new();
         for (name, kind, content) in files {
             let mut header = [0; BLOCK];

@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use client::Client;
 use client::resources::SECRETS;
 use object::{Map, Value, json};
+use url::{Position, Url};
 
-use super::download::host;
 use super::error::Result;
 use super::request::{Location, Request};
 use crate::api::secret::secret_data;
@@ -16,9 +16,20 @@ use crate::egress::Tls;
 pub(super) struct Credentials {
     /// The value of the `Authorization` header.
     pub authorization: Option<String>,
+    /// The refresh token of a Docker login, which the registry's token service exchanges.
+    pub identity_token: Option<String>,
     pub tls: Tls,
     /// Whether a registry is reached without TLS.
     pub is_plain_http: bool,
+    /// Whether an archive that the index lists on another host gets the credentials, as with `--pass-credentials`.
+    pub is_for_all_hosts: bool,
+}
+
+impl Credentials {
+    /// Returns the settings of the connection without the password or token.
+    pub fn anonymous(&self) -> Self {
+        Credentials { authorization: None, identity_token: None, ..self.clone() }
+    }
 }
 
 /// Reads the credentials of a request from the Application's cluster.
@@ -38,20 +49,27 @@ pub(super) async fn load(client: &Client, request: &Request, app_namespace: &str
 fn read(secret: &Value, location: &Location) -> Result<Credentials, String> {
     let kind = secret.str_at(&["type"]).unwrap_or("Opaque");
     let required = |key| secret_data(secret, key).ok_or_else(|| format!("of type {kind:?} MUST contain key {key:?}"));
-    let authorized = |header| Credentials { authorization: Some(header), ..Credentials::default() };
-    match kind {
-        "kubernetes.io/basic-auth" => basic(&required("username")?, &required("password")?).map(authorized),
-        "kubernetes.io/dockerconfigjson" => docker(&required(".dockerconfigjson")?, location).map(authorized),
+    // The types with fixed keys may have further ones.
+    let tls = Tls { ca: secret_data(secret, "ca.crt").filter(|ca| !ca.is_empty()), ..Tls::default() };
+    let is_for_all_hosts = secret_data(secret, "passCredentials").is_some_and(|data| data == b"true");
+    let credentials = match kind {
+        "kubernetes.io/basic-auth" => {
+            let authorization = Some(basic(&required("username")?, &required("password")?)?);
+            Ok(Credentials { authorization, tls, ..Credentials::default() })
+        }
+        "kubernetes.io/dockerconfigjson" => {
+            Ok(Credentials { tls, ..docker(&required(".dockerconfigjson")?, location)? })
+        }
         "kubernetes.io/tls" => {
             let identity = Some((required("tls.crt")?, required("tls.key")?));
-            let tls = Tls { ca: secret_data(secret, "ca.crt"), identity, is_insecure: false };
-            Ok(Credentials { tls, ..Credentials::default() })
+            Ok(Credentials { tls: Tls { identity, ..tls }, ..Credentials::default() })
         }
         "Opaque" | "" => opaque(secret, location),
         _ => Err(format!(
             "has unsupported type {kind:?}: it MUST be one of kubernetes.io/basic-auth, kubernetes.io/dockerconfigjson, kubernetes.io/tls, or Opaque"
         )),
-    }
+    };
+    Ok(Credentials { is_for_all_hosts, ..credentials? })
 }
 
 fn opaque(secret: &Value, location: &Location) -> Result<Credentials, String> {
@@ -75,7 +93,7 @@ fn opaque(secret: &Value, location: &Location) -> Result<Credentials, String> {
             );
         }
     };
-    Ok(Credentials { authorization, tls, is_plain_http: is_set("insecurePlainHTTP") })
+    Ok(Credentials { authorization, tls, is_plain_http: is_set("insecurePlainHTTP"), ..Credentials::default() })
 }
 
 fn basic(user: &[u8], password: &[u8]) -> Result<String, String> {
@@ -103,26 +121,38 @@ fn bearer(token: &[u8], tls: &Tls, location: &Location) -> Result<String, String
     Err(format!("has a token, but {fault}"))
 }
 
-fn docker(config: &[u8], location: &Location) -> Result<String, String> {
-    fn canonical(address: &str) -> &str {
-        match host(address) {
-            "index.docker.io" | "registry-1.docker.io" => "docker.io",
-            other => other,
-        }
-    }
+fn docker(config: &[u8], location: &Location) -> Result<Credentials, String> {
     let (Location::Archive(address) | Location::Repository { url: address, .. } | Location::Registry(address)) =
         location;
     let config = json::parse(config).map_err(|_| "MUST contain a valid Docker configuration")?;
     let mut logins = config.get("auths").and_then(Value::as_object).into_iter().flat_map(Map::iter);
-    let login = logins.find(|(server, _)| canonical(server) == canonical(address));
-    let (_, login) = login.ok_or_else(|| format!("has no entry matching registry host {:?}", host(address)))?;
+    let wanted = host(address).unwrap_or_default();
+    let login = logins.find(|(server, _)| host(server).is_some_and(|host| host == wanted));
+    let (_, login) = login.ok_or_else(|| format!("has no entry matching registry host {wanted:?}"))?;
     let text = |key| login.str_at(&[key]).unwrap_or_default();
-    if !text("username").is_empty() || !text("password").is_empty() {
-        return basic(text("username").as_bytes(), text("password").as_bytes());
+    let is_registry = matches!(location, Location::Registry(_));
+    if is_registry && !text("identitytoken").is_empty() {
+        return Ok(Credentials { identity_token: Some(text("identitytoken").to_owned()), ..Credentials::default() });
     }
-    let pair = STANDARD.decode(text("auth")).ok().and_then(|pair| String::from_utf8(pair).ok()).unwrap_or_default();
-    let (user, password) = pair.split_once(':').ok_or("has an \"auth\" field that is not \"username:password\"")?;
-    basic(user.as_bytes(), password.as_bytes())
+    let header = if is_registry && !text("registrytoken").is_empty() {
+        format!("Bearer {}", text("registrytoken"))
+    } else if !text("username").is_empty() || !text("password").is_empty() {
+        basic(text("username").as_bytes(), text("password").as_bytes())?
+    } else {
+        let pair = STANDARD.decode(text("auth")).ok().and_then(|pair| String::from_utf8(pair).ok()).unwrap_or_default();
+        let pair = pair.split_once(':').ok_or("has an \"auth\" field that is not \"username:password\"")?;
+        basic(pair.0.as_bytes(), pair.1.as_bytes())?
+    };
+    Ok(Credentials { authorization: Some(header), ..Credentials::default() })
+}
+
+/// Returns the canonical `HOST[:PORT]` of an address, whose scheme is optional.
+fn host(address: &str) -> Option<String> {
+    let url = Url::parse(&format!("https://{}", address.split_once("://").map_or(address, |(_, rest)| rest))).ok()?;
+    Some(match &url[Position::BeforeHost..Position::AfterPort] {
+        "index.docker.io" | "registry-1.docker.io" => "docker.io".to_owned(),
+        other => other.to_owned(),
+    })
 }
 
 #[cfg(test)]

@@ -2,15 +2,19 @@
 
 use object::Value;
 
-use super::is_parsable;
 use crate::api::spec::{list, text};
+use crate::helm::is_parsable;
+
+/// The most bytes in the fields of an entry that the cache retains.
+const MAX_ENTRY: usize = 16 << 10;
 
 /// A version in an index.
-#[derive(Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Listed {
+    pub version: String,
     /// The URL of its archive, which may be relative to the index.
     pub url: String,
-    /// The SHA-256 digest of its archive, or an empty string.
+    /// The SHA-256 digest of its archive in hexadecimal, or an empty string.
     pub digest: String,
 }
 
@@ -36,7 +40,11 @@ pub(super) fn find(index: &[u8], chart: &str, wanted: &str) -> Result<Listed, St
     let entry = entries.iter().find(|entry| entry.str_at(&["version"]) == Some(version)).unwrap_or(&Value::Null);
     let url = list(entry, &["urls"]).first().and_then(Value::as_str);
     let url = url.ok_or_else(|| format!("the index has no URL for version {version} of chart {chart}"))?;
-    Ok(Listed { url: url.to_owned(), digest: text(entry, "digest") })
+    let digest = text(entry, "digest").trim_start_matches("sha256:").to_ascii_lowercase();
+    if version.len() + url.len() + digest.len() > MAX_ENTRY {
+        return Err(format!("the entry of chart {chart} in the index is too large"));
+    }
+    Ok(Listed { version: version.to_owned(), url: url.to_owned(), digest })
 }
 
 /// Returns the lines of one chart in an index that has Helm's layout. Large repositories list thousands of versions.
@@ -82,7 +90,10 @@ mod tests {
         let helm = "entries:\n  a:\n  - version: 1.0.0\n    urls:\n    - a.tgz\n  b:\n  - version: 2.0.0\n    digest: d\n    urls: [b.tgz]\ngenerated: x\n";
         let json = r#"{"entries": {"b": [{"version": "2.0.0", "digest": "d", "urls": ["b.tgz"]}]}}"#;
         for index in [helm, json] {
-            assert_eq!(find(index.as_bytes(), "b", ""), Ok(Listed { url: "b.tgz".into(), digest: "d".into() }));
+            assert_eq!(
+                find(index.as_bytes(), "b", ""),
+                Ok(Listed { version: "2.0.0".into(), url: "b.tgz".into(), digest: "d".into() })
+            );
             assert!(find(index.as_bytes(), "b", "1.0.0").unwrap_err().contains("not found"));
             assert!(find(index.as_bytes(), "c", "").unwrap_err().contains("not found"));
         }

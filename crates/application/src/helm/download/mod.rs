@@ -1,0 +1,85 @@
+//! Downloads charts. Every connection is opened by [`egress`](crate::egress).
+//!
+//! A download first finds out which archive the source has now, with a conditional request where the server allows one.
+//! The archive itself is transferred only if the [`cache`] does not have it.
+
+mod cache;
+mod error;
+mod fetch;
+mod index;
+mod oci;
+mod repository;
+mod slots;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use self::cache::{Known, Scope};
+pub(crate) use self::error::Error;
+use self::error::Result;
+use super::archive::Chart;
+use super::auth::Credentials;
+use super::request::{Location, Request};
+
+/// The largest chart archive, in bytes.
+const MAX_ARCHIVE: usize = 20 << 20;
+
+/// Returns the chart that a request names. With the `digest` of its archive, a cached chart needs no request, and a
+/// different chart is an error.
+pub(super) async fn chart(request: &Request, credentials: &Credentials, digest: Option<&str>) -> Result<Arc<Chart>> {
+    let (scope, requested) = (Scope::new(&request.location, credentials), Instant::now());
+    let cached = || digest.and_then(|digest| scope.chart(digest));
+    if let Some(chart) = cached() {
+        return Ok(chart);
+    }
+    let source = scope.source(&request.version);
+    let mut source = source.lock().await;
+    if let Some(chart) = cached() {
+        return Ok(chart);
+    }
+    source.check_outage(requested)?;
+    let _slot = slots::acquire(&request.location).await;
+    let mut download = Download { scope: &scope, known: &mut source.known };
+    let outcome = match &request.location {
+        Location::Archive(url) => download.archive(fetch::parse(url, "chart.source")?, credentials).await,
+        Location::Repository { url, chart } => download.listed(url, chart, &request.version, credentials).await,
+        Location::Registry(reference) => download.pull(reference, &request.version, credentials).await,
+    };
+    let chart = outcome.inspect_err(|error| source.note(error))?;
+    match digest {
+        Some(expected) if expected != chart.digest => Err(Error::Permanent(format!(
+            "version {} of chart {} was published again: its digest is {}, and the recorded one is {expected}",
+            chart.version, chart.name, chart.digest
+        ))),
+        _ => Ok(chart),
+    }
+}
+
+/// One attempt to get a chart.
+struct Download<'a> {
+    scope: &'a Scope,
+    /// The results of the previous attempt for the same source.
+    known: &'a mut Known,
+}
+
+impl Download<'_> {
+    /// Inspects an archive and adds it to the cache.
+    fn store(&self, archive: Vec<u8>) -> Result<Arc<Chart>> {
+        let chart = runtime::runner::compute(|| Chart::read(archive)).map_err(Error::Permanent)?;
+        Ok(self.scope.store(chart))
+    }
+}
+
+/// Returns the archive of the chart that a request names.
+pub(super) async fn archive(request: &Request, credentials: &Credentials) -> super::error::Result<Vec<u8>> {
+    Ok(chart(request, credentials, None).await?.archive.clone())
+}
+
+impl From<Error> for super::error::Error {
+    fn from(error: Error) -> Self {
+        error.to_string().into()
+    }
+}
