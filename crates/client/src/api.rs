@@ -4,6 +4,7 @@ use crate::client::{Call, Client, JSON};
 use crate::error::{Error, Result};
 use crate::params::{DeleteParams, ListParams, Patch, PatchParams, WatchParams, WriteParams};
 use crate::resource::ESCAPED;
+use crate::writes::{self, Write};
 use crate::{Resource, Watch};
 use http::Method;
 use object::{Map, Value, map};
@@ -156,7 +157,8 @@ impl Api {
 
     /// Creates an object, with options.
     pub async fn create_with(&self, namespace: &str, object: &Value, params: &WriteParams) -> Result<Value> {
-        self.write(Method::POST, self.resource.path(namespace, "", ""), object, params).await
+        let outcome = self.write(Method::POST, self.resource.path(namespace, "", ""), object, params).await;
+        self.noted(namespace, object.name(), &Write::Change(None), params.dry_run, outcome)
     }
 
     /// Creates what a subresource takes, such as an `eviction` or a `binding`, and gives the answer.
@@ -184,7 +186,8 @@ impl Api {
     /// Replaces an object or one of its subresources (empty: the object itself), with options.
     pub async fn update_with(&self, object: &Value, subresource: &str, params: &WriteParams) -> Result<Value> {
         let path = self.object_path(object.namespace(), object.name(), subresource)?;
-        self.write(Method::PUT, path, object, params).await
+        let outcome = self.write(Method::PUT, path, object, params).await;
+        self.noted(object.namespace(), object.name(), &Write::Change(named_version(object)), params.dry_run, outcome)
     }
 
     /// Changes an object; gives it as it is then.
@@ -201,16 +204,17 @@ impl Api {
             .flag("dryRun", params.dry_run, "All")
             .text("fieldValidation", &params.field_validation);
         let call = Call { method: Method::PATCH, target: target.0, accept: JSON, content_type, body: Some(body) };
-        self.client.value(call).await
+        let outcome = self.client.value(call).await;
+        self.noted(namespace, name, &Write::Change(named_version(body)), params.dry_run, outcome)
     }
 
     /// Deletes an object. The answer is a `Status`, or the object when it goes later.
     pub async fn delete(&self, namespace: &str, name: &str, params: &DeleteParams) -> Result<Value> {
         let body = Value::Object(delete_options(params));
         let target = self.object_path(namespace, name, "")?;
-        self.client
-            .value(Call { method: Method::DELETE, target, accept: JSON, content_type: JSON, body: Some(&body) })
-            .await
+        let call = Call { method: Method::DELETE, target, accept: JSON, content_type: JSON, body: Some(&body) };
+        let outcome = self.client.value(call).await;
+        self.noted(namespace, name, &Write::Deletion, params.dry_run, outcome)
     }
 
     /// Deletes the objects of a namespace (empty: of all) that are selected.
@@ -237,6 +241,20 @@ impl Api {
         Ok(self.resource.path(namespace, name, subresource))
     }
 
+    fn noted(
+        &self,
+        namespace: &str,
+        name: &str,
+        write: &Write<'_>,
+        dry_run: bool,
+        outcome: Result<Value>,
+    ) -> Result<Value> {
+        if !dry_run {
+            writes::note(self, if self.resource.namespaced { namespace } else { "" }, name, write, &outcome);
+        }
+        outcome
+    }
+
     async fn write(&self, method: Method, path: String, object: &Value, params: &WriteParams) -> Result<Value> {
         let target = Query::new(path)
             .text("fieldManager", &params.field_manager)
@@ -247,7 +265,17 @@ impl Api {
     }
 }
 
-/// What is not there is nothing, not an error.
+/// Returns the resource version that an object or a patch makes a precondition.
+fn named_version(body: &Value) -> Option<&str> {
+    match body.as_array() {
+        Some(operations) => {
+            operations.iter().find(|it| it.str_at(&["path"]) == Some("/metadata/resourceVersion"))?.str_at(&["value"])
+        }
+        None => body.str_at(&["metadata", "resourceVersion"]),
+    }
+}
+
+/// Turns the error for a missing object into `None`.
 fn found(result: Result<Value>) -> Result<Option<Value>> {
     match result {
         Ok(object) => Ok(Some(object)),

@@ -1,6 +1,7 @@
 //! The client: what all requests have in common.
 
 use crate::cache::Monitor;
+use crate::cache::progress::Followers;
 use crate::connection::Dedicated;
 use crate::decode;
 use crate::discovery::Discovery;
@@ -13,12 +14,13 @@ use http::{HeaderMap, Method};
 use object::{Value, json};
 use std::sync::Arc;
 
-/// A client of a server. Cheap to clone; clones share what discovery told.
+/// A client of a server. Clones are cheap, and share the results of discovery.
 #[derive(Clone)]
 pub struct Client {
     transport: Arc<dyn Transport>,
     headers: Arc<HeaderMap>,
     discovery: Arc<Discovery>,
+    followers: Arc<Followers>,
     monitor: Option<Monitor>,
     /// The identity to impersonate cannot be sent, so no request may be.
     invalid_identity: bool,
@@ -56,6 +58,7 @@ impl Client {
             transport,
             headers: Arc::default(),
             discovery: Arc::default(),
+            followers: Arc::default(),
             monitor: None,
             invalid_identity: false,
             is_dedicated: false,
@@ -103,6 +106,11 @@ impl Client {
     /// Returns the monitor of this client's caches.
     pub fn monitor(&self) -> Option<&Monitor> {
         self.monitor.as_ref()
+    }
+
+    /// Returns the caches that were opened through this client and its clones.
+    pub(crate) fn followers(&self) -> &Followers {
+        &self.followers
     }
 
     /// Returns a client whose requests pass through a wrapper, such as a rate limiter.

@@ -55,6 +55,7 @@ pub mod resources;
 mod term;
 mod transport;
 mod watch;
+mod writes;
 
 pub use api::{Api, List};
 pub use cache::{Cache, Change};
@@ -78,4 +79,5 @@ pub type Clock = std::sync::Arc<dyn Fn() -> jiff::Timestamp + Send + Sync>;
 pub mod internal {
     pub use crate::priority::{Priority, Urgency};
     pub use crate::term::in_current_term;
+    pub use crate::writes::{Writes, Written};
 }

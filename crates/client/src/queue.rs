@@ -178,9 +178,15 @@ impl<K: Clone + Eq + Hash> Queue<K> {
 
     /// Adds a key again after a failure, with exponential backoff.
     pub fn retry(&self, key: K) {
+        self.retry_after(key, Duration::ZERO);
+    }
+
+    /// Like [`Queue::retry`], with a lower bound on the delay.
+    #[doc(hidden)]
+    pub fn retry_after(&self, key: K, shortest: Duration) {
         let failures = self.shared.keys.lock().fail(&key);
         let factor = 1u32.checked_shl(failures).unwrap_or(u32::MAX);
-        self.after(key, self.shared.first_wait.saturating_mul(factor).min(self.shared.longest_wait));
+        self.after(key, self.shared.first_wait.saturating_mul(factor).min(self.shared.longest_wait).max(shortest));
     }
 
     /// How often the work for a key failed since it last succeeded.

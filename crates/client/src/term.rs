@@ -4,6 +4,7 @@
 //! write checks the term of the task that sends it. Only a request that has already been handed to a connection gets past this.
 
 use crate::Error;
+use crate::writes::Writes;
 use http::Method;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -35,9 +36,9 @@ impl Term {
     }
 }
 
-/// Binds a future to the caller's term, if there is one. A task that may write for a leader must be spawned with this.
+/// Binds a future to the caller's term and log of writes, if it has them. A task that may write for a leader must be spawned with this.
 pub fn in_current_term<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    CURRENT.scope(CURRENT.try_with(Clone::clone).ok().flatten(), future)
+    CURRENT.scope(CURRENT.try_with(Clone::clone).ok().flatten(), Writes::current().scope(future))
 }
 
 /// Rejects a write of a task whose term has ended.

@@ -1,8 +1,6 @@
 //! Backoff for parents whose requests fail for a reason that is likely to pass.
 
-use crate::cluster::FieldConflict;
 use crate::identity::Identity;
-use client::Error;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -10,17 +8,7 @@ use tokio::time::Instant;
 const SHORTEST_DELAY: Duration = Duration::from_secs(1);
 const LONGEST_DELAY: Duration = Duration::from_secs(60);
 
-/// Returns whether the same request may succeed later without any change by a user.
-pub fn is_transient(error: &Error) -> bool {
-    let Some(status) = error.status() else { return matches!(error, Error::Transport(_)) };
-    match status.code {
-        429 | 502..=504 => true,
-        // A manifest that does not fit its schema gets a 500 without a reason too.
-        500 => !status.reason.is_empty() || ["etcdserver", "rpc error"].iter().any(|s| status.message.starts_with(s)),
-        409 => error.is_conflict() && FieldConflict::read(error).is_empty(),
-        _ => false,
-    }
-}
+pub use runtime::internal::controller::is_transient;
 
 /// The current outage of each parent that has one. It is measured in time, because one run can have many failures.
 #[derive(Debug, Default)]
@@ -62,7 +50,6 @@ impl Outages {
 mod tests {
     use super::*;
     use crate::Kind;
-    use object::Status;
 
     #[tokio::test(start_paused = true)]
     async fn the_delay_doubles_until_the_failed_object_passes() {
@@ -79,18 +66,5 @@ mod tests {
         assert_eq!(delays[7..], [(60, false); 2]);
         outages.passed("parent", [&map("a")].into_iter());
         assert_eq!(outages.failed("parent", &map("a")), SHORTEST_DELAY);
-    }
-
-    #[test]
-    fn mistakes_in_a_manifest_are_not_transient() {
-        for (status, expected) in [
-            (Status::internal("failed calling webhook"), true),
-            (Status::timeout("late"), true),
-            (Status::unknown("etcdserver: leader changed"), true),
-            (Status::unknown("failed to create typed patch object"), false),
-            (Status::bad_request("no"), false),
-        ] {
-            assert_eq!(is_transient(&status.clone().into()), expected, "{}", status.message);
-        }
     }
 }

@@ -3,10 +3,16 @@
 
 pub mod admission;
 mod confinement;
+pub mod conflict;
+mod controller;
 pub mod crds;
+mod error;
 pub mod expression;
+mod handle;
 pub mod json_schema;
+mod live;
 pub mod metrics;
+mod record;
 pub mod runner;
 mod sealing;
 pub mod status;
@@ -23,6 +29,15 @@ pub mod internal {
             Author, CONFINED, CONFINED_BECAUSE, UNCONFINE, UNRECORDED, confining_patch, is_confined, record, require,
             warning,
         };
+    }
+    /// What a controller is written with.
+    pub mod controller {
+        pub use crate::conflict::{WriteError, retry_on_conflict};
+        pub use crate::controller::{Controller, is_declared_change, start};
+        pub use crate::error::{Error, ignore_gone, is_transient};
+        pub use crate::handle::Handle;
+        pub use crate::live::Live;
+        pub use crate::record::Record;
     }
     /// The key that seals copies of Secret values.
     pub mod sealing {

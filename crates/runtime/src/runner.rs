@@ -1,13 +1,14 @@
 //! The controller runner: workers, retries with backoff, periodic resyncs and error reporting.
 
+use crate::error::Error as Failure;
 use crate::metrics::{self, Metrics};
 use crate::worker::{Job, Waiting};
 use crate::{status, synced};
 use client::cache::Monitor;
 use client::decode::check_readable;
-use client::internal::{Priority, in_current_term};
-use client::{Cache, Error, Lane, Queue};
-use futures_util::FutureExt;
+use client::internal::{Priority, Writes, Written, in_current_term};
+use client::{Api, Cache, Error, Lane, Queue};
+use futures_util::{FutureExt, StreamExt, TryFutureExt};
 use object::Value;
 use std::hash::Hash;
 use std::panic::AssertUnwindSafe;
@@ -21,7 +22,10 @@ use tracing::Instrument;
 #[doc(hidden)]
 pub const PERSISTENT_AFTER: u32 = 5;
 
-/// The logic of a controller.
+/// How long a key waits for a cache that lacks its writes. A watch that has silently stalled must not stop all work.
+const LONGEST_HOLD: Duration = Duration::from_secs(120);
+
+/// The logic of a controller that queues its keys itself.
 pub trait Reconciler: Send + Sync + 'static {
     /// The controller's name in logs and metrics.
     const NAME: &'static str;
@@ -40,8 +44,57 @@ pub trait Reconciler: Send + Sync + 'static {
     }
 
     /// Reconciles one key, and returns the delay after which to reconcile it again. Calls for the same key never overlap.
-    /// Errors are retried with exponential backoff.
+    /// The caches of the same client show the writes of the previous call. Errors are retried with exponential backoff.
     fn sync(&self, key: &str) -> impl Future<Output = Result<Option<Duration>, Error>> + Send;
+}
+
+/// What the runner needs of a [`Reconciler`] or a [`Controller`](crate::controller::Controller).
+pub(crate) trait Logic: Send + Sync + 'static {
+    const NAME: &'static str;
+
+    fn sources(&self) -> Vec<&Cache>;
+
+    fn can_wait(&self, object: &Value) -> bool;
+
+    /// Begins a reconciliation, and returns the cached object of its key.
+    fn begin(&self, key: &str) -> Source<'_> {
+        find(&self.sources(), key)
+    }
+
+    fn sync(&self, key: &str, source: Source<'_>) -> impl Future<Output = Outcome> + Send;
+
+    /// Ends a reconciliation whose writes the caches show. Returns whether the key needs another one at once.
+    fn end(&self, _key: &str, _written: &Written) -> bool {
+        false
+    }
+}
+
+/// The cached object of a key and its API.
+pub(crate) type Source<'a> = Option<(&'a Api, Arc<Value>)>;
+
+/// The delay until the next reconciliation, or why this one failed.
+pub(crate) type Outcome = Result<Option<Duration>, Failure>;
+
+pub(crate) fn find<'a>(sources: &[&'a Cache], key: &str) -> Source<'a> {
+    sources.iter().find_map(|cache| Some((cache.api()?, cache.get_key(key)?)))
+}
+
+struct Keyed<R>(Arc<R>);
+
+impl<R: Reconciler> Logic for Keyed<R> {
+    const NAME: &'static str = R::NAME;
+
+    fn sources(&self) -> Vec<&Cache> {
+        self.0.sources()
+    }
+
+    fn can_wait(&self, object: &Value) -> bool {
+        self.0.can_wait(object)
+    }
+
+    async fn sync(&self, key: &str, _: Source<'_>) -> Outcome {
+        Ok(self.0.sync(key).await?)
+    }
 }
 
 /// Starts `workers` workers that pass the keys of a queue to a reconciler.
@@ -52,24 +105,33 @@ pub fn run<R: Reconciler>(
     workers: usize,
     metrics: &Metrics,
 ) {
-    metrics.queue(R::NAME, queue);
-    queue.limit_background(workers.saturating_sub(1));
-    let sources = reconciler.sources();
-    queue.demote(|key| sources.iter().find_map(|cache| cache.get_key(key)).is_some_and(|it| reconciler.can_wait(&it)));
-    let waiting = Waiting::default();
-    for _ in 0..workers {
-        tasks.spawn(in_current_term(serve(reconciler.clone(), queue.clone(), metrics.clone(), waiting.clone())));
-    }
-    tasks.spawn(resync(reconciler, queue.clone()));
+    spawn(tasks, Arc::new(Keyed(reconciler)), queue, workers, metrics);
 }
 
-/// Runs one worker until the queue is closed. A reconciliation that releases the worker continues in a task of its own.
-async fn serve<R: Reconciler>(reconciler: Arc<R>, queue: Queue, metrics: Metrics, waiting: Waiting) {
+pub(crate) fn spawn<L: Logic>(
+    tasks: &mut JoinSet<()>,
+    logic: Arc<L>,
+    queue: &Queue,
+    workers: usize,
+    metrics: &Metrics,
+) {
+    metrics.queue(L::NAME, queue);
+    queue.limit_background(workers.saturating_sub(1));
+    let sources = logic.sources();
+    queue.demote(|key| sources.iter().find_map(|cache| cache.get_key(key)).is_some_and(|it| logic.can_wait(&it)));
+    let waiting = Waiting::default();
+    for _ in 0..workers {
+        tasks.spawn(in_current_term(serve(logic.clone(), queue.clone(), metrics.clone(), waiting.clone())));
+    }
+    tasks.spawn(resync(logic, queue.clone()));
+}
+
+/// Runs one worker until the queue is closed. A key that releases the worker continues in a task of its own.
+async fn serve<L: Logic>(logic: Arc<L>, queue: Queue, metrics: Metrics, waiting: Waiting) {
     let mut released = JoinSet::new();
     while let Some(key) = queue.next().await {
         let job = Arc::new(Job::releasable(&waiting));
-        let sync = reconcile(reconciler.clone(), key.clone(), queue.failures(&key), metrics.clone());
-        let mut run = Box::pin(process(R::NAME, queue.clone(), key.clone(), key.clone(), job.clone(), sync));
+        let mut run = Box::pin(turn(logic.clone(), queue.clone(), key.clone(), job.clone(), metrics.clone()));
         tokio::select! {
             biased;
             () = &mut run => {}
@@ -84,6 +146,18 @@ async fn serve<R: Reconciler>(reconciler: Arc<R>, queue: Queue, metrics: Metrics
     released.join_all().await;
 }
 
+/// Reconciles a key, and holds it until the caches show its writes.
+async fn turn<L: Logic>(logic: Arc<L>, queue: Queue, key: String, job: Arc<Job>, metrics: Metrics) {
+    let sync = reconcile(&*logic, &key, queue.failures(&key), &metrics);
+    let mut written = process(L::NAME, &queue, &key, &key, &job, sync).await;
+    job.finish();
+    wait_for_caches(L::NAME, &key, &mut written).await;
+    if logic.end(&key, &written) {
+        queue.add(key.clone());
+    }
+    queue.done(&key);
+}
+
 /// Runs one worker until the queue is closed. A panic fails only the current key. `describe` names a key's object in logs.
 pub async fn work<K, F>(
     controller: &'static str,
@@ -94,63 +168,85 @@ pub async fn work<K, F>(
     K: Clone + Eq + Hash,
     F: Future<Output = Result<Option<Duration>, Error>>,
 {
-    while let Some(key) = queue.next().await {
-        let (object, sync) = (describe(&key), sync(key.clone()));
-        process(controller, queue.clone(), key, object, Arc::default(), sync).await;
-        tokio::task::yield_now().await;
-    }
+    let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
+    let held = futures_util::stream::poll_fn(move |context| receiver.poll_recv(context));
+    let reconciling = async move {
+        while let Some(key) = queue.next().await {
+            let (object, sync) = (describe(&key), sync(key.clone()).err_into::<Failure>());
+            let written = process(controller, &queue, &key, &object, &Arc::default(), sync).await;
+            queue.release_worker(&key);
+            _ = sender.send(Box::pin(hold(controller, queue.clone(), key, object, written)));
+            tokio::task::yield_now().await;
+        }
+    };
+    futures_util::future::join(reconciling, held.buffer_unordered(usize::MAX).collect::<()>()).await;
 }
 
-/// Runs one reconciliation with the priority of its key, and schedules the next.
-fn process<K: Clone + Eq + Hash>(
+async fn hold<K: Clone + Eq + Hash>(
     controller: &'static str,
     queue: Queue<K>,
     key: K,
     object: String,
-    job: Arc<Job>,
-    sync: impl Future<Output = Result<Option<Duration>, Error>>,
-) -> impl Future<Output = ()> {
-    let span = tracing::info_span!("reconcile", controller, object);
-    queue.urgency(&key).scope(job.scope(catch_panic(sync))).instrument(span).map(move |outcome| {
+    mut written: Written,
+) {
+    wait_for_caches(controller, &object, &mut written).await;
+    queue.done(&key);
+}
+
+async fn wait_for_caches(controller: &'static str, object: &str, written: &mut Written) {
+    if tokio::time::timeout(LONGEST_HOLD, written.cached()).await.is_err() {
+        tracing::warn!(controller, object, "a cache still lacks the controller's own write; continuing without it");
+    }
+}
+
+/// Runs one reconciliation with the priority of its key, schedules the next, and returns its writes.
+fn process<K: Clone + Eq + Hash>(
+    controller: &'static str,
+    queue: &Queue<K>,
+    key: &K,
+    object: &str,
+    job: &Arc<Job>,
+    sync: impl Future<Output = Outcome>,
+) -> impl Future<Output = Written> {
+    let (span, writes) = (tracing::info_span!("reconcile", controller, object), Writes::open());
+    let (queue, key, job) = (queue.clone(), key.clone(), job.clone());
+    queue.urgency(&key).scope(job.scope(writes.scope(catch_panic(sync)))).instrument(span).map(move |outcome| {
         match outcome {
             Ok(again) => {
                 queue.forget(&key);
                 if let Some(wait) = again {
                     let priority = if job.is_resync(wait) { Priority::Background } else { Priority::Urgent };
-                    queue.after_with(key.clone(), wait, priority);
+                    queue.after_with(key, wait, priority);
                 }
             }
             Err(error) => {
-                report(controller, &object, queue.failures(&key), &error);
-                queue.retry(key.clone());
+                let failures = queue.failures(&key);
+                report(controller, object, failures, &error);
+                queue.retry_after(key, error.shortest_delay(failures));
             }
         }
-        queue.done(&key);
+        writes.close()
     })
 }
 
-async fn reconcile<R: Reconciler>(
-    reconciler: Arc<R>,
-    key: String,
-    failures: u32,
-    metrics: Metrics,
-) -> Result<Option<Duration>, Error> {
+async fn reconcile<L: Logic>(logic: &L, key: &str, failures: u32, metrics: &Metrics) -> Outcome {
     let started = Instant::now();
-    let source = reconciler.sources().into_iter().find_map(|cache| Some((cache.api()?, cache.get_key(&key)?)));
+    let source = logic.begin(key);
     let outcome = match source.as_ref().map_or(Ok(()), |(_, object)| check_readable(object)) {
-        Ok(()) => catch_panic(reconciler.sync(&key)).await,
-        Err(error) => Err(error),
+        Ok(()) => catch_panic(logic.sync(key, source.clone())).await,
+        Err(error) => Err(error.into()),
     };
     let result = match &outcome {
         Ok(None) => "success",
         Ok(Some(_)) => "requeue_after",
+        Err(error) if error.is_outdated() && failures < PERSISTENT_AFTER => "requeue_after",
         Err(_) => "error",
     };
-    metrics.reconciled(R::NAME, &key, result, started.elapsed());
+    metrics.reconciled(L::NAME, key, result, started.elapsed());
     let Some((api, object)) = source else { return outcome };
     match &outcome {
-        Err(error) if failures >= PERSISTENT_AFTER => {
-            if let Err(error) = synced::update(api, &object, Some(error)).await {
+        Err(error) if failures >= PERSISTENT_AFTER || error.is_lasting() => {
+            if let Err(error) = synced::update(api, &object, Some(error.to_string())).await {
                 tracing::debug!(%error, "failed to report an error in the status");
             }
         }
@@ -163,26 +259,27 @@ async fn reconcile<R: Reconciler>(
 }
 
 /// Turns a panic into an error. Boxing keeps idle workers small.
-fn catch_panic<T>(future: impl Future<Output = Result<T, Error>>) -> impl Future<Output = Result<T, Error>> {
+fn catch_panic(future: impl Future<Output = Outcome>) -> impl Future<Output = Outcome> {
     AssertUnwindSafe(Box::pin(future))
         .catch_unwind()
-        .map(|outcome| outcome.unwrap_or_else(|_| Err(Error::Content("the controller panicked".to_owned()))))
+        .map(|outcome| outcome.unwrap_or_else(|_| Err(Error::Content("the controller panicked".to_owned()).into())))
 }
 
-fn report(controller: &'static str, object: &str, failures: u32, error: &Error) {
-    metrics::count_error(controller);
+fn report(controller: &'static str, object: &str, failures: u32, error: &Failure) {
+    let is_persistent = failures >= PERSISTENT_AFTER;
+    if is_persistent || !error.is_outdated() {
+        metrics::count_error(controller);
+    }
     // Losing a race with another writer is routine unless it keeps happening.
-    let is_race =
-        error.is_conflict() || error.is_already_exists() || error.is_not_found() || error.is_namespace_terminating();
-    if (!is_race || failures >= PERSISTENT_AFTER) && client::failures::should_warn(controller, object) {
+    if (is_persistent || !error.is_race()) && client::failures::should_warn(controller, object) {
         tracing::warn!(controller, object, %error, "failed to reconcile; retrying");
     } else {
         tracing::debug!(controller, object, %error, "failed to reconcile; retrying");
     }
 }
 
-async fn resync<R: Reconciler>(reconciler: Arc<R>, queue: Queue) {
-    let sources = reconciler.sources();
+async fn resync<L: Logic>(logic: Arc<L>, queue: Queue) {
+    let sources = logic.sources();
     let monitor = sources.first().and_then(|cache| cache.api()?.client().monitor());
     let Some(period) = monitor.and_then(Monitor::sync_period) else { return };
     loop {

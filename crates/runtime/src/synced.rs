@@ -13,13 +13,13 @@ pub(crate) fn has_error(object: &Value) -> bool {
 }
 
 /// Sets the condition to an error, or removes it.
-pub(crate) async fn update(api: &Api, cached: &Value, error: Option<&Error>) -> Result<(), Error> {
+pub(crate) async fn update(api: &Api, cached: &Value, error: Option<String>) -> Result<(), Error> {
     let (namespace, name) = (cached.namespace(), cached.name());
     let live = if check_readable(cached).is_ok() { api.find(namespace, name).await? } else { Some(cached.clone()) };
     let Some(live) = live else { return Ok(()) };
     let old = live.at(&["status", "conditions"]);
     let reported = status::condition(&live, SYNCED).and_then(|condition| condition.str_at(&["message"]));
-    let conditions = match error.map(Error::to_string) {
+    let conditions = match error {
         message if message.as_deref() == reported => return Ok(()),
         Some(message) => {
             let condition = Condition { kind: SYNCED, status: Some(false), reason: "ReconcileError", message };

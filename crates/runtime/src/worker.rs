@@ -79,14 +79,20 @@ impl Job {
         self.released.notify_one();
         true
     }
-}
 
-impl Drop for Job {
-    fn drop(&mut self) {
-        let (Some(waiting), Some(group)) = (&self.waiting, self.group.get_mut().take()) else { return };
+    /// Ends the reconciliation. Its key may still wait for the caches, which needs no worker and counts against no limit.
+    pub fn finish(&self) {
+        self.released.notify_one();
+        let (Some(waiting), Some(group)) = (&self.waiting, self.group.lock().take()) else { return };
         let mut waiting = waiting.lock();
         if let Some(count) = waiting.remove(&group).filter(|count| *count > 1) {
             waiting.insert(group, count - 1);
         }
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        self.finish();
     }
 }

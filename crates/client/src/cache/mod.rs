@@ -2,6 +2,7 @@
 
 mod monitor;
 mod objects;
+pub(crate) mod progress;
 mod reflector;
 
 pub use monitor::Monitor;
@@ -12,6 +13,7 @@ use object::Value;
 use object::selector::Labels;
 use objects::Objects;
 use parking_lot::{Mutex, RwLock};
+use progress::Progress;
 use reflector::Versions;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -68,11 +70,12 @@ type Subscriber = Box<dyn Fn(&Change) + Send + Sync>;
 /// to half a minute; meanwhile it holds what it held.
 pub struct Cache {
     shared: Arc<Shared>,
-    api: Option<Api>,
     task: Option<AbortHandle>,
 }
 
 struct Shared {
+    api: Option<Api>,
+    progress: Mutex<Progress>,
     objects: RwLock<Objects>,
     /// Also held while a change is made and told, so that a subscriber misses none and sees none twice.
     subscribers: Mutex<Vec<Subscriber>>,
@@ -92,13 +95,16 @@ impl Drop for Cache {
         if let Some(task) = &self.task {
             task.abort();
         }
+        self.shared.progress.lock().close();
     }
 }
 
 impl Shared {
-    fn new() -> Arc<Self> {
+    fn new(api: Option<Api>) -> Arc<Self> {
         let objects = RwLock::default();
         Arc::new(Shared {
+            api,
+            progress: Mutex::default(),
             objects,
             subscribers: Mutex::default(),
             synced: watch::channel(false).0,
@@ -123,11 +129,12 @@ impl Shared {
         }
     }
 
-    /// These objects are all there are.
-    fn replace(&self, items: Vec<Value>) {
+    /// Replaces all objects with those of a list.
+    fn replace(&self, items: Vec<Value>, version: &str) {
         let subscribers = self.subscribers.lock();
         let changes = self.objects.write().replace(items);
         changes.iter().for_each(|change| tell(&subscribers, change));
+        self.progress.lock().end_list(version);
         self.synced.send_replace(true);
     }
 }
@@ -156,24 +163,25 @@ impl Cache {
     }
 
     fn start(api: Api, selection: Selection, reduce: fn(&mut Value), versions: Versions) -> Arc<Cache> {
-        let shared = Shared::new();
+        let shared = Shared::new(Some(api.clone()));
+        api.client().followers().register(&api, &selection, &shared);
         if let Some(monitor) = api.client().monitor() {
             monitor.register(&shared);
         }
-        let task = tokio::spawn(reflector::run(api.clone(), selection, reduce, versions, shared.clone()));
-        Arc::new(Cache { shared, api: Some(api), task: Some(task.abort_handle()) })
+        let task = tokio::spawn(reflector::run(api, selection, reduce, versions, shared.clone()));
+        Arc::new(Cache { shared, task: Some(task.abort_handle()) })
     }
 
     /// A cache of these objects, which no server changes: for tests.
     pub fn of(items: Vec<Value>) -> Arc<Cache> {
-        let shared = Shared::new();
-        shared.replace(items);
-        Arc::new(Cache { shared, api: None, task: None })
+        let shared = Shared::new(None);
+        shared.replace(items, "");
+        Arc::new(Cache { shared, task: None })
     }
 
     /// Returns the API that fills the cache, or `None` for a cache made by [`Cache::of`].
     pub fn api(&self) -> Option<&Api> {
-        self.api.as_ref()
+        self.shared.api.as_ref()
     }
 
     /// Whether everything that was there is in the cache.
@@ -304,7 +312,7 @@ mod tests {
         let told = Arc::new(Mutex::new(Vec::new()));
         let log = told.clone();
         cache.subscribe(move |c| log.lock().push((c.key(), c.old.is_some(), c.new.is_some())));
-        cache.shared.replace(vec![object("a", "y", "1")]);
+        cache.shared.replace(vec![object("a", "y", "1")], "");
         let expected = [("a/x", false, true), ("a/x", true, false), ("a/y", false, true)];
         let told = told.lock();
         assert_eq!(told.iter().map(|(k, o, n)| (k.as_str(), *o, *n)).collect::<Vec<_>>(), expected);

@@ -66,9 +66,10 @@ impl Reflector {
     /// Lists, then watches until the next periodic resync. Any error leads to a new list, because the server may have been
     /// restored from a backup in the meantime.
     async fn list_and_watch(&mut self) -> Result<()> {
+        self.shared.progress.lock().begin_list();
         let (items, mut version) = list(&self.api, &self.selection, self.reduce).await?;
         self.is_missing = false;
-        self.shared.replace(items);
+        self.shared.replace(items, &version);
         let period = self.monitor.as_ref().and_then(Monitor::sync_period);
         let stalled = self.monitor.as_ref().map(|_| STALLED);
         let follow = async {
@@ -120,11 +121,15 @@ impl Reflector {
         match event {
             WatchEvent::Added(object) | WatchEvent::Modified(object) => {
                 version.replace_range(.., object.meta_str("resourceVersion"));
+                let key = key(&object);
                 self.shared.put(trimmed(object, self.reduce));
+                self.shared.progress.lock().event(&key, version);
             }
             WatchEvent::Deleted(object) => {
                 version.replace_range(.., object.meta_str("resourceVersion"));
-                self.shared.remove(&key(&object));
+                let key = key(&object);
+                self.shared.remove(&key);
+                self.shared.progress.lock().event(&key, version);
             }
             WatchEvent::Bookmark(reached) => *version = reached,
         }
@@ -140,7 +145,7 @@ impl Reflector {
         if error.is_unserved() && self.shared.objects.read().len() == 0 {
             if self.monitor.is_some() && !std::mem::replace(&mut self.is_missing, true) {
                 tracing::warn!(resource, "the resource is not served; its controller is disabled until the CRD exists");
-                self.shared.replace(Vec::new());
+                self.shared.replace(Vec::new(), "");
             }
             return self.set_healthy();
         }
