@@ -6,6 +6,7 @@ use runtime::admission::Request;
 use runtime::status::is_deleted;
 
 use super::{Checks, is_application};
+use crate::api::error::Error;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
@@ -21,7 +22,7 @@ use crate::version::{self, Version};
 ///
 /// The reason for rejecting the write.
 pub async fn validate(client: &Client, request: &Request<'_>, object: &Value, checks: Checks) -> Result<(), String> {
-    validate_with_warnings(client, request, object, checks).await.map(drop)
+    Ok(validate_with_warnings(client, request, object, checks).await.map(drop)?)
 }
 
 /// Runs [`validate`], and returns the warnings for the response.
@@ -34,7 +35,7 @@ pub async fn validate_with_warnings(
     request: &Request<'_>,
     object: &Value,
     checks: Checks,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     if !is_application(request) || is_deleted(object) {
         return Ok(Vec::new());
     }
@@ -66,8 +67,8 @@ pub async fn validate_with_warnings(
     check(client, &application, None, &Known::read(&pinned.object).sources(), checks).await.map_err(|_| error)
 }
 
-fn unreadable(error: client::Error) -> String {
-    format!("failed to validate the Application: {error}")
+fn unreadable(error: client::Error) -> Error {
+    Error::within("failed to validate the Application", error)
 }
 
 /// Resolves and renders an Application. `sources` take precedence over the objects in the cluster.
@@ -77,7 +78,7 @@ async fn check(
     recorded: Option<&Revision>,
     sources: &[Value],
     checks: Checks,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, Error> {
     let catalogue = Catalogue::uncached(client, application.namespace(), sources).await.map_err(unreadable)?;
     let mut version = Version::resolve(&catalogue, application, recorded).await.map_err(|stopped| stopped.why)?;
     if version.is_recorded {
@@ -90,7 +91,7 @@ async fn check(
         }
         version.validate().map(|()| version.meaning_warnings())
     });
-    validated.await.map_err(|error| format!("failed to validate the Application: {error}"))?
+    Ok(validated.await.map_err(|error| format!("failed to validate the Application: {error}"))??)
 }
 
 fn is_same_version(old: &Value, new: &Value) -> bool {

@@ -3,6 +3,7 @@
 pub mod compression;
 pub(crate) mod confinement;
 pub(crate) mod digest;
+pub(crate) mod error;
 pub(crate) mod expression;
 pub(crate) mod field;
 pub mod kinds;

@@ -7,7 +7,7 @@ use super::resolve::Declared;
 use crate::api::spec::{Component, text};
 use crate::api::status::Status;
 use crate::dispatch::Dispatcher;
-use crate::health::NOT_APPLIED;
+use crate::health::Basis;
 use crate::health::observe::Service;
 use crate::policy::placement::{self, Placement};
 use crate::workflow::execute::Executor;
@@ -50,8 +50,7 @@ impl Controller {
             }
         }
         let (kept, stale): (Vec<Value>, Vec<Value>) = reported.into_iter().partition(|service| {
-            let message = text(service, "message");
-            let is_unapplied = message.starts_with(NOT_APPLIED) || message.starts_with(crate::health::UNKNOWN);
+            let is_unapplied = Basis::stored(service) != Basis::Observed;
             fresh.contains(&identity(service)) || !dispatcher.is_complete && is_unapplied
         });
         for (name, cluster, at) in stale.iter().map(identity) {

@@ -51,7 +51,7 @@ impl From<dispatch::Error> for Interrupted {
 
 impl From<String> for Interrupted {
     fn from(why: String) -> Self {
-        Interrupted::Stopped(Stopped { stage: "Workflow", why })
+        Interrupted::Stopped(Stopped { stage: "Workflow", why: why.into() })
     }
 }
 
@@ -81,7 +81,7 @@ impl Controller {
         });
         if matches!(rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
             let loaded = self.make_runnable(application, &mut declared.version, false).await;
-            loaded.map_err(|why| Interrupted::Stopped(Stopped { stage: "Parsed", why }))?;
+            loaded.map_err(|why| Interrupted::Stopped(Stopped { stage: "Parsed", why: why.into() }))?;
         }
         let declared = &declared;
         self.open_trackers(application, &declared.revision, dispatcher).await?;

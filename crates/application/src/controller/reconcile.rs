@@ -113,6 +113,7 @@ impl Controller {
     }
 
     fn report_stopped(&self, application: &Value, Stopped { stage, why }: &Stopped, status: &mut Status) {
+        let why = &why.to_string();
         status.failed(stage, why);
         status.phase(match *stage {
             "Workflow" => AppPhase::RunningWorkflow,

@@ -44,7 +44,7 @@ impl Controller {
             self.record_event(application, EventType::Warning, "GlobalPolicyFailed", warning);
         }
         if let Some(revision) = known.clone().filter(|revision| is_run(application, revision)) {
-            version.load_components(&self.catalogue, false).await.map_err(&parsed)?;
+            version.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
             self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
@@ -79,10 +79,10 @@ impl Controller {
         self.unseal_referred(application, version).await.map_err(|error| error.to_string())?;
         // An Application must not reveal objects that its author may not read.
         let actor = self.fleet.actor_of(application);
-        version
+        Ok(version
             .definitions
             .load_referred(&self.fleet, actor.as_ref(), application.namespace(), &version.components)
-            .await
+            .await?)
     }
 
     /// Resolves the spec against the current definitions, and finds the revision that holds the result.

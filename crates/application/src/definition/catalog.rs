@@ -138,19 +138,13 @@ impl Catalogue {
     /// # Errors
     ///
     /// If the server cannot tell.
-    pub async fn outside(
-        &self,
-        resource: &Resource,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Option<Arc<Value>>, String> {
+    pub async fn outside(&self, resource: &Resource, namespace: &str, name: &str) -> Result<Option<Arc<Value>>, Error> {
         let cache = self.outside.iter().find(|(known, _)| known.kind == resource.kind).map(|(_, cache)| cache);
         if let Some(known) = cache.and_then(|cache| cache.get(namespace, name)) {
             return Ok(Some(known));
         }
         let Some(client) = &self.client else { return Ok(None) };
-        let found = client.api(resource).find(namespace, name).await;
-        Ok(found.map_err(|error| error.to_string())?.map(Arc::new))
+        Ok(client.api(resource).find(namespace, name).await?.map(Arc::new))
     }
 
     /// The policies outside of an application that its `deploy` steps name, by name; those of `workflow`, which is
@@ -159,7 +153,7 @@ impl Catalogue {
     /// # Errors
     ///
     /// If the server cannot tell. What is missing is missing.
-    pub async fn policies_of(&self, application: &Value, workflow: Option<&Value>) -> Result<Map, String> {
+    pub async fn policies_of(&self, application: &Value, workflow: Option<&Value>) -> Result<Map, Error> {
         let mut found = Map::new();
         for name in outside_policies(application, workflow) {
             if let Some(policy) = self.outside(&POLICIES, application.namespace(), &name).await? {
@@ -363,7 +357,7 @@ impl Known {
         namespace: &str,
         components: &[Component],
         is_new: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let finding = Finding { catalogue, namespace, is_new };
         for component in components {
             // An override need not have a type.
@@ -387,7 +381,7 @@ impl Known {
         kind: &str,
         properties: &Value,
         is_new: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let finding = Finding { catalogue, namespace, is_new };
         if BUILT_IN_STEPS.contains(&bare(kind)) {
             self.retain_unused(&finding, DefinitionKind::WorkflowStep, kind);
@@ -404,7 +398,11 @@ impl Known {
     }
 
     /// Loads the definitions of an Application's policies, and fails if one is not found.
-    pub(crate) async fn load_policies(&mut self, catalogue: &Catalogue, application: &Value) -> Result<(), String> {
+    pub(crate) async fn load_policies(
+        &mut self,
+        catalogue: &Catalogue,
+        application: &Value,
+    ) -> Result<(), crate::api::error::Error> {
         let finding = Finding { catalogue, namespace: application.namespace(), is_new: true };
         for declared in spec::list(application, &["spec", "policies"]) {
             let kind = declared.str_at(&["type"]).unwrap_or_default();
@@ -418,7 +416,8 @@ impl Known {
                 let nearest = nearest_type(catalogue, DefinitionKind::Policy, application.namespace(), kind);
                 return Err(format!(
                     "policy {name}: policy definition {kind} not found, and no built-in policy has that name{nearest}"
-                ));
+                )
+                .into());
             }
         }
         Ok(())
@@ -663,15 +662,10 @@ struct Finding<'a> {
 
 impl Finding<'_> {
     /// Adds the definition of a kind to those that are known, if there is one.
-    async fn add(
-        &self,
-        of: DefinitionKind,
-        kind: &str,
-        known: &mut BTreeMap<String, Arc<Value>>,
-    ) -> Result<(), String> {
+    async fn add(&self, of: DefinitionKind, kind: &str, known: &mut BTreeMap<String, Arc<Value>>) -> Result<(), Error> {
         if !known.contains_key(kind) {
-            let found = self.catalogue.find(of, self.namespace, kind, self.is_new).await;
-            known.extend(found.map_err(|error| error.to_string())?.map(|found| (kind.to_owned(), found)));
+            let found = self.catalogue.find(of, self.namespace, kind, self.is_new).await?;
+            known.extend(found.map(|found| (kind.to_owned(), found)));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use object::Value;
 use runtime::status::is_deleted;
 
+use super::Error;
 use super::write::Writer;
 use crate::api::names;
 use crate::merge::three_way::{self, Access, Change};
@@ -12,12 +13,12 @@ use crate::tracker::Entry;
 
 impl Writer<'_> {
     /// Returns the live object of an entry, as the Application may see it.
-    pub(crate) async fn read(&self, entry: &Entry) -> Result<Option<Value>, String> {
-        let cluster = self.site(&entry.cluster)?.cluster;
+    pub(crate) async fn read(&self, entry: &Entry) -> Result<Option<Value>, Error> {
+        let cluster = self.site(&entry.cluster).map_err(Error::Cluster)?.cluster;
         if let Some(copy) = self.current_copy(entry).filter(|copy| !copy.is_listed || self.actor.is_none()) {
             return Ok(Some(Value::clone(&copy.object)));
         }
-        let live = cluster.get(&entry.identity).await.map_err(|error| error.to_string())?;
+        let live = cluster.get(&entry.identity).await?;
         self.fleet.journal.note_copy(self.owner, entry, live.clone());
         Ok(live)
     }

@@ -4,7 +4,6 @@ pub(crate) mod autoscaling;
 mod confinement;
 mod copies;
 pub(crate) mod drift;
-mod error;
 mod first;
 pub(crate) mod record;
 pub(crate) mod run_once;
@@ -30,7 +29,7 @@ use crate::tracker::{Entry, ResourceKey, Trackers};
 use record::Slot;
 use write::{Applied, Attempt, Writer};
 
-pub(crate) use error::{Error, described};
+pub(crate) use crate::api::error::{Error, described};
 
 /// How many objects of one application are worked on at a time (upstream's `max-dispatch-concurrent`).
 const WIDTH: usize = 10;
@@ -195,7 +194,7 @@ impl Dispatcher<'_> {
     }
 
     /// Keeps the object of one entry; whether the entry has served its time.
-    async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, String>) -> Result<bool, String> {
+    async fn keep_one(&self, entry: &Entry, policies: &Result<Option<Policies>, String>) -> Result<bool, Error> {
         let policies = policies.as_ref().map_err(String::clone)?.as_ref().unwrap_or(self.writer.policies);
         let writer = Writer { policies, ..self.writer };
         match (&entry.raw, entry.deleted) {
@@ -262,7 +261,7 @@ impl Dispatcher<'_> {
                 work.push((entry.cluster.clone(), self.keep_one(entry, policies).map(|done| (key, done)).boxed()));
             }
         }
-        let done: Vec<(ResourceKey, Result<bool, String>)> = side_by_side(work).await;
+        let done: Vec<(ResourceKey, Result<bool, Error>)> = side_by_side(work).await;
         let mut stale = HashSet::new();
         let mut errors = Vec::new();
         for (key, outcome) in done {
@@ -273,7 +272,7 @@ impl Dispatcher<'_> {
                 Err(error) => match self.writer.fleet.trouble(&key.cluster) {
                     Some(why) if errors.contains(&why) => {}
                     Some(why) => errors.push(why),
-                    None => errors.push(error),
+                    None => errors.push(error.into()),
                 },
             }
         }

@@ -3,8 +3,7 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use super::error::{Error, described};
-use super::{drift, run_once};
+use super::{Error, described, drift, run_once};
 use crate::api::{digest, names};
 use crate::merge::placeholders;
 use crate::merge::three_way::{self, Access, Change};
@@ -83,14 +82,14 @@ impl Writer<'_> {
     }
 
     /// Returns the entry of a manifest, without a namespace if its kind is cluster-scoped.
-    pub(super) async fn scoped_entry(&self, mut manifest: Value) -> Result<Entry, Error> {
-        let nameless = || Error::Manifest("an object has no apiVersion, kind or name".to_owned());
+    pub(crate) async fn scoped_entry(&self, mut manifest: Value) -> Result<Entry, Error> {
+        let nameless = || Error::Invalid("an object has no apiVersion, kind or name".to_owned());
         let entry = Entry::of(&manifest).ok_or_else(nameless)?;
         let cluster = self.site(&entry.cluster).map_err(Error::Cluster)?.cluster;
         let scope =
             cluster.scope(&entry.identity.kind).await.map_err(|error| Error::request(&entry.identity, error))?;
         match scope {
-            None => Err(Error::Manifest(format!(
+            None => Err(Error::Invalid(format!(
                 "no matches for kind {:?} in version {:?}",
                 entry.identity.kind.kind,
                 entry.identity.kind.api_version()
@@ -272,7 +271,7 @@ impl Writer<'_> {
             }
         };
         let change = three_way::change(live.as_ref(), &wanted, &declared, &self.policies.strategy(desired))
-            .map_err(|reason| Error::Merge { object: Box::new(id.clone()), reason })?;
+            .map_err(|reason| Error::within(described(id), reason))?;
         let is_made = matches!(change, Change::Create(_));
         let params = WriteParams { field_manager: MANAGER.into(), dry_run, ..WriteParams::default() };
         let written = match change {

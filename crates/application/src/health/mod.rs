@@ -14,10 +14,33 @@ pub struct Health {
     pub message: String,
 }
 
-/// How the message begins where the health cannot be known.
+/// The prefix of the message of a component whose health is unknown.
 pub const UNKNOWN: &str = "Unknown: ";
 /// The prefix of the message of a component that could not be applied.
-pub(crate) const NOT_APPLIED: &str = "failed to apply: ";
+const NOT_APPLIED: &str = "failed to apply: ";
+
+/// What the health of a service rests on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Basis {
+    /// Its live objects.
+    Observed,
+    /// Nothing, because a request failed or its cluster is unreachable.
+    Unknown,
+    /// The component could not be rendered or applied, for this reason.
+    NotApplied(String),
+}
+
+impl Basis {
+    /// Reads an item of `status.services`. Released versions and KubeVela's CRD store the basis only in the message.
+    pub fn stored(service: &Value) -> Self {
+        let message = service.str_at(&["message"]).unwrap_or_default();
+        match message.strip_prefix(NOT_APPLIED) {
+            Some(why) => Basis::NotApplied(why.to_owned()),
+            None if message.starts_with(UNKNOWN) => Basis::Unknown,
+            None => Basis::Observed,
+        }
+    }
+}
 
 impl Health {
     /// Healthy, without more words.

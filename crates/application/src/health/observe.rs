@@ -2,13 +2,13 @@
 
 use object::{Map, Value, map};
 
-use super::Health;
+use super::{Basis, Health};
 use crate::api::names;
 use crate::api::semantics::Semantics;
 use crate::api::spec::{Component, bare};
 use crate::definition::library;
 use crate::dispatch::write::Writer;
-use crate::dispatch::{named, run_once};
+use crate::dispatch::{Error, named, run_once};
 use crate::health;
 use crate::policy::placement::Placement;
 use crate::render::schematic::Schematic;
@@ -54,6 +54,7 @@ pub struct Service {
     pub traits: Vec<TraitHealth>,
     /// The health of the parts that workflow steps wait for.
     awaited: Health,
+    pub(crate) basis: Basis,
 }
 
 impl Service {
@@ -69,14 +70,14 @@ impl Service {
 
     /// A component of which nothing can be known, and why.
     pub fn unknown(component: &Component, placement: &Placement, workload: Option<&Value>, why: &str) -> Self {
-        Service::unhealthy(component, placement, workload, Health::unknown(why))
+        Service { basis: Basis::Unknown, ..Service::unhealthy(component, placement, workload, Health::unknown(why)) }
     }
 
     /// Returns a component that could not be rendered or applied.
     pub(crate) fn failed(component: &Component, placement: &Placement, why: &str) -> Self {
         let service =
             Service::unhealthy(component, placement, None, Health::bad(&format!("{}{why}", health::NOT_APPLIED)));
-        Service { traits: Vec::new(), ..service }
+        Service { traits: Vec::new(), basis: Basis::NotApplied(why.to_owned()), ..service }
     }
 
     fn unhealthy(component: &Component, placement: &Placement, workload: Option<&Value>, health: Health) -> Self {
@@ -102,6 +103,7 @@ impl Service {
             placement: placement.clone(),
             workload: (of("apiVersion"), of("kind")),
             awaited: health.clone(),
+            basis: Basis::Observed,
             health,
             told,
             traits,
@@ -179,7 +181,7 @@ impl Look<'_> {
     ///
     /// If it cannot be known.
     pub async fn at(&self, objects: &[Value], writer: Writer<'_>) -> Brought {
-        self.at_known(objects, &[], writer).await
+        Ok(self.at_known(objects, &[], writer).await?)
     }
 
     /// [`Look::at`], where some objects were read a moment ago: `are_live` says which.
@@ -187,7 +189,12 @@ impl Look<'_> {
     /// # Errors
     ///
     /// If it cannot be known.
-    pub(crate) async fn at_known(&self, objects: &[Value], are_live: &[bool], writer: Writer<'_>) -> Brought {
+    pub(crate) async fn at_known(
+        &self,
+        objects: &[Value],
+        are_live: &[bool],
+        writer: Writer<'_>,
+    ) -> Result<(Service, Live), Error> {
         let judge = judging(self.definition);
         let is_read = |field| {
             let traits = self.component.traits.iter().filter_map(|it| judging(self.definitions.of_trait(&it.kind)));
@@ -210,7 +217,7 @@ impl Look<'_> {
             let live = if are_live.get(index) == Some(&true) {
                 Some(Ok(object.clone()))
             } else if has_status(object) || is_judged || self.wants_output {
-                let entry = writer.entry(object.clone()).await?;
+                let entry = writer.scoped_entry(object.clone()).await?;
                 let is_read = if part == Part::Workload { is_output_read } else { are_outputs_read };
                 // If only its existence matters, the manifest stands in for an object that the watches have seen.
                 let live = match is_judged && !is_read && !run_once::applies_to(object) && writer.is_intact(&entry) {

@@ -31,7 +31,7 @@ mod values;
 mod workspace;
 
 pub(crate) use deploy::{check, deploy};
-pub(crate) use error::is_busy;
+pub(crate) use error::Error;
 pub use input::loses_last_line;
 pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};

@@ -72,7 +72,7 @@ async fn read(client: &Client, namespace: &str, reference: &str) -> Result<Value
     };
     let (resource, group) = kind.split_once('.').unwrap_or((kind, ""));
     let selector = map! { "resource" => resource.to_lowercase(), "group" => group }.into();
-    let resource = resource_of(client, &selector).await.map_err(Error::Rejected)?;
+    let resource = resource_of(client, &selector).await.map_err(|error| Error::Rejected(error.into()))?;
     Ok(client.api(&resource).get(if resource.namespaced { namespace } else { "" }, name).await?)
 }
 

@@ -8,6 +8,7 @@ use object::{Value, map};
 use super::change::{Action, Change, line_diff};
 use super::clusters::{Placements, entry_of};
 use super::mask::SecretValues;
+use crate::api::error::Error;
 use crate::api::revision::Revision;
 use crate::definition::catalog::Catalogue;
 use crate::tracker::{Entry, ResourceKey};
@@ -24,7 +25,7 @@ pub(super) struct Rendered {
 
 impl Rendered {
     /// Renders a decoded revision with the definitions that it recorded.
-    pub async fn of(client: &Client, revision: &Revision, directory: &Placements<'_>) -> Result<Self, String> {
+    pub async fn of(client: &Client, revision: &Revision, directory: &Placements<'_>) -> Result<Self, Error> {
         let version = version_of(revision).await?;
         let preview = version.preview(&version.context(&revision.name), directory)?;
         let mut entries = BTreeMap::new();
@@ -90,7 +91,7 @@ pub(super) async fn specs(
 }
 
 /// Returns the version of a decoded revision, with the definitions that it recorded.
-async fn version_of(revision: &Revision) -> Result<Version, String> {
+async fn version_of(revision: &Revision) -> Result<Version, Error> {
     let catalogue = Catalogue::offline(&[]);
     let mut version =
         Version::resolve(&catalogue, revision.application(), Some(revision)).await.map_err(|it| it.why)?;

@@ -71,7 +71,7 @@ pub(super) async fn uncorrected(
     let mut forecast = Forecast { warnings: namespaced::unknown_manifests(trackers), ..Forecast::default() };
     for (tracker, entry) in healed(application, trackers).into_values().filter(|(_, entry)| entry.raw.is_some()) {
         forecast.changes.extend(match clusters.read(entry).await {
-            Ok(live) => healing(clusters.fleet, application, tracker, entry, live).await.map_err(Error::Rejected)?,
+            Ok(live) => healing(clusters.fleet, application, tracker, entry, live).await?,
             Err(why) => Some(Change::unknown(entry, why)),
         });
     }
@@ -93,8 +93,9 @@ pub(super) async fn healing(
     tracker: &Tracker,
     entry: &Entry,
     live: Option<Value>,
-) -> Result<Option<Change>, String> {
-    let policies = &tracker.policies().transpose().unwrap_or_else(|| Policies::read(application))?;
+) -> Result<Option<Change>, Error> {
+    let policies =
+        &tracker.policies().transpose().unwrap_or_else(|| Policies::read(application)).map_err(Error::Rejected)?;
     if policies.apply_once || tracker.has_finished(entry) {
         return Ok(None);
     }
@@ -153,9 +154,10 @@ pub(super) async fn forecast(
     let incomplete = incomplete.filter(|_| pinned.is_none());
     let rejected =
         |why: String| Error::Rejected(Vec::from_iter([why].into_iter().chain(incomplete.clone())).join("; "));
-    let mut version =
-        Version::resolve(&catalogue, application, pinned.as_ref()).await.map_err(|it| Error::Rejected(it.why))?;
-    version.load_definitions(&catalogue, true).await.map_err(rejected)?;
+    let mut version = Version::resolve(&catalogue, application, pinned.as_ref())
+        .await
+        .map_err(|it| Error::Rejected(it.why.into()))?;
+    version.load_definitions(&catalogue, true).await.map_err(|error| rejected(error.into()))?;
     let holds = |revision: &&Revision| {
         revision.publish_version == publish_version(application) && version.is_held_by(application, revision)
     };
@@ -172,7 +174,11 @@ pub(super) async fn forecast(
         forecast.warnings.splice(..0, warnings);
         return Ok(forecast);
     }
-    version.definitions.load_referred(fleet, None, namespace, &version.components).await.map_err(Error::Rejected)?;
+    version
+        .definitions
+        .load_referred(fleet, None, namespace, &version.components)
+        .await
+        .map_err(|error| Error::Rejected(error.into()))?;
     warnings.extend(unseal_referred(client, application, &mut version).await?);
     let assumed = clusters.directory(live.as_ref().unwrap_or(application));
     let preview = version.validate().and_then(|()| {

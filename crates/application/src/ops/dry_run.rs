@@ -28,8 +28,14 @@ pub(super) async fn render_with(catalogue: &Catalogue, application: &Value) -> R
 /// Returns the validated version of an Application.
 pub(super) async fn resolve(catalogue: &Catalogue, application: &Value) -> Result<Version, Error> {
     check_structure(application)?;
-    let mut version = Version::resolve(catalogue, application, None).await.map_err(|it| Error::Rejected(it.why))?;
-    version.load_definitions(catalogue, true).await.and_then(|()| version.validate()).map_err(Error::Rejected)?;
+    let mut version =
+        Version::resolve(catalogue, application, None).await.map_err(|it| Error::Rejected(it.why.into()))?;
+    version
+        .load_definitions(catalogue, true)
+        .await
+        .map_err(String::from)
+        .and_then(|()| version.validate())
+        .map_err(Error::Rejected)?;
     Ok(version)
 }
 

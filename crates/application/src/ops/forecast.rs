@@ -45,7 +45,7 @@ impl Forecast {
         let (Some(revision), Some(current)) = (revision, &trackers.current) else { return Ok(forecast) };
         let (catalogue, _) = namespaced::catalogue(client, application.namespace(), files).await?;
         let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
-        let Some(today) = renderer.render(revision.application(), None, name).await else { return Ok(forecast) };
+        let Ok(today) = renderer.render(revision.application(), None, name).await else { return Ok(forecast) };
         let rules = current.prune_rules();
         let fate = if rules.is_enabled { "held" } else { "deleted" };
         for entry in current.entries.iter().filter(|entry| !entry.deleted && !today.contains(&entry.key())) {

@@ -57,6 +57,16 @@ pub enum Error {
     Rejected(String),
 }
 
+#[doc(hidden)]
+impl From<crate::api::error::Error> for Error {
+    fn from(error: crate::api::error::Error) -> Self {
+        match error {
+            crate::api::error::Error::Client(error) => Error::Request(error),
+            error => Error::Rejected(error.to_string()),
+        }
+    }
+}
+
 /// Gets an Application.
 ///
 /// # Errors

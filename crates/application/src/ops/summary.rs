@@ -31,10 +31,10 @@ impl State {
     /// Returns the state of an item of `status.services`, or of one of its traits.
     pub fn reported(service: &Value) -> State {
         let is_set = |key| service.get(key) == Some(&Value::Bool(true));
-        match service.str_at(&["message"]).unwrap_or_default() {
+        match health::Basis::stored(service) {
             _ if is_set("healthy") => State::Healthy,
             _ if is_set("pending") => State::Progressing,
-            message if message.starts_with(health::UNKNOWN) => State::Unknown,
+            health::Basis::Unknown => State::Unknown,
             _ => State::Unhealthy,
         }
     }

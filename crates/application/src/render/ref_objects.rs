@@ -3,6 +3,7 @@
 use client::{Client, ListParams, Resource};
 use object::Value;
 
+use crate::api::error::Error;
 use crate::api::names;
 use crate::api::spec::{Component, list, text};
 use crate::merge::normalize::{is_core, without_bookkeeping};
@@ -19,24 +20,19 @@ pub(crate) async fn referred(
     actor: Option<&Actor>,
     namespace: &str,
     component: &Component,
-) -> Result<Vec<Value>, String> {
-    let told = |why: &dyn std::fmt::Display| format!("component {}: {why}", component.name);
+) -> Result<Vec<Value>, Error> {
     if component.properties.get("urls").is_some() {
-        return Err(told(
-            &"properties.urls: fetching objects from URLs is not supported; list them in a component of type k8s-objects",
-        ));
+        return Err("properties.urls: fetching objects from URLs is not supported; list them in a component of type k8s-objects".into());
     }
-    let wanted = component.properties.get("objects").and_then(Value::as_array);
-    let wanted = wanted.ok_or_else(|| told(&"properties.objects: Required value"))?;
+    let wanted =
+        component.properties.get("objects").and_then(Value::as_array).ok_or("properties.objects: Required value")?;
     let mut found = Vec::new();
     for one in wanted {
         let restrictions = &fleet.limits().restrictions;
-        restrictions
-            .check_reference(namespace, &text(one, "cluster"), &text(one, "namespace"))
-            .map_err(|why| told(&why))?;
-        let client = &fleet.client_as(&text(one, "cluster"), actor).map_err(|why| told(&why))?;
-        let resource = resource_of(client, one).await.map_err(|why| told(&why))?;
-        let of = |why: &dyn std::fmt::Display| told(&format!("{}: {why}", resource.kind));
+        restrictions.check_reference(namespace, &text(one, "cluster"), &text(one, "namespace"))?;
+        let client = &fleet.client_as(&text(one, "cluster"), actor).map_err(Error::Cluster)?;
+        let resource = resource_of(client, one).await?;
+        let of = |error: client::Error| Error::within(&resource.kind, error);
         let given = text(one, "namespace");
         let namespace = if given.is_empty() { namespace } else { &given };
         let namespace = if resource.namespaced { namespace } else { "" };
@@ -46,12 +42,12 @@ pub(crate) async fn referred(
                 let terms: Vec<String> =
                     labels.iter().map(|(key, value)| format!("{key}={}", value.as_str().unwrap_or_default())).collect();
                 let params = ListParams { label_selector: terms.join(","), ..ListParams::default() };
-                found.extend(api.list(namespace, &params).await.map_err(|error| of(&error))?.items);
+                found.extend(api.list(namespace, &params).await.map_err(of)?.items);
             }
             None => {
                 let name = text(one, "name");
                 let name = if name.is_empty() { &component.name } else { &name };
-                found.push(api.get(namespace, name).await.map_err(|error| of(&error))?);
+                found.push(api.get(namespace, name).await.map_err(of)?);
             }
         }
     }
@@ -103,7 +99,7 @@ pub(crate) fn recorded(sources: &[Value], namespace: &str, component: &Component
 }
 
 /// The resource of a reference: by `apiVersion` and `kind`, or by the name of the `resource` and perhaps its `group`.
-pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource, String> {
+pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource, Error> {
     let (api_version, mut kind) = (text(one, "apiVersion"), text(one, "kind"));
     let name = text(one, "resource");
     let versions = match (name.as_str(), text(one, "group")) {
@@ -115,20 +111,20 @@ pub(crate) async fn resource_of(client: &Client, one: &Value) -> Result<Resource
             let Some(known) = kind_of(client, &version, &name).await? else { continue };
             kind = known;
         }
-        let resource = client.resource_of(&version, &kind).await.map_err(|error| format!("{kind}: {error}"))?;
+        let resource = client.resource_of(&version, &kind).await.map_err(|error| Error::within(&kind, error))?;
         if let Some(resource) = resource {
             return Ok(resource);
         }
     }
     match name.as_str() {
-        "" => Err(format!("{kind}: no matches for kind in version {api_version:?}")),
-        name => Err(format!("the server does not have a resource type {name:?}")),
+        "" => Err(format!("{kind}: no matches for kind in version {api_version:?}").into()),
+        name => Err(format!("the server does not have a resource type {name:?}").into()),
     }
 }
 
 /// The versions in which resources are looked for: those that the server prefers, of one group or of all.
-async fn versions(client: &Client, group: &str) -> Result<Vec<String>, String> {
-    let groups = client.get_path("/apis").await.map_err(|error| error.to_string())?;
+async fn versions(client: &Client, group: &str) -> Result<Vec<String>, Error> {
+    let groups = client.get_path("/apis").await?;
     let groups = groups.get("groups").and_then(Value::as_array).unwrap_or_default();
     let groups = groups.iter().filter(|known| group.is_empty() || known.str_at(&["name"]) == Some(group));
     let preferred = groups.filter_map(|group| group.str_at(&["preferredVersion", "groupVersion"]).map(str::to_owned));
@@ -137,9 +133,9 @@ async fn versions(client: &Client, group: &str) -> Result<Vec<String>, String> {
 }
 
 /// The kind of a resource that somebody calls by its plural, its singular or a short name.
-async fn kind_of(client: &Client, version: &str, name: &str) -> Result<Option<String>, String> {
+async fn kind_of(client: &Client, version: &str, name: &str) -> Result<Option<String>, Error> {
     let path = if version == "v1" { "/api/v1".to_owned() } else { format!("/apis/{version}") };
-    let served = client.get_path(&path).await.map_err(|error| error.to_string())?;
+    let served = client.get_path(&path).await?;
     let served = served.get("resources").and_then(Value::as_array).unwrap_or_default();
     let is_meant = |resource: &&Value| {
         let short = resource.get("shortNames").and_then(Value::as_array).unwrap_or_default();

@@ -11,6 +11,7 @@ mod validate;
 
 use object::{Map, Value};
 
+use crate::api::error::Error;
 use crate::api::kinds::WORKFLOWS;
 use crate::api::names;
 use crate::api::revision::{self, Revision};
@@ -29,13 +30,13 @@ pub(crate) struct Stopped {
     /// The type of the condition that reports it.
     pub stage: &'static str,
     /// The message.
-    pub why: String,
+    pub why: Error,
 }
 
 impl Stopped {
     /// Returns a function that attributes an error to a stage.
-    pub fn at<E: ToString>(stage: &'static str) -> impl Fn(E) -> Stopped {
-        move |why| Stopped { stage, why: why.to_string() }
+    pub fn at<E: Into<Error>>(stage: &'static str) -> impl Fn(E) -> Stopped {
+        move |why| Stopped { stage, why: why.into() }
     }
 }
 
@@ -86,10 +87,14 @@ impl Version {
         let mut workflow = definitions.workflow().cloned();
         if let (None, Some(name)) = (&workflow, source.str_at(&["spec", "workflow", "ref"]).filter(|it| !it.is_empty()))
         {
-            workflow =
-                catalogue.outside(&WORKFLOWS, source.namespace(), name).await.map_err(&parsed)?.as_deref().cloned();
+            workflow = catalogue
+                .outside(&WORKFLOWS, source.namespace(), name)
+                .await
+                .map_err(Stopped::at("Parsed"))?
+                .as_deref()
+                .cloned();
         }
-        definitions.load_policies(catalogue, &source).await.map_err(&parsed)?;
+        definitions.load_policies(catalogue, &source).await.map_err(Stopped::at("Parsed"))?;
         let shaped = transform::shaped(catalogue, source, &definitions.transforms()).map_err(Stopped::at("Policy"))?;
         let Shaped { application: mut shaped, custom, applied, warnings, mut sources } = shaped;
         sources.extend(recorded.map(|revision| {
@@ -100,11 +105,11 @@ impl Version {
         }));
         if recorded.is_none() && !applied.is_empty() {
             // A transformation may have added policies.
-            definitions.load_policies(catalogue, &shaped).await.map_err(&parsed)?;
+            definitions.load_policies(catalogue, &shaped).await.map_err(Stopped::at("Parsed"))?;
         }
         let outside = match recorded {
             Some(_) => definitions.policies().clone(),
-            None => catalogue.policies_of(&shaped, workflow.as_ref()).await.map_err(&parsed)?,
+            None => catalogue.policies_of(&shaped, workflow.as_ref()).await.map_err(Stopped::at("Parsed"))?,
         };
         // Transformations create a revision only if the Application opts in.
         let hashed = if application.annotation(names::AUTO_REVISION) == Some("true") { &shaped } else { application };
@@ -136,16 +141,16 @@ impl Version {
     }
 
     /// Loads the component and trait definitions that exist. With `is_new`, a cache miss is confirmed by a request.
-    pub async fn load_components(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), String> {
+    pub async fn load_components(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), Error> {
         if self.is_recorded {
             return Ok(());
         }
         let all = [self.components.clone(), placement::overriding(&self.application)].concat();
-        self.definitions.load_components(catalogue, self.application.namespace(), &all, is_new).await
+        Ok(self.definitions.load_components(catalogue, self.application.namespace(), &all, is_new).await?)
     }
 
     /// Loads every definition that the workflow needs, and fails if one is not found.
-    pub async fn load_definitions(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), String> {
+    pub async fn load_definitions(&mut self, catalogue: &Catalogue, is_new: bool) -> Result<(), Error> {
         self.load_components(catalogue, is_new).await?;
         for step in self.plan.all() {
             self.definitions
@@ -156,8 +161,9 @@ impl Version {
         self.definitions.complete(catalogue, namespace, &self.components)?;
         let mut defined = self.plan.all().filter(|step| !BUILT_IN_STEPS.contains(&spec::bare(&step.kind)));
         defined.try_for_each(|step| {
-            builtin::check(step, self.definitions.step(&step.kind))
-                .map_err(|why| why + &nearest_type(catalogue, DefinitionKind::WorkflowStep, namespace, &step.kind))
+            builtin::check(step, self.definitions.step(&step.kind)).map_err(|why| {
+                (why + &nearest_type(catalogue, DefinitionKind::WorkflowStep, namespace, &step.kind)).into()
+            })
         })
     }
 

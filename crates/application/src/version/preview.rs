@@ -12,7 +12,7 @@ use crate::cue_template::registry::{Function, Io};
 use crate::cue_template::{Call, meter};
 use crate::helm;
 use crate::policy::placement::{self, Directory, Placement};
-use crate::render::{Context, Definitions, Environment, is_deferred, needs_live, object_of_step, render_in};
+use crate::render::{Context, Definitions, Environment, needs_live, object_of_step, render_in};
 use crate::workflow::Step;
 use crate::workflow::builtin::{self, StepAction};
 use crate::workflow::execute::is_skipped_by_deploy;
@@ -140,20 +140,22 @@ impl Version {
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
-        let has_chart = AtomicBool::new(false);
-        let check = |call: &Call| match call.function {
-            Function::Io(Io::Helm) => {
+        // Rendering ends at the first valid call, because none is executed.
+        let (has_call, has_chart) = (AtomicBool::new(false), AtomicBool::new(false));
+        let check = |call: &Call| {
+            if matches!(call.function, Function::Io(Io::Helm)) {
+                helm::check(&call.arguments, name, &context)?;
                 has_chart.store(true, Relaxed);
-                helm::check(&call.arguments, name, &context)
             }
-            _ => Ok(()),
+            has_call.store(true, Relaxed);
+            Ok::<_, String>(())
         };
         let environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
         match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
-            Err(message) if is_deferred(&message) && has_chart.load(Relaxed) => {
+            Err(_) if has_chart.load(Relaxed) => {
                 preview.omit(Some(name), format!("component {name} is a Helm chart, which only the workflow renders"));
             }
-            Err(message) if is_deferred(&message) => preview.omit(Some(name), message),
+            Err(message) if has_call.load(Relaxed) => preview.omit(Some(name), message),
             rendered => preview.objects.extend(rendered?),
         }
         Ok(())

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Client, Error};
+use client::Client;
 use keeper::internal::prune::{Cause, Rules};
 use object::Value;
 
 use super::Version;
+use crate::api::error::Error;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
@@ -61,7 +62,7 @@ impl Renderer<'_> {
     ///
     /// # Errors
     ///
-    /// If a request for a revision fails.
+    /// If a request fails that may succeed later. A cause must not rest on that, because a hold is stored.
     pub async fn explain(
         &self,
         garbage: &mut Garbage,
@@ -86,20 +87,20 @@ impl Renderer<'_> {
         if revisions.is_empty() {
             return Ok(());
         }
-        let after = self.render(next, None, revision).await.unwrap_or_default();
+        let after = unless_invalid(self.render(next, None, revision).await)?.unwrap_or_default();
         for (name, indices) in revisions {
             let previous = match Revision::fetch(self.client, next.namespace(), &name).await {
                 Ok(Some(previous)) => previous,
-                Ok(None) | Err(Error::Content(_)) => continue,
-                Err(error) => return Err(error),
+                Ok(None) | Err(client::Error::Content(_)) => continue,
+                Err(error) => return Err(error.into()),
             };
             let spec = previous.application();
             // Even the revision in the context is the new one, so that only the specs differ.
-            let before = self.render(spec, None, revision).await.unwrap_or_default();
+            let before = unless_invalid(self.render(spec, None, revision).await)?.unwrap_or_default();
             // With the recorded definitions and policies, only a change of the code can have moved an object.
             let mut recorded = None;
             if indices.iter().filter_map(|index| garbage.items.get(*index)).any(may_have_moved) {
-                recorded = self.render(spec, Some(&previous), &name).await;
+                recorded = unless_invalid(self.render(spec, Some(&previous), &name).await)?;
             }
             let removed = &components(spec) - &components(next);
             for index in indices {
@@ -118,17 +119,33 @@ impl Renderer<'_> {
         Ok(())
     }
 
-    /// Renders an Application, with what a revision has `recorded` if one is given. Returns `None` if that fails.
-    pub async fn render(&self, application: &Value, recorded: Option<&Revision>, revision: &str) -> Option<Rendering> {
-        let mut version = Version::resolve(self.catalogue, application, recorded).await.ok()?;
-        version.load_definitions(self.catalogue, true).await.ok()?;
+    /// Renders an Application, with what a revision has `recorded` if one is given.
+    pub async fn render(
+        &self,
+        application: &Value,
+        recorded: Option<&Revision>,
+        revision: &str,
+    ) -> Result<Rendering, Error> {
+        let mut version =
+            Version::resolve(self.catalogue, application, recorded).await.map_err(|stopped| stopped.why)?;
+        version.load_definitions(self.catalogue, true).await?;
         // A component whose objects cannot be read is omitted from the preview.
         let namespace = application.namespace();
-        _ = version.definitions.load_referred(self.fleet, self.actor, namespace, &version.components).await;
-        let preview = version.preview(&version.context(revision), self.fleet).ok()?;
+        unless_invalid(
+            version.definitions.load_referred(self.fleet, self.actor, namespace, &version.components).await,
+        )?;
+        let preview = version.preview(&version.context(revision), self.fleet)?;
         let key = |entry: Entry| ResourceKey { cluster: self.fleet.name_now(&entry.cluster), ..entry.key() };
         let keys = preview.objects.iter().filter_map(Entry::of).map(key).collect();
-        Some(Rendering { keys, is_complete: preview.omissions.is_empty() })
+        Ok(Rendering { keys, is_complete: preview.omissions.is_empty() })
+    }
+}
+
+/// Turns a permanent error into `None`.
+fn unless_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(error) if error.is_transient() => Err(error),
+        result => Ok(result.ok()),
     }
 }
 

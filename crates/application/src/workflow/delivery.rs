@@ -50,9 +50,9 @@ impl Executor<'_> {
             Delivery::ApplyComponent => {
                 let request = Request { wants_output: true, patch, ..Request::default() };
                 let (service, live) =
-                    self.bring(&component, &placement, request, session.writer, session.dispatcher).await?;
+                    self.bring(&component, &placement, request, session.writer, session.dispatcher).await;
                 let result = live.to_value();
-                let outcome = self.note(Ok((service, live)))?;
+                let outcome = self.note((service, live))?;
                 return Ok((result, Some(outcome).filter(|_| field(arguments, "waitHealthy") != &Value::Bool(false))));
             }
             Delivery::Deploy | Delivery::DeployEnvironment => {

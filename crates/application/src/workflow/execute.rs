@@ -13,7 +13,7 @@ use object::{Map, Value, map};
 use tokio::sync::Mutex;
 
 use super::builtin::{self, StepAction};
-use super::providers::Session;
+use super::providers::{Error, Session};
 use super::{Phase, Reason, Run, Step, StepOutcome, cue_step, upgrade};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
@@ -21,9 +21,9 @@ use crate::api::semantics::Semantics;
 use crate::api::spec::{self, Attached, Component, bare, components, filled, text};
 use crate::definition::catalog::BUILT_IN_STEPS;
 use crate::dispatch::write::Writer;
-use crate::dispatch::{Dispatcher, dispatch, named, side_by_side, try_dispatch};
-use crate::health::NOT_APPLIED;
-use crate::health::observe::{Brought, Live, Look, Service};
+use crate::dispatch::{self, Dispatcher, named, side_by_side, try_dispatch};
+use crate::health::Basis;
+use crate::health::observe::{Live, Look, Service};
 use crate::multicluster::Fleet;
 use crate::policy::placement::{Placement, of_step, overridden_under, placements};
 use crate::render::schematic::Schematic;
@@ -125,10 +125,14 @@ impl Executor<'_> {
             _ => match self.builtin(step, run) {
                 Ok(Some((deed, properties))) => self.do_builtin(step, deed, &properties, dispatcher).await,
                 Ok(None) => self.apply_defined(step, run, dispatcher).await,
-                Err(why) => Err(why),
+                Err(why) => Err(why.into()),
             },
         };
-        match outcome.unwrap_or_else(StepOutcome::Failed) {
+        let interrupted = |error: Error| match error.is_transient() {
+            true => StepOutcome::Waiting(error.to_string()),
+            false => StepOutcome::Failed(error.to_string()),
+        };
+        match outcome.unwrap_or_else(interrupted) {
             // What a step gives may be what templates see.
             StepOutcome::Succeeded(mut output) if !step.outputs.is_empty() => {
                 let application = Component { name: self.context.app.clone(), ..Component::default() };
@@ -168,7 +172,7 @@ impl Executor<'_> {
         });
         if let Ok(objects) = budget::scope(|| rendered.collect::<Result<Vec<Vec<Value>>, String>>()) {
             let writer = dispatcher.writer;
-            _ = dispatch(writer, &Mutex::new(dispatcher), objects.concat()).await;
+            _ = try_dispatch(writer, &Mutex::new(dispatcher), objects.concat()).await;
         }
     }
 
@@ -177,7 +181,7 @@ impl Executor<'_> {
         step: &Step,
         run: &Run,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<StepOutcome, String> {
+    ) -> Result<StepOutcome, Error> {
         let properties = &step.properties;
         let name = properties.str_at(&["component"]).unwrap_or(&step.name);
         let component = components(self.application)?.into_iter().find(|component| component.name == name);
@@ -188,7 +192,7 @@ impl Executor<'_> {
         let writer = dispatcher.writer;
         let brought =
             self.bring(&component, &placement, Request::giving(&step.outputs), writer, &Mutex::new(dispatcher)).await;
-        self.note(brought)
+        Ok(self.note(brought)?)
     }
 
     /// Carries out a step by its definition: its objects are brought, and it is through when they are well.
@@ -197,7 +201,7 @@ impl Executor<'_> {
         step: &Step,
         run: &Run,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<StepOutcome, String> {
+    ) -> Result<StepOutcome, Error> {
         let kind = step.kind.as_str();
         let definition =
             self.definitions.step(kind).ok_or_else(|| format!("workflow step type {kind} is not supported"))?;
@@ -206,9 +210,7 @@ impl Executor<'_> {
             Component { name: step.name.clone(), kind: kind.to_owned(), properties, ..Component::default() };
         let objects = render_step(&component, definition, &self.context)?;
         let writer = dispatcher.writer;
-        if let Some(why) = postponed(writer, &Mutex::new(dispatcher), objects.clone()).await? {
-            return Ok(StepOutcome::Waiting(why));
-        }
+        try_dispatch(writer, &Mutex::new(dispatcher), objects.clone()).await?;
         let look = Look {
             component: &component,
             definition: Some(definition),
@@ -217,7 +219,7 @@ impl Executor<'_> {
             context: &self.context,
             wants_output: !step.outputs.is_empty(),
         };
-        let (service, live) = look.at(&objects, writer).await?;
+        let (service, live) = look.at_known(&objects, &[], writer).await?;
         Ok(outcome(&service, &live))
     }
 
@@ -237,7 +239,7 @@ impl Executor<'_> {
         deed: StepAction,
         properties: &Value,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<StepOutcome, String> {
+    ) -> Result<StepOutcome, Error> {
         let cluster = self.cluster_of(properties)?;
         let mut context = self.context.clone();
         context.cluster = cluster;
@@ -255,10 +257,8 @@ impl Executor<'_> {
                     context: &context,
                     wants_output: !step.outputs.is_empty(),
                 };
-                if let Some(why) = postponed(writer, &Mutex::new(dispatcher), vec![object.clone()]).await? {
-                    return Ok(StepOutcome::Waiting(why));
-                }
-                let (service, live) = look.at(&[object], writer).await?;
+                try_dispatch(writer, &Mutex::new(dispatcher), vec![object.clone()]).await?;
+                let (service, live) = look.at_known(&[object], &[], writer).await?;
                 let service = service.strict_if(Request::giving(&step.outputs).wants_status);
                 let mut outcome = outcome(&service, &live);
                 if let StepOutcome::Succeeded(output) = &mut outcome {
@@ -273,22 +273,22 @@ impl Executor<'_> {
                 }
                 let site = writer.site(&context.cluster)?.cluster;
                 let mut entry = Entry::of(&wanted).ok_or("properties must specify apiVersion, kind and name")?;
-                if site.scope(&entry.identity.kind).await.map_err(|error| error.to_string())? == Some(Scope::Cluster) {
+                if site.scope(&entry.identity.kind).await.map_err(dispatch::Error::from)? == Some(Scope::Cluster) {
                     entry.identity.namespace = CompactString::default();
                 }
-                match site.get(&entry.identity).await.map_err(|error| error.to_string())? {
+                match site.get(&entry.identity).await.map_err(dispatch::Error::from)? {
                     Some(live) => {
                         writer.fleet.journal.note_secrets(writer.owner, &live);
                         Ok(StepOutcome::Succeeded(map! { "output" => map! { "value" => live } }.into()))
                     }
-                    None => Err(format!("{} not found", named(&entry))),
+                    None => Err(format!("{} not found", named(&entry)).into()),
                 }
             }
             StepAction::DependOn { namespace, name } => {
                 let namespace = if namespace.is_empty() { &context.app_namespace } else { &namespace };
                 let client = writer.fleet.client_as("", writer.actor.filter(|actor| actor.is_confined()))?;
                 let found = client.api(&APPLICATIONS).find(namespace, &name).await;
-                let found = found.map_err(|error| error.to_string())?;
+                let found = found.map_err(dispatch::Error::from)?;
                 let phase = found.as_ref().and_then(|app| app.str_at(&["status", "status"]));
                 Ok(match (&found, phase) {
                     (_, Some("running")) => StepOutcome::Succeeded(Value::Null),
@@ -311,8 +311,8 @@ impl Executor<'_> {
         Ok(self.fleet.name_now(&cluster).into())
     }
 
-    /// Renders, dispatches, and looks whether all is well. What cannot be brought because its cluster cannot be asked is
-    /// not known to be well; that is no failure.
+    /// Renders and dispatches a component, and assesses its health. After a transient error or in an unreachable cluster,
+    /// its health is unknown, which is no failure of the step.
     pub(super) async fn bring(
         &self,
         component: &Component,
@@ -320,9 +320,9 @@ impl Executor<'_> {
         Request { wants_output, wants_status, is_deploy, patch }: Request<'_>,
         writer: Writer<'_>,
         dispatcher: &Mutex<&mut Dispatcher<'_>>,
-    ) -> Brought {
+    ) -> (Service, Live) {
         let redacted = |why: String| self.fleet.journal.redact(writer.owner, &why);
-        let away = |why: String| Ok((Service::unknown(component, placement, None, &redacted(why)), Live::default()));
+        let away = |why: String| (Service::unknown(component, placement, None, &redacted(why)), Live::default());
         if let Some(why) = self.fleet.trouble(&placement.cluster) {
             return away(why);
         }
@@ -341,38 +341,37 @@ impl Executor<'_> {
             let session = Session { context: &context, writer, dispatcher, started: Instant::now() };
             let mut environment = Environment::online(self.application, patch).at(placement).deployed(is_deploy);
             let objects = session.render(component, self.definitions, None, &mut environment).await?;
-            if let Some(why) = postponed(writer, dispatcher, objects.clone()).await? {
-                return away(why);
-            }
-            let (service, live) = look.at(&objects, writer).await?;
+            try_dispatch(writer, dispatcher, objects.clone()).await?;
+            let (service, live) = look.at_known(&objects, &[], writer).await?;
             let service = service.strict_if(wants_status);
             if !has_later || service.blocker().is_some() {
                 return Ok((service, live));
             }
             // What waited for the component.
             let objects = session.render(component, self.definitions, Some(&live), &mut environment).await?;
-            if let Some(why) = postponed(writer, dispatcher, objects.clone()).await? {
-                return away(why);
-            }
-            let (service, live) = look.at(&objects, writer).await?;
-            Ok::<_, String>((service.strict_if(wants_status), live))
+            try_dispatch(writer, dispatcher, objects.clone()).await?;
+            let (service, live) = look.at_known(&objects, &[], writer).await?;
+            Ok::<_, Error>((service.strict_if(wants_status), live))
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
-            (Err(why), None) if crate::helm::is_busy(&why) => away(why),
-            (Err(why), None) => Ok((Service::failed(component, placement, &redacted(why)), Live::default())),
-            (brought, _) => brought,
+            (Err(error), None) if error.is_transient() => away(error.to_string()),
+            (Err(error), None) => {
+                (Service::failed(component, placement, &redacted(error.to_string())), Live::default())
+            }
+            (Ok(brought), _) => brought,
         }
     }
 
-    /// Notes what became of a component in one place.
-    pub(super) fn note(&mut self, brought: Brought) -> Result<StepOutcome, String> {
-        let (service, live) = brought?;
-        let outcome = outcome(&service, &live);
+    /// Notes the service of a component in one place. Fails if the component was not applied.
+    pub(super) fn note(&mut self, (service, live): (Service, Live)) -> Result<StepOutcome, String> {
+        let outcome = match &service.basis {
+            Basis::NotApplied(why) => Err(why.clone()),
+            _ => Ok(outcome(&service, &live)),
+        };
         self.services.retain(|known| (&known.name, &known.placement) != (&service.name, &service.placement));
-        let failure = service.health.message.strip_prefix(NOT_APPLIED).map(str::to_owned);
         self.services.push(service);
-        failure.map_or(Ok(outcome), Err)
+        outcome
     }
 
     /// Deploys the components to where the topologies say, as the overrides change them, everywhere at once; what depends
@@ -382,7 +381,7 @@ impl Executor<'_> {
         properties: &Value,
         variables: &Map,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<StepOutcome, String> {
+    ) -> Result<StepOutcome, Error> {
         let policies = of_step(self.application, properties)?;
         let placements = placements(&policies, self.fleet)?;
         let mut components =
@@ -400,7 +399,7 @@ impl Executor<'_> {
         let mut errors = Vec::new();
         for (brought, left) in places {
             for brought in brought {
-                let name = brought.as_ref().map(|(service, _)| service.name.clone()).unwrap_or_default();
+                let name = brought.0.name.clone();
                 match self.note(brought) {
                     Ok(StepOutcome::Waiting(message)) => waiting.push(format!("{name}: {message}")),
                     Ok(_) => {}
@@ -411,7 +410,7 @@ impl Executor<'_> {
         }
         errors.dedup();
         if !errors.is_empty() {
-            return Err(errors.join("; "));
+            return Err(errors.join("; ").into());
         }
         Ok(if waiting.is_empty() {
             StepOutcome::Succeeded(Value::Null)
@@ -429,7 +428,7 @@ impl Executor<'_> {
         (width, by_steps): (usize, &Map),
         writer: Writer<'_>,
         dispatcher: &Mutex<&mut Dispatcher<'_>>,
-    ) -> (Vec<Brought>, Vec<String>) {
+    ) -> (Vec<(Service, Live)>, Vec<String>) {
         let mut all = Vec::new();
         let mut healthy: Vec<(&str, &str)> = Vec::new();
         let mut left: Vec<&Component> = components.iter().collect();
@@ -461,11 +460,10 @@ impl Executor<'_> {
                 (component, self.bring(&taking, placement, request, writer, dispatcher).await)
             });
             let work: Vec<BoxFuture<'_, _>> = work.map(FutureExt::boxed).collect();
-            let done: Vec<(&Component, Brought)> = stream::iter(work).buffered(width).collect().await;
+            let done: Vec<(&Component, (Service, Live))> = stream::iter(work).buffered(width).collect().await;
             for (component, brought) in done {
-                if let Ok((service, live)) = &brought
-                    && service.blocker().is_none()
-                {
+                let (service, live) = &brought;
+                if service.blocker().is_none() {
                     healthy.push((&component.name, &component.replica_key));
                     let mut output = live.to_value();
                     if !component.outputs.is_empty() {
@@ -508,7 +506,7 @@ impl Executor<'_> {
                     return None;
                 }
                 let objects = match fleet.trouble(&placement.cluster) {
-                    Some(why) => Err(why),
+                    Some(why) => Err(dispatch::Error::Cluster(why)),
                     None => as_declared(&entries, dispatcher.writer).await,
                 };
                 let first = entries.first().map(|entry| entry.to_object());
@@ -525,7 +523,7 @@ impl Executor<'_> {
                 Some(match seen {
                     Ok((service, _)) => service,
                     Err(error) => {
-                        let why = fleet.trouble(&placement.cluster).unwrap_or(error);
+                        let why = fleet.trouble(&placement.cluster).unwrap_or_else(|| error.to_string());
                         Service::unknown(component, placement, first.as_ref(), &why)
                     }
                 })
@@ -545,20 +543,8 @@ fn is_fixed(entry: &Entry, component: &Component, definitions: &dyn Definitions)
         || entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::OWN_CLUSTER).is_some())
 }
 
-/// Dispatches objects. A transient error, such as a timeout, is no failure of the step: it is returned as a reason to wait.
-async fn postponed(
-    writer: Writer<'_>,
-    dispatcher: &Mutex<&mut Dispatcher<'_>>,
-    objects: Vec<Value>,
-) -> Result<Option<String>, String> {
-    match try_dispatch(writer, dispatcher, objects).await {
-        Err(error) if error.is_transient() => Ok(Some(error.to_string())),
-        outcome => Ok(outcome.map(|()| None)?),
-    }
-}
-
 /// The objects of entries as they were declared; where only what they are is recorded, as they live, and which these are.
-async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Value>, Vec<bool>), String> {
+async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Value>, Vec<bool>), dispatch::Error> {
     let mut objects = Vec::with_capacity(entries.len());
     let mut are_live = Vec::with_capacity(entries.len());
     for entry in entries {

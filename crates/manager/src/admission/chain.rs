@@ -258,7 +258,7 @@ impl Admission {
             } else if is_application(request) {
                 let validating =
                     application::internal::validate_with_warnings(self.client()?, request, object, self.checks);
-                context.warnings.extend(Box::pin(validating).await?);
+                context.warnings.extend(Box::pin(validating).await.map_err(String::from)?);
             }
         }
         Ok(())

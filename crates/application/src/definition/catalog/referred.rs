@@ -4,6 +4,7 @@ use confidential::{Scope, SealingKey, UnsealError, has_sealed_values};
 use object::Value;
 
 use super::Known;
+use crate::api::error::Error;
 use crate::api::spec::{Component, bare};
 use crate::multicluster::Fleet;
 use crate::multicluster::actor::Actor;
@@ -17,10 +18,11 @@ impl Known {
         actor: Option<&Actor>,
         namespace: &str,
         components: &[Component],
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         for component in components {
             if self.lacks_referred(component) {
-                let sources = ref_objects::referred(fleet, actor, namespace, component).await?;
+                let sources = ref_objects::referred(fleet, actor, namespace, component).await;
+                let sources = sources.map_err(|error| Error::within(format!("component {}", component.name), error))?;
                 self.referred.insert(component.name.clone(), sources.iter().map(ref_objects::portable).collect());
                 self.sources.extend(sources);
             }

@@ -114,7 +114,10 @@ async fn read<'a>(
         }
     };
     let Some(application) = healing else { return object };
-    match diff::healing(clusters.fleet, application, tracker, entry, live.clone()).await {
+    match diff::healing(clusters.fleet, application, tracker, entry, live.clone())
+        .await
+        .map_err(|error| error.to_string())
+    {
         Err(why) | Ok(Some(Change { effect: Effect::Action(Action::Error(why)), .. })) => {
             object.warning = Some(format!("failed to compare {} with its manifest: {why}", located(entry)));
         }

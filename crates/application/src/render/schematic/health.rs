@@ -27,16 +27,15 @@ pub struct Verdict {
 ///
 /// If an expression cannot be read. One that fails on the objects makes them unhealthy.
 pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Result<Verdict, String> {
-    let evaluated = |place: &str, text: &str, context: &Value| -> Result<Result<Value, String>, String> {
-        let told = |error: String| format!("schematic.health.{place}: {error}");
-        let expression = Expression::new(text, &NAMES).map_err(told)?;
-        Ok(expression.value(&[("parameter", parameter), ("context", context)]).map_err(told))
-    };
+    let located = |place: &str, error: String| format!("schematic.health.{place}: {error}");
+    let compiled = |place: &str, text: &str| Expression::new(text, &NAMES).map_err(|error| located(place, error));
+    let value =
+        |expression: Expression, context: &Value| expression.value(&[("parameter", parameter), ("context", context)]);
     let mut details = Map::new();
     for (name, text) in health.get("details").and_then(Value::as_object).into_iter().flat_map(Map::iter) {
         let text = text.as_str().ok_or_else(|| format!("schematic.health.details.{name}: must be a string"))?;
         // What cannot be told yet is left out.
-        if let Ok(value) = evaluated(&format!("details.{name}"), text, &context)? {
+        if let Ok(value) = value(compiled(&format!("details.{name}"), text)?, &context) {
             let value = value.as_str().map_or_else(|| json::to_string(&value), str::to_owned);
             details.insert(name, value);
         }
@@ -44,7 +43,7 @@ pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Re
     context.set_at(&["status"], map! { "details" => details.clone() }.into());
     let (mut healthy, mut message) = (true, String::new());
     if let Some(text) = health.str_at(&["isHealthy"]) {
-        match evaluated("isHealthy", text, &context)? {
+        match value(compiled("isHealthy", text)?, &context) {
             Ok(Value::Bool(is_healthy)) => healthy = is_healthy,
             Ok(other) => {
                 return Err(format!(
@@ -52,12 +51,12 @@ pub(super) fn judge(health: &Value, parameter: &Value, mut context: Value) -> Re
                     other.type_name()
                 ));
             }
-            Err(error) => (healthy, message) = (false, error),
+            Err(error) => (healthy, message) = (false, located("isHealthy", error)),
         }
     }
     context.set_at(&["status", "healthy"], healthy.into());
     if let Some(text) = health.str_at(&["message"])
-        && let Ok(Value::String(told)) = evaluated("message", text, &context)?
+        && let Ok(Value::String(told)) = value(compiled("message", text)?, &context)
     {
         message = told.to_string();
     }

@@ -30,15 +30,19 @@ use crate::render::{Context, Definitions, Environment, Interruption, render_in};
 /// After this time a session starts no further call, so that one reconciliation cannot last indefinitely.
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// Why a provider call failed.
+/// The reason why a step or a provider call failed.
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
+pub(crate) enum Error {
     #[error(transparent)]
     Cluster(#[from] client::Error),
     #[error(transparent)]
     Egress(#[from] egress::Error),
     #[error(transparent)]
     Dispatch(#[from] crate::dispatch::Error),
+    #[error(transparent)]
+    Helm(#[from] helm::Error),
+    #[error("component {name}: {source}")]
+    Component { name: String, source: Box<Error> },
     #[error("too many calls to external endpoints are in progress")]
     Busy,
     #[error("{0}")]
@@ -48,7 +52,12 @@ pub enum Error {
 impl Error {
     /// Returns whether the step should wait and repeat the call, rather than count a failure.
     pub(super) fn is_transient(&self) -> bool {
-        matches!(self, Error::Busy) || matches!(self, Error::Dispatch(error) if error.is_transient())
+        match self {
+            Error::Dispatch(error) => error.is_transient(),
+            Error::Component { source, .. } => source.is_transient(),
+            Error::Helm(error) => matches!(error, helm::Error::Busy),
+            error => matches!(error, Error::Busy),
+        }
     }
 }
 
@@ -82,7 +91,7 @@ impl Session<'_, '_, '_> {
         definitions: &dyn Definitions,
         live: Option<&Live>,
         environment: &mut Environment<'_>,
-    ) -> Result<Vec<Value>, String> {
+    ) -> Result<Vec<Value>> {
         let revision = &self.context.revision;
         environment.hash =
             upgrade::hash_input(component, environment.hash, revision, &self.dispatcher.lock().await.trackers);
@@ -94,13 +103,14 @@ impl Session<'_, '_, '_> {
                     }
                     return Ok(objects);
                 }
-                Err(Interruption::Failed(message)) => return Err(message),
+                Err(Interruption::Failed(message)) => return Err(message.into()),
                 Err(Interruption::Call(call)) => {
                     let result = match call.function {
                         Function::Io(Io::Helm) => Box::pin(self.install_chart(&call, component)).await,
                         _ => Box::pin(self.call(&call)).await,
                     };
-                    let result = result.map_err(|error| format!("component {}: {error}", component.name))?;
+                    let result = result
+                        .map_err(|error| Error::Component { name: component.name.clone(), source: Box::new(error) })?;
                     environment.answer(*call, result);
                 }
             }
@@ -108,8 +118,7 @@ impl Session<'_, '_, '_> {
     }
 
     async fn install_chart(&self, call: &Call, component: &Component) -> Result {
-        let deployed = helm::deploy(&call.arguments, &component.name, self.context, self.writer, self.dispatcher).await;
-        deployed.map_err(|error| error.to_string().into())
+        Ok(helm::deploy(&call.arguments, &component.name, self.context, self.writer, self.dispatcher).await?)
     }
 
     /// Fails if the session has used up its time.

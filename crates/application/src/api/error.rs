@@ -1,10 +1,14 @@
-//! The errors of applying objects and storing trackers.
+//! The errors of resolving, rendering, applying and assessing an Application.
 
 use keeper::Identity;
+use keeper::internal::is_transient;
 
-/// The reason why an object or a tracker was not written. The public methods of this module return its text.
+/// The reason why a part of a reconciliation failed. Released functions return its text.
+#[doc(hidden)]
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
+    #[error(transparent)]
+    Client(#[from] client::Error),
     #[error("{}: {source}", described(object))]
     Request { object: Box<Identity>, source: client::Error },
     #[error("failed to store ResourceTracker {name}: {source}")]
@@ -21,42 +25,52 @@ pub(crate) enum Error {
     /// The object's owner or a resource policy does not permit the write.
     #[error("{0}")]
     Denied(String),
-    /// A manifest has no identity, or its kind is not served.
+    /// The spec, a definition, a manifest or a stored record is invalid.
     #[error("{0}")]
-    Manifest(String),
-    #[error("{}: {reason}", described(object))]
-    Merge { object: Box<Identity>, reason: String },
+    Invalid(String),
+    #[error("{context}: {source}")]
+    Within { context: String, source: Box<Error> },
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Several(Vec<Error>),
 }
 
 impl Error {
     /// Returns the error of a request for an object.
-    pub fn request(object: &Identity, source: client::Error) -> Self {
+    pub(crate) fn request(object: &Identity, source: client::Error) -> Self {
         Error::Request { object: Box::new(object.clone()), source }
     }
 
-    /// Returns whether the same write may succeed later without any change, as after a timeout.
-    pub fn is_transient(&self) -> bool {
-        let is_overload = |error: &client::Error| {
-            // A webhook or etcd that does not respond in time is reported as an internal error.
-            let timeouts = ["deadline exceeded", "timed out", "timeout"];
-            matches!(error, client::Error::Transport(_))
-                || matches!(error.code(), 429 | 502..=504)
-                || error.reason() == "ServerTimeout"
-                || error.code() == 500 && timeouts.iter().any(|text| error.to_string().contains(text))
-        };
+    /// Returns an error that is prefixed with the part or the operation that failed.
+    pub(crate) fn within(context: impl ToString, source: impl Into<Error>) -> Self {
+        Error::Within { context: context.to_string(), source: Box::new(source.into()) }
+    }
+
+    /// Returns whether the same attempt may succeed later without any change, as after a timeout.
+    pub(crate) fn is_transient(&self) -> bool {
         match self {
-            Error::Request { source, .. } => is_overload(source),
-            Error::Tracker { source, .. } => is_overload(source) || source.is_conflict() || source.is_already_exists(),
+            Error::Client(source) | Error::Request { source, .. } => is_transient(source),
+            Error::Tracker { source, .. } => is_transient(source) || source.is_already_exists(),
+            Error::Within { source, .. } => source.is_transient(),
             Error::Several(errors) => errors.iter().all(Error::is_transient),
             _ => false,
         }
     }
 
     /// Fails with all of `errors`, if there are any.
-    pub fn check(errors: Vec<Error>) -> Result<(), Error> {
+    pub(crate) fn check(errors: Vec<Error>) -> Result<(), Error> {
         if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+    }
+}
+
+impl From<String> for Error {
+    fn from(message: String) -> Self {
+        Error::Invalid(message)
+    }
+}
+
+impl From<&str> for Error {
+    fn from(message: &str) -> Self {
+        Error::Invalid(message.to_owned())
     }
 }
 
