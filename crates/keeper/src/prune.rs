@@ -58,6 +58,13 @@ impl Rules {
         DATA_KINDS.contains(&kind_of(object)) || self.data_kinds.iter().any(is_listed)
     }
 
+    /// Returns whether deleting an object in a given state may destroy data. Unlike [`Rules::bears_data`], this includes a
+    /// StatefulSet whose claims are deleted with it.
+    pub fn destroys_data(&self, key: &ObjectKey, object: &Value) -> bool {
+        let policy = object.str_at(&["spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted"]);
+        self.bears_data(key) || has_claims(key, object) && policy == Some("Delete")
+    }
+
     /// Returns the rules as JSON.
     pub fn to_value(&self) -> Value {
         map! {
@@ -100,17 +107,20 @@ pub enum Reason {
     LimitExceeded,
     /// An annotation that configures the guard is invalid.
     InvalidSetting,
+    /// It is a Secret of a component that has a held object.
+    NeededByData,
 }
 
 impl Reason {
     /// Every reason.
-    pub const ALL: [Reason; 6] = [
+    pub const ALL: [Reason; 7] = [
         Reason::NotRemovedByEdit,
         Reason::Moved,
         Reason::InUse,
         Reason::NeedsConfirmation,
         Reason::LimitExceeded,
         Reason::InvalidSetting,
+        Reason::NeededByData,
     ];
 
     /// Returns the machine-readable name.
@@ -122,6 +132,7 @@ impl Reason {
             Reason::NeedsConfirmation => "NeedsConfirmation",
             Reason::LimitExceeded => "LimitExceeded",
             Reason::InvalidSetting => "InvalidSetting",
+            Reason::NeededByData => "NeededByData",
         }
     }
 
@@ -139,6 +150,7 @@ impl fmt::Display for Reason {
             Reason::InUse => "deleting it would delete objects that stay",
             Reason::NeedsConfirmation => "deleting a data-bearing object needs confirmation",
             Reason::LimitExceeded => "the prune exceeds the limit",
+            Reason::NeededByData => "the data of its component may need it",
             Reason::InvalidSetting => {
                 "a prune.stanchion.dev annotation is invalid (confirm must be true or false, max-count a number, max-percent 0 to 100)"
             }
@@ -189,6 +201,29 @@ impl Candidate<'_> {
                 _ => false,
             }
     }
+}
+
+/// The relation of a candidate to the others.
+#[derive(Clone, Debug, Default)]
+pub struct Part {
+    /// The names of the units that it belongs to, such as a component or a Helm release in one cluster.
+    pub units: Vec<String>,
+    /// Its use in those units.
+    pub role: Role,
+    /// Whether it is a Secret whose unit leaves data behind that is not held, such as the claims of a StatefulSet.
+    pub is_beside_data: bool,
+}
+
+/// The use of an object in its unit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Role {
+    /// Data does not depend on it.
+    #[default]
+    Other,
+    /// It may have the password or the key for data.
+    Secret,
+    /// It has a revision of a Helm release. Deleting the last one runs the release's delete hooks.
+    Revision,
 }
 
 /// The decision about one candidate.
@@ -245,12 +280,36 @@ impl Guard {
         staying: &[(&str, ObjectKey)],
         inventory: usize,
     ) -> Vec<Verdict> {
+        self.decide_parts(candidates, &vec![&Part::default(); candidates.len()], staying, inventory)
+    }
+
+    /// Like [`Guard::decide`], with a part for each candidate. While a unit has a held object, its Secrets are held too.
+    pub fn decide_parts(
+        &self,
+        candidates: &[Candidate<'_>],
+        parts: &[&Part],
+        staying: &[(&str, ObjectKey)],
+        inventory: usize,
+    ) -> Vec<Verdict> {
         let is_new = |candidate: &&Candidate<'_>| !matches!(candidate.cause, Cause::Requested | Cause::Held(_));
         let count = candidates.iter().filter(is_new).count() as u64;
         let is_excessive = self.rules.max_count.is_some_and(|most| count > u64::from(most))
             || self.rules.max_percent.is_some_and(|most| count * 100 > u64::from(most) * inventory as u64);
-        let own: Vec<Verdict> = candidates.iter().map(|candidate| self.verdict(candidate, is_excessive)).collect();
-        let spared = candidates.iter().zip(&own).filter(|(_, verdict)| **verdict != Verdict::Delete);
+        let own: Vec<Verdict> =
+            candidates.iter().zip(parts).map(|(candidate, part)| self.verdict(candidate, part, is_excessive)).collect();
+        let verdicts = with_secrets(candidates, parts, &self.with_containers(candidates, &own, staying));
+        // A Secret that is held now needs its Namespace.
+        self.with_containers(candidates, &verdicts, staying)
+    }
+
+    /// Spares the Namespaces and CRDs that contain objects which stay.
+    fn with_containers(
+        &self,
+        candidates: &[Candidate<'_>],
+        own: &[Verdict],
+        staying: &[(&str, ObjectKey)],
+    ) -> Vec<Verdict> {
+        let spared = candidates.iter().zip(own).filter(|(_, verdict)| **verdict != Verdict::Delete);
         let spared = spared.map(|(candidate, _)| (candidate.cluster, &candidate.key));
         let staying = staying.iter().filter(|_| self.rules.is_enabled).map(|(cluster, key)| (*cluster, key));
         let staying: Vec<(&str, &ObjectKey)> = staying.chain(spared).collect();
@@ -258,7 +317,7 @@ impl Guard {
             matches!(kind_of(&candidate.key), NAMESPACE | CRD)
                 && staying.iter().any(|(cluster, key)| candidate.contains(cluster, key))
         };
-        let verdicts = candidates.iter().zip(&own).map(|(candidate, verdict)| match (verdict, candidate.cause) {
+        let verdicts = candidates.iter().zip(own).map(|(candidate, verdict)| match (verdict, candidate.cause) {
             (Verdict::Delete, Cause::Requested) if is_in_use(candidate) => Verdict::Release,
             (Verdict::Delete, _) if is_in_use(candidate) => Verdict::Hold(Reason::InUse),
             (verdict, _) => *verdict,
@@ -266,21 +325,54 @@ impl Guard {
         verdicts.collect()
     }
 
-    fn verdict(&self, candidate: &Candidate<'_>, is_excessive: bool) -> Verdict {
-        let (rules, bears_data) = (&self.rules, self.rules.bears_data(&candidate.key));
+    fn verdict(&self, candidate: &Candidate<'_>, part: &Part, is_excessive: bool) -> Verdict {
+        let (rules, bears_data) = (&self.rules, self.rules.destroys_data(&candidate.key, candidate.object));
         Verdict::Hold(match candidate.cause {
             Cause::Requested => return Verdict::Delete,
             Cause::Held(_) if self.released.contains(candidate.uid) => return Verdict::Release,
             Cause::Held(_) if self.approved.contains(candidate.uid) => return Verdict::Delete,
             Cause::Held(reason) => reason,
             Cause::Moved if rules.is_enabled => Reason::Moved,
-            Cause::Unexplained if rules.is_enabled && bears_data => Reason::NotRemovedByEdit,
+            Cause::Unexplained if rules.is_enabled && (bears_data || part.is_beside_data) => Reason::NotRemovedByEdit,
             _ if self.is_invalid => Reason::InvalidSetting,
             _ if rules.confirm && bears_data => Reason::NeedsConfirmation,
             _ if is_excessive => Reason::LimitExceeded,
             _ => return Verdict::Delete,
         })
     }
+}
+
+/// Holds the Secrets of the units that have a held object, and extends the user's decisions about such objects to them.
+/// If a hold ends in another way, the Secrets wait for a decision of their own.
+fn with_secrets(candidates: &[Candidate<'_>], parts: &[&Part], own: &[Verdict]) -> Vec<Verdict> {
+    const NEEDED: Verdict = Verdict::Hold(Reason::NeededByData);
+    let all = || candidates.iter().zip(parts).zip(own).map(|((it, part), verdict)| (it.cause, *part, *verdict));
+    let (mut held, mut released, mut approved) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+    for (cause, part, verdict) in all().filter(|(cause, ..)| *cause != Cause::Held(Reason::NeededByData)) {
+        match (cause, verdict) {
+            (_, Verdict::Hold(_)) => held.extend(&part.units),
+            (Cause::Held(_), Verdict::Release) if part.role == Role::Other => released.extend(&part.units),
+            (Cause::Held(_), Verdict::Delete) if part.role == Role::Other => approved.extend(&part.units),
+            _ => {}
+        }
+    }
+    let verdict = |(cause, part, verdict): (Cause, &Part, Verdict)| {
+        let is_in = |units: &BTreeSet<&String>| part.units.iter().any(|unit| units.contains(unit));
+        match (part.role, cause, verdict) {
+            (Role::Other, ..) | (_, Cause::Requested, _) | (Role::Secret, Cause::Held(_), Verdict::Delete) => verdict,
+            (_, _, NEEDED | Verdict::Delete) if is_in(&released) => Verdict::Release,
+            (_, _, NEEDED | Verdict::Delete) if is_in(&held) => NEEDED,
+            (_, _, NEEDED) if is_in(&approved) => Verdict::Delete,
+            _ => verdict,
+        }
+    };
+    all().map(verdict).collect()
+}
+
+/// Returns whether an object is a StatefulSet that creates PersistentVolumeClaims.
+pub fn has_claims(key: &ObjectKey, object: &Value) -> bool {
+    let templates = object.at(&["spec", "volumeClaimTemplates"]).and_then(Value::as_array).unwrap_or_default();
+    key.kind == "StatefulSet" && !templates.is_empty()
 }
 
 /// Returns the UIDs in the annotation [`APPROVE`] or [`RELEASE`] of a parent.
@@ -341,12 +433,22 @@ mod tests {
 
     /// Returns the verdicts in an inventory of four. The name of an object is its UID.
     fn decide(rules: &Rules, annotations: &str, candidates: &[(&str, Cause)], staying: &[&str]) -> String {
+        let part = |(text, _): &(&str, Cause)| {
+            let role = match text.split_once('/').unwrap() {
+                ("Secret", "n/revision") => Role::Revision,
+                ("Secret", "n/password") => Role::Secret,
+                _ => Role::Other,
+            };
+            Part { units: vec!["unit".to_owned()], role, is_beside_data: false }
+        };
+        let parts: Vec<Part> = candidates.iter().map(part).collect();
         let candidates = candidates.iter().map(|(text, cause)| {
             let uid = text.rsplit('/').next().unwrap();
             Candidate { cluster: "", key: key(text), uid, object: &Value::Null, cause: *cause }
         });
         let staying: Vec<_> = staying.iter().map(|text| ("", key(text))).collect();
-        let verdicts = Guard::of(rules, &parent(annotations)).decide(&candidates.collect::<Vec<_>>(), &staying, 4);
+        let (candidates, parts): (Vec<_>, Vec<_>) = candidates.zip(&parts).unzip();
+        let verdicts = Guard::of(rules, &parent(annotations)).decide_parts(&candidates, &parts, &staying, 4);
         let name = |verdict: &Verdict| match verdict {
             Verdict::Hold(reason) => reason.name().to_owned(),
             other => format!("{other:?}"),
@@ -401,6 +503,49 @@ mod tests {
         let held = [("Namespace//n", HELD), ("Secret/n/s", HELD)];
         assert_eq!(decide("@approve: 'n'", &held, &[]), "InUse Moved");
         assert_eq!(decide("@approve: 'n,s'", &held, &[]), "Delete Delete");
+    }
+
+    #[test]
+    fn secrets_share_the_fate_of_the_held_objects_of_their_unit() {
+        let needed = Cause::Held(Reason::NeededByData);
+        for (annotations, claims, secrets, expected) in [
+            ("", [Cause::Edit; 2], Cause::Edit, "Delete Delete Delete Delete"),
+            ("", [Cause::Requested; 2], Cause::Requested, "Delete Delete Delete Delete"),
+            ("", [Cause::Edit, Cause::Unexplained], Cause::Edit, "Delete NotRemovedByEdit NeededByData NeededByData"),
+            ("@approve: a", [HELD; 2], needed, "Delete Moved NeededByData NeededByData"),
+            ("@approve: 'a,b'", [HELD; 2], needed, "Delete Delete Delete Delete"),
+            ("@release: a", [HELD; 2], needed, "Release Moved Release Release"),
+            ("@release: a, @approve: b", [HELD; 2], needed, "Release Delete Release Release"),
+            ("@approve: 'password,revision'", [HELD; 2], needed, "Moved Moved Delete NeededByData"),
+            ("", [Cause::Edit; 2], needed, "Delete Delete NeededByData NeededByData"),
+            ("@approve: 'password,revision'", [Cause::Edit; 2], needed, "Delete Delete Delete Delete"),
+        ] {
+            let candidates = [
+                ("PersistentVolumeClaim/n/a", claims[0]),
+                ("PersistentVolumeClaim/n/b", claims[1]),
+                ("Secret/n/password", secrets),
+                ("Secret/n/revision", secrets),
+            ];
+            assert_eq!(decide(&Rules::default(), annotations, &candidates, &[]), expected, "{annotations} {claims:?}");
+        }
+        let candidates = [
+            ("PersistentVolume//a", Cause::Unexplained),
+            ("Secret/n/password", Cause::Edit),
+            ("Namespace//n", Cause::Edit),
+        ];
+        assert_eq!(decide(&Rules::default(), "", &candidates, &[]), "NotRemovedByEdit NeededByData InUse");
+    }
+
+    #[test]
+    fn a_statefulset_bears_data_if_it_deletes_its_claims() {
+        for (spec, expected) in [
+            ("volumeClaimTemplates: [{}], persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}", true),
+            ("volumeClaimTemplates: [{}], persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}", false),
+            ("persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete}", false),
+        ] {
+            let object = object::yaml::parse(format!("spec: {{{spec}}}").as_bytes()).unwrap();
+            assert_eq!(Rules::default().destroys_data(&key("StatefulSet.apps/n/db"), &object), expected, "{spec}");
+        }
     }
 
     #[test]

@@ -131,7 +131,7 @@ impl Controller {
             // The hooks have added objects.
             garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
         }
-        dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
+        Ok(dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await?)
     }
 
     /// Deletes revisions. Returns one that a finalizer keeps, if there is any.

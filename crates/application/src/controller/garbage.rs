@@ -107,7 +107,7 @@ impl Controller {
         let pending: HashSet<&str> = decided.map(|(item, _)| item.uid()).collect();
         self.expire_decisions(application, &pending).await?;
         self.record_rules(dispatcher).await?;
-        swept
+        Ok(swept?)
     }
 
     /// Removes the approvals and releases from an Application, except for those that could not be executed yet.

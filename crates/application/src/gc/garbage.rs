@@ -3,15 +3,17 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashSet};
 
+use compact_str::CompactString;
 use futures_util::FutureExt;
-use keeper::internal::prune::{Candidate, Cause, Guard, Verdict};
+use keeper::internal::prune::{Candidate, Cause, Guard, Part, Rules, Verdict};
 use object::Value;
 use runtime::status::is_deleted;
 
+use super::needs::{self, Remainder};
 use super::{GcDecision, Occasion, executors, fate, own};
 use crate::api::names;
-use crate::dispatch::side_by_side;
 use crate::dispatch::write::Writer;
+use crate::dispatch::{Error, side_by_side};
 use crate::merge::three_way;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 
@@ -27,7 +29,8 @@ pub(crate) struct Garbage {
     /// Whether other trackers have to wait until the root tracker is deleted.
     pub is_partial: bool,
     /// The number of objects before the prune.
-    inventory: usize,
+    pub(super) inventory: usize,
+    pub(super) remainder: Remainder,
 }
 
 /// An object that is no longer desired.
@@ -44,6 +47,10 @@ pub(crate) struct Item {
     pub is_protected: bool,
     /// The reason why it is no longer desired.
     pub cause: Cause,
+    /// Its component, even if its entry names none.
+    pub component: CompactString,
+    /// Its relation to the other items.
+    pub(super) part: Part,
     /// The UID with which it was held.
     held_uid: String,
 }
@@ -61,9 +68,10 @@ pub(crate) enum Found {
 }
 
 impl Item {
-    fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
+    pub(super) fn new(entry: &Entry, tracker: Option<usize>, cause: Cause) -> Self {
         let (recorded, entry) = (entry.to_object(), Entry { raw: None, ..entry.clone() });
-        Item { entry, recorded, tracker, found: Found::Gone, is_protected: false, cause, held_uid: String::new() }
+        let (component, part, held_uid) = Default::default();
+        Item { entry, recorded, tracker, found: Found::Gone, is_protected: false, cause, component, part, held_uid }
     }
 
     /// Returns the live object if it is known, otherwise the recorded one.
@@ -82,6 +90,11 @@ impl Item {
         }
     }
 
+    /// Returns whether the guard holds the object unless an edit removed it.
+    pub fn is_guarded(&self, rules: &Rules) -> bool {
+        self.part.is_beside_data || rules.destroys_data(&self.entry.identity.object(), self.object())
+    }
+
     /// Returns whether removing the object would start its deletion.
     pub fn is_candidate(&self) -> bool {
         !self.is_protected && !matches!(self.found, Found::Gone) && !is_deleted(self.object())
@@ -94,7 +107,7 @@ impl Garbage {
     /// # Errors
     ///
     /// If the recorded policies of a tracker are invalid.
-    pub async fn find(writer: Writer<'_>, trackers: &Trackers, occasion: Occasion) -> Result<Self, String> {
+    pub async fn find(writer: Writer<'_>, trackers: &Trackers, occasion: Occasion) -> Result<Self, Error> {
         let mut garbage = Garbage::list(writer, trackers, occasion);
         // Only a version that was rolled out can lift the protection that an earlier one gave to its objects.
         let is_lifted = occasion == Occasion::Succeeded || writer.orphans;
@@ -128,6 +141,7 @@ impl Garbage {
             (cluster, lookup.boxed())
         });
         side_by_side(lookups.collect()).await;
+        needs::relate(&mut garbage.items, &garbage.remainder);
         Ok(garbage)
     }
 
@@ -171,16 +185,20 @@ impl Garbage {
             !entry.deleted && (is_current || !holds.contains_key(&entry.key()))
         };
         let staying = all.iter().filter(|it| !is_doomed(it) && !it.is_archived() && !it.is_deleting());
-        let mut wanted: Vec<ResourceKey> =
-            staying.flat_map(|it| it.entries.iter().filter(|entry| is_wanted(it, entry)).map(Entry::key)).collect();
         // An older version that stays may still list an object that a newer one has given up.
         let pruned: HashSet<ResourceKey> =
             items.iter().filter(|item| !matches!(item.cause, Cause::Held(_))).map(|item| item.entry.key()).collect();
-        wanted.retain(|key| !pruned.contains(key));
+        let (mut wanted, mut remainder) = (Vec::new(), Remainder::default());
+        for tracker in staying {
+            for entry in tracker.entries.iter().filter(|it| is_wanted(tracker, it) && !pruned.contains(&it.key())) {
+                wanted.push(entry.key());
+                remainder.add(entry, tracker.kind == TrackerKind::Root);
+            }
+        }
         let before = doomed.iter().map(|(tracker, _)| *tracker).chain(&all.root).flat_map(|tracker| &tracker.entries);
         let inventory = before.map(Entry::key).chain(pruned).collect::<HashSet<_>>().len();
         let trackers = doomed.into_iter().map(|(tracker, fate)| (tracker.clone(), fate)).collect();
-        Garbage { trackers, items, wanted, is_partial, inventory }
+        Garbage { trackers, items, wanted, is_partial, inventory, remainder }
     }
 
     /// Returns the name of the ApplicationRevision that dispatched an item, or an empty string.
@@ -202,7 +220,9 @@ impl Garbage {
         let protected = protected.map(|item| (item.entry.cluster.as_str(), item.entry.identity.object()));
         let wanted = self.wanted.iter().map(|key| (key.cluster.as_str(), key.object.clone()));
         let staying: Vec<_> = wanted.chain(protected).collect();
-        let mut decided = guard.decide(&candidates.collect::<Vec<_>>(), &staying, self.inventory).into_iter();
+        let parts: Vec<&Part> = self.items.iter().filter(|item| item.is_candidate()).map(|item| &item.part).collect();
+        let candidates: Vec<Candidate<'_>> = candidates.collect();
+        let mut decided = guard.decide_parts(&candidates, &parts, &staying, self.inventory).into_iter();
         let verdict = |item: &Item| match item.is_candidate() {
             true => decided.next().unwrap_or(Verdict::Release),
             false if item.is_protected => Verdict::Release,

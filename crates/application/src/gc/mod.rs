@@ -1,6 +1,7 @@
 //! Garbage collection: which trackers are obsolete, and which of their objects are removed.
 
 pub(crate) mod garbage;
+mod needs;
 pub mod sweep;
 
 use std::collections::{HashMap, HashSet};

@@ -45,7 +45,7 @@ impl Dispatcher<'_> {
     /// If an object in a reachable cluster cannot be read or deleted. The other objects are still collected.
     pub async fn collect(&mut self, occasion: Occasion, depends: &Dependencies) -> Result<Option<Waiting>, String> {
         let garbage = Garbage::find(self.writer, &self.trackers, occasion).await?;
-        self.sweep(&garbage, &garbage.decide(&Guard::default()), depends).await
+        Ok(self.sweep(&garbage, &garbage.decide(&Guard::default()), depends).await?)
     }
 
     /// Executes the verdicts about the items of `garbage`. Nothing is deleted until the held objects are recorded.
@@ -54,13 +54,13 @@ impl Dispatcher<'_> {
         garbage: &Garbage,
         verdicts: &[Verdict],
         depends: &Dependencies,
-    ) -> Result<Option<Waiting>, String> {
+    ) -> Result<Option<Waiting>, Error> {
         let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
         self.record_holds(garbage, &decided).await?;
         let api = self.api();
         for (tracker, fate) in &garbage.trackers {
             if *fate == GcDecision::Collected && tracker.is_stored() && !tracker.is_deleting() {
-                tracker.delete(&api).await.map_err(|error| error.to_string())?;
+                tracker.delete(&api).await?;
             }
         }
         let mut rest = Rest::default();
@@ -170,7 +170,7 @@ impl Dispatcher<'_> {
     }
 
     /// Archives a tracker whose objects are gone, or removes its finalizer.
-    async fn finish(&mut self, api: &Api, tracker: &Tracker, fate: GcDecision) -> Result<(), String> {
+    async fn finish(&mut self, api: &Api, tracker: &Tracker, fate: GcDecision) -> Result<(), Error> {
         if !tracker.is_stored() {
             return Ok(());
         }
@@ -178,7 +178,7 @@ impl Dispatcher<'_> {
             GcDecision::Archived => map! { "annotations" => map! { names::ARCHIVED => "true" } },
             _ => map! { "finalizers" => Value::Null },
         };
-        let patched = tracker.patch_metadata(api, metadata).await.map_err(|error| error.to_string())?;
+        let patched = tracker.patch_metadata(api, metadata).await?;
         let archived = patched.filter(|_| fate == GcDecision::Archived).and_then(|it| it.get("metadata").cloned());
         self.trackers.history.retain_mut(|old| {
             old.name() != tracker.name() || archived.as_ref().map(|metadata| old.metadata = metadata.clone()).is_some()
@@ -242,8 +242,10 @@ struct Rest {
 }
 
 impl Rest {
-    fn into_result(self) -> Result<Option<Waiting>, String> {
-        joined(self.errors)?;
+    fn into_result(self) -> Result<Option<Waiting>, Error> {
+        // Objects that wait for the same failed request have the same error.
+        let errors: BTreeSet<String> = self.errors.into_iter().collect();
+        Error::check(errors.into_iter().map(Error::Cluster).collect())?;
         let Some(first) = self.left.first() else { return Ok(None) };
         let mut message =
             format!("Waiting for {first} to delete. (At least {} resources are deleting.)", self.left.len());
@@ -276,11 +278,11 @@ mod tests {
             unreachable: unreachable.iter().map(|text| (*text).to_owned()).collect(),
             errors: errors.iter().map(|text| (*text).to_owned()).collect(),
         };
-        assert_eq!(rest(&[], 0, &[], &[]).into_result(), Ok(None));
-        assert_eq!(rest(&["a"], 1, &["eu is down"], &["no"]).into_result(), Err("no".to_owned()));
+        assert_eq!(rest(&[], 0, &[], &[]).into_result().unwrap(), None);
+        assert_eq!(rest(&["a"], 1, &["eu is down"], &["no"]).into_result().unwrap_err().to_string(), "no");
         let message = "Waiting for a to delete. (At least 2 resources are deleting.)";
         let waiting = Waiting { message: message.to_owned(), is_away: false };
-        assert_eq!(rest(&["a", "b"], 2, &[], &[]).into_result(), Ok(Some(waiting)));
+        assert_eq!(rest(&["a", "b"], 2, &[], &[]).into_result().unwrap(), Some(waiting));
         let waiting = rest(&["a"], 0, &["eu is down"], &[]).into_result().unwrap().unwrap();
         assert!(waiting.is_away && waiting.message.contains("eu is down; deletion continues"), "{waiting:?}");
     }

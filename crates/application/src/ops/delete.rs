@@ -86,7 +86,7 @@ pub async fn force(client: &Client, fleet: &Fleet, application: &Value, orphan: 
         Ok(garbage) => dispatcher.sweep(&garbage, &garbage.decide(&Guard::default()), &HashMap::new()).await,
         Err(why) => Err(why),
     };
-    let mut left = Vec::from_iter(swept.err());
+    let mut left = Vec::from_iter(swept.err().map(String::from));
     for entry in resources::entries(&dispatcher.trackers) {
         match writer.owned(entry).await {
             Ok(None) => {}

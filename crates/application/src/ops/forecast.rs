@@ -53,7 +53,7 @@ impl Forecast {
             if let Some(namespace) = today.destination(&entry.key(), &current.entries) {
                 let sentence = format!("{object} would move to namespace {namespace} with the next version");
                 forecast.outlook.push(format!("{sentence}, and the old object would be {fate}"));
-            } else if today.is_complete && rules.bears_data(&entry.identity.object()) {
+            } else if today.is_complete && rules.destroys_data(&entry.identity.object(), &entry.to_object()) {
                 forecast
                     .outlook
                     .push(format!("{object} is no longer rendered, and would be {fate} with the next version"));
@@ -76,7 +76,8 @@ impl Forecast {
         let guard = Guard::of(&trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default(), next);
         let successor = Tracker { entries: desired, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
         trackers.history.extend(trackers.current.replace(successor));
-        let mut garbage = Garbage::find(writer, &trackers, Occasion::Succeeded).await.map_err(Error::Rejected)?;
+        let found = Garbage::find(writer, &trackers, Occasion::Succeeded).await;
+        let mut garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
         renderer.explain(&mut garbage, &guard.rules, next, revision).await?;
         let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
         for (item, verdict) in garbage.items.iter().zip(verdicts) {

@@ -70,7 +70,6 @@ impl Renderer<'_> {
         next: &Value,
         revision: &str,
     ) -> Result<(), Error> {
-        let bears_data = |item: &Item| rules.bears_data(&item.entry.identity.object());
         let wanted = Rendering { keys: garbage.wanted.clone(), is_complete: true };
         let trackers = &garbage.trackers;
         let has_moved = |rendering: &Rendering, item: &Item| {
@@ -80,7 +79,10 @@ impl Renderer<'_> {
         let may_have_moved = |item: &Item| has_moved(&wanted, item);
         let mut revisions = BTreeMap::<String, Vec<usize>>::new();
         for (index, item) in garbage.items.iter().enumerate().filter(|_| rules.is_enabled) {
-            if item.is_candidate() && item.cause == Cause::Unexplained && (bears_data(item) || may_have_moved(item)) {
+            if item.is_candidate()
+                && item.cause == Cause::Unexplained
+                && (item.is_guarded(rules) || may_have_moved(item))
+            {
                 revisions.entry(garbage.revision(item).to_owned()).or_default().push(index);
             }
         }
@@ -107,7 +109,7 @@ impl Renderer<'_> {
                 let Some(item) = garbage.items.get_mut(index) else { continue };
                 let key = item.entry.key();
                 // A release outlives a renamed component, and its chart may have dropped the object.
-                let has_left = removed.contains(item.entry.component.as_str())
+                let has_left = removed.contains(item.component.as_str())
                     && !helm::is_in_wanted_release(item.object(), &item.entry.cluster, &wanted.keys);
                 if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;

@@ -1,0 +1,190 @@
+//! Finds the Secrets that data needs: those of the same component or Helm release in the same cluster.
+
+use std::collections::{HashMap, HashSet};
+
+use compact_str::CompactString;
+use keeper::internal::prune::{Cause, Part, Role, has_claims};
+use object::Value;
+
+use super::garbage::{Found, Item};
+use crate::api::names;
+use crate::tracker::Entry;
+
+/// The prefix of the names of Helm's revisions.
+const REVISION: &str = "sh.helm.release.v1.";
+
+/// The claims that the root tracker retains, and the units that the remaining versions still have.
+#[derive(Default)]
+pub(super) struct Remainder {
+    with_claims: HashSet<String>,
+    deployed: HashSet<String>,
+}
+
+impl Remainder {
+    /// Notes an object that stays in a tracker.
+    pub fn add(&mut self, entry: &Entry, is_in_root: bool) {
+        let units = || units(entry, &entry.component, entry.raw.as_ref().unwrap_or(&Value::Null));
+        match is_in_root {
+            true if is_volume(entry) => self.with_claims.extend(units()),
+            true => {}
+            false => self.deployed.extend(units()),
+        }
+    }
+}
+
+/// Determines the component and the [`Part`] of each item, once their live states are known.
+pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
+    // The earlier revisions of a release are recorded without a component, and their labels may name a former one.
+    let named = items.iter().filter(|item| !item.entry.component.is_empty());
+    let components: HashMap<String, CompactString> =
+        named.filter_map(|item| Some((release(&item.entry, item.object())?, item.entry.component.clone()))).collect();
+    for item in items.iter_mut() {
+        let of_release = release(&item.entry, item.object()).and_then(|release| components.get(&release));
+        let label = item.object().label(names::COMPONENT);
+        let own = Some(item.entry.component.as_str()).filter(|name| !name.is_empty());
+        let component =
+            CompactString::from(own.or(of_release.map(CompactString::as_str)).or(label).unwrap_or_default());
+        let units = units(&item.entry, &component, item.object());
+        (item.part, item.component) = (Part { units, role: role(&item.entry), is_beside_data: false }, component);
+    }
+    let leaves_data = |item: &&Item| {
+        !matches!(item.found, Found::Gone)
+            && (item.is_protected && is_volume(&item.entry) || has_claims(&item.entry.identity.object(), item.object()))
+    };
+    let left = items.iter().filter(leaves_data).flat_map(|item| &item.part.units);
+    let left: HashSet<String> = left.chain(remainder.with_claims.difference(&remainder.deployed)).cloned().collect();
+    for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
+        item.part.is_beside_data = item.part.units.iter().any(|unit| left.contains(unit));
+    }
+    postpone(items);
+}
+
+/// Delays the removal of the Secrets and StatefulSets in a cluster while an object there belongs to an unknown component,
+/// because it could not be read.
+fn postpone(items: &mut [Item]) {
+    let pruned = items.iter().filter(|item| item.cause != Cause::Requested && item.part.units.is_empty());
+    let unknown = pruned.filter_map(|item| match &item.found {
+        Found::Failed(why) | Found::Unreachable(why) => Some((item.entry.cluster.clone(), why.clone())),
+        Found::Present(_) | Found::Gone => None,
+    });
+    let unknown: HashMap<CompactString, String> = unknown.collect();
+    for item in
+        items.iter_mut().filter(|item| matches!(item.found, Found::Present(_)) && item.cause == Cause::Unexplained)
+    {
+        let is_related = item.part.role != Role::Other || has_claims(&item.entry.identity.object(), item.object());
+        if let Some(why) = unknown.get(&item.entry.cluster).filter(|_| is_related) {
+            item.found = Found::Failed(why.clone());
+        }
+    }
+}
+
+fn units(entry: &Entry, component: &str, object: &Value) -> Vec<String> {
+    let component = (!component.is_empty()).then(|| format!("{} component {component}", entry.cluster));
+    component.into_iter().chain(release(entry, object)).collect()
+}
+
+/// Returns the unit of the Helm release that an object belongs to.
+fn release(entry: &Entry, object: &Value) -> Option<String> {
+    let id = &entry.identity;
+    let revision = id.name.strip_prefix(REVISION).filter(|_| role(entry) == Role::Revision);
+    let of_revision = revision.and_then(|name| Some((id.namespace.as_str(), name.rsplit_once(".v")?.0)));
+    let of_marker = || entry.from_trait.strip_prefix("helm/")?.split_once('/');
+    let of_member =
+        || object.annotation("meta.helm.sh/release-namespace").zip(object.annotation("meta.helm.sh/release-name"));
+    // Other objects can inherit these annotations from an Application that a chart installed.
+    let is_member = object.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+    let (namespace, name) = of_revision.or_else(of_marker).or_else(|| of_member().filter(|_| is_member))?;
+    Some(format!("{} release {namespace}/{name}", entry.cluster))
+}
+
+fn role(entry: &Entry) -> Role {
+    match core_kind(entry) {
+        Some("Secret") if entry.identity.name.starts_with(REVISION) => Role::Revision,
+        Some("Secret") => Role::Secret,
+        _ => Role::Other,
+    }
+}
+
+fn is_volume(entry: &Entry) -> bool {
+    matches!(core_kind(entry), Some("PersistentVolumeClaim" | "PersistentVolume"))
+}
+
+fn core_kind(entry: &Entry) -> Option<&str> {
+    entry.identity.kind.group.is_empty().then_some(entry.identity.kind.kind.as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use keeper::internal::prune::{Guard, Verdict};
+
+    use super::*;
+    use crate::gc::garbage::Garbage;
+
+    const CLAIM: &str = "v1 PersistentVolumeClaim data";
+    const PASSWORD: &str = "v1 Secret password";
+    const RECORD: &str = "v1 Secret sh.helm.release.v1.shop.v1";
+    const DATABASE: &str = "apps/v1 StatefulSet db";
+
+    /// Returns a live object of the release `shop` whose entry, like a recorded deletion, names no component.
+    fn item(text: &str, component: &str) -> Item {
+        let [version, kind, name] = <[&str; 3]>::try_from(text.split(' ').collect::<Vec<_>>()).unwrap();
+        let text = format!(
+            "{{apiVersion: {version}, kind: {kind}, spec: {{volumeClaimTemplates: [{{}}]}},
+              metadata: {{name: {name}, namespace: n, uid: {name}, labels: {{app.oam.dev/component: {component}}}}}}}"
+        );
+        let live = object::yaml::parse(text.as_bytes()).unwrap();
+        let entry = Entry { identity: Entry::of(&live).unwrap().identity, ..Entry::default() };
+        let mut item = Item::new(&entry, None, Cause::Unexplained);
+        item.found = Found::Present(live);
+        item
+    }
+
+    fn verdicts(mut items: Vec<Item>, remainder: &Remainder) -> String {
+        relate(&mut items, remainder);
+        let garbage = Garbage { items, ..Garbage::default() };
+        let name = |(item, verdict): (&Item, Verdict)| match (verdict, &item.found) {
+            (Verdict::Hold(reason), _) => reason.name().to_owned(),
+            (_, Found::Failed(_)) => "Postponed".to_owned(),
+            (other, _) => format!("{other:?}"),
+        };
+        garbage.items.iter().zip(garbage.decide(&Guard::default())).map(name).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn only_the_secrets_of_the_same_component_and_cluster_stay() {
+        let mut elsewhere = item(PASSWORD, "db");
+        elsewhere.entry.cluster = "eu".into();
+        let items = vec![item(CLAIM, "db"), item(PASSWORD, "db"), item(PASSWORD, "web"), elsewhere];
+        assert_eq!(verdicts(items, &Remainder::default()), "NotRemovedByEdit NeededByData Delete Delete");
+    }
+
+    #[test]
+    fn a_revision_with_the_label_of_a_former_component_stays_with_its_release() {
+        let mut claim = item(CLAIM, "db");
+        claim.entry.from_trait = "helm/n/shop".into();
+        assert_eq!(verdicts(vec![claim, item(RECORD, "old")], &Remainder::default()), "NotRemovedByEdit NeededByData");
+    }
+
+    #[test]
+    fn data_that_outlives_its_component_retains_the_secrets() {
+        let none = Remainder::default();
+        assert_eq!(verdicts(vec![item(DATABASE, "db"), item(PASSWORD, "db")], &none), "Delete NotRemovedByEdit");
+        let mut kept = item(CLAIM, "db");
+        kept.is_protected = true;
+        assert_eq!(verdicts(vec![kept, item(PASSWORD, "db")], &none), "Release NotRemovedByEdit");
+
+        let (mut remainder, mut hook) = (Remainder::default(), item(CLAIM, "db").entry);
+        hook.from_trait = "helm/n/shop".into();
+        remainder.add(&hook, true);
+        assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "NotRemovedByEdit");
+        remainder.add(&item("v1 Secret sh.helm.release.v1.shop.v2", "db").entry, false);
+        assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "Delete");
+    }
+
+    #[test]
+    fn secrets_wait_for_an_object_that_cannot_be_read() {
+        let mut claim = item(CLAIM, "db");
+        claim.found = Found::Failed("timeout".to_owned());
+        assert_eq!(verdicts(vec![claim, item(PASSWORD, "db")], &Remainder::default()), "NotRemovedByEdit Postponed");
+    }
+}
