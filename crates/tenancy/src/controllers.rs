@@ -2,8 +2,8 @@
 
 use crate::admission::{Admission, index_parents, reduce, watch_pages};
 use crate::api::{
-    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, POOLS,
-    TENANT_OWNERS, TENANT_RESOURCES, TENANTS, TRUST_RECORDS, labels,
+    CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, TENANT_OWNERS,
+    TENANT_RESOURCES, TENANTS, TRUST_RECORDS, labels,
 };
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::permit::controller as permit_controller;
@@ -16,8 +16,8 @@ use crate::replication::controller::Replications;
 use crate::replication::inventory::Limits;
 use crate::resources::identity::Account;
 use crate::resources::identity::Defaults;
-use crate::shared::custom_quotas::CustomQuotas;
 use crate::shared::pending::PendingScopes;
+use crate::shared::quotas::Quotas;
 use crate::shared::watches::{isolated, synced_or_forbidden};
 use crate::shared::{BY_ACCOUNT, REPLICATION_PREFIX, Shared};
 use crate::tenant::controller::{Tenants, watch_classes};
@@ -96,9 +96,12 @@ impl Controllers {
         };
         let tenancy = Tenancy::new(tenants.clone(), namespaces.clone());
         let records = Cache::open(isolated(&client).api(&TRUST_RECORDS), Selection::default());
+        let quotas = Quotas::open(&client);
         let families = options.admission.families();
         let shared = Arc::new(Shared {
-            trust: Trust::new(&client, tenancy.clone(), records, families, options.clock.clone()),
+            trust: Arc::new(Trust::new(&client, tenancy.clone(), records, families, options.clock.clone())),
+            custom_quotas: quotas.custom.clone(),
+            quotas,
             keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
             recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
             metrics: options.metrics.clone(),
@@ -106,20 +109,12 @@ impl Controllers {
             replications: fairness::queue(&namespaces),
             configurations: open(&CONFIGURATIONS),
             tenant_owners: open(&TENANT_OWNERS),
-            global_quotas: open(&GLOBAL_QUOTAS),
-            custom_quotas: CustomQuotas::open(&client),
-            pools: Cache::open(isolated(&client).api(&POOLS), Selection::default()),
-            limits: Default::default(),
             cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
             promoted_owners: promoted(labels::PROMOTE_OWNER),
             promoted_accounts: promoted(labels::PROMOTE),
             classes: Default::default(),
             rules: Default::default(),
-            ledger_locks: Default::default(),
-            known_ledgers: Default::default(),
-            follow_up_locks: Default::default(),
-            usage_watches: Default::default(),
-            resource_quotas: Default::default(),
+            account_locks: Default::default(),
             hostname_locks: Default::default(),
             ingresses: Default::default(),
             lacks_admission: false.into(),
@@ -142,7 +137,6 @@ impl Controllers {
             &tenants,
             &namespaces,
             &shared.tenant_owners,
-            &shared.global_quotas,
             &shared.cluster_role_bindings,
             &shared.promoted_owners,
             &shared.promoted_accounts,
@@ -155,8 +149,7 @@ impl Controllers {
         ] {
             cache.synced().await;
         }
-        shared.custom_quotas.synced().await;
-        synced_or_forbidden(&shared.pools).await;
+        shared.quotas.synced().await;
         synced_or_forbidden(shared.trust.records()).await;
         for cache in shared.parents() {
             index_parents(cache);
@@ -167,12 +160,7 @@ impl Controllers {
         shared
             .cluster_role_bindings
             .index(owners::BY_ROLE, |binding| vec![binding.sub("roleRef").text("name").to_owned()]);
-        shared
-            .global_quotas
-            .index(quota::BY_TENANT, |quota| vec![quota::confined_to(quota).unwrap_or_default().to_owned()]);
-        for kind in crate::limits::Kind::ALL {
-            shared.limits.follow(&kind.resource().plural, kind.cache(&shared));
-        }
+        crate::limits::follow(&shared);
         options.admission.begin(&shared);
         tokio::spawn(crate::admission::quota::selection::report_unprotected(shared.clone()));
         tokio::spawn(inspect_crds(shared.clone()));
@@ -202,8 +190,7 @@ impl Controllers {
 
         run_tenants(&mut tasks, &shared);
         tasks.spawn(client::internal::in_current_term(crate::pool::controller::run(shared.clone())));
-        let owner = shared.clone();
-        tasks.spawn(client::internal::in_current_term(async move { owner.trust.run().await }));
+        crate::trust::upkeep::start(&mut tasks, &shared.trust, &shared.metrics);
         report_unconfined(&shared);
 
         // What was managed before is known before anything is done, so that nothing is taken for nobody's.
@@ -340,15 +327,17 @@ fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let metrics = &shared.metrics;
     let custom = fairness::queue(&shared.tenancy.namespaces);
     tasks.spawn(quota::triggers::Triggers::start(shared, tenants.clone(), quotas.clone(), custom.clone()).run());
-    tasks.spawn(client::internal::in_current_term(quota::custom::controller::run(
-        shared.clone(),
-        custom,
-        fairness::WORKERS,
-    )));
+    quota::custom::controller::start(tasks, shared, &custom, fairness::WORKERS);
     tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
     runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
     runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);
-    runner::run(tasks, Arc::new(GlobalQuotas::new(shared.clone(), &quotas)), &quotas, WIDTH, metrics);
+    runtime::internal::controller::start(
+        tasks,
+        Arc::new(GlobalQuotas::new(shared.clone(), &quotas)),
+        &quotas,
+        WIDTH,
+        metrics,
+    );
     runner::run(tasks, Arc::new(Summaries::new(shared.clone(), &summaries)), &summaries, 1, metrics);
     let moved = Queue::default();
     runner::run(tasks, Arc::new(Relabeler::new(shared.clone(), &moved)), &moved, 1, metrics);

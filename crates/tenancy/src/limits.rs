@@ -46,10 +46,10 @@ impl Kind {
 
     pub fn cache(self, shared: &Shared) -> &Cache {
         match self {
-            Kind::GlobalQuota => &shared.global_quotas,
-            Kind::CustomQuota => &shared.custom_quotas.namespaced,
-            Kind::GlobalCustomQuota => &shared.custom_quotas.global,
-            Kind::Pool => &shared.pools,
+            Kind::GlobalQuota => &shared.quotas.global,
+            Kind::CustomQuota => &shared.quotas.custom.namespaced,
+            Kind::GlobalCustomQuota => &shared.quotas.custom.global,
+            Kind::Pool => &shared.quotas.pools,
         }
     }
 
@@ -62,7 +62,7 @@ impl Kind {
 impl Limit {
     /// Returns the cluster-scoped limits that may select the namespaces of a tenant, or for an empty name those of none.
     pub fn cluster_scoped(shared: &Shared, tenant: &str) -> Vec<Self> {
-        let quotas = Kind::GlobalQuota.limits(quota::candidates_of(&shared.global_quotas, tenant));
+        let quotas = Kind::GlobalQuota.limits(quota::candidates_of(&shared.quotas.global, tenant));
         let others = [Kind::GlobalCustomQuota, Kind::Pool].map(|kind| kind.limits(kind.cache(shared).list()));
         quotas.chain(others.into_iter().flatten()).collect()
     }
@@ -76,7 +76,14 @@ impl Limit {
     /// Returns the limits that this process has admitted and that the caches lack. Their writes may have failed.
     pub fn expected(shared: &Shared) -> Vec<Self> {
         let read = |(plural, object): (String, _)| Some(Limit { kind: Kind::of(GROUP, &plural)?, object });
-        shared.limits.expected().into_iter().filter_map(read).filter(|limit| !is_deleted(&limit.object)).collect()
+        shared
+            .quotas
+            .limits
+            .expected()
+            .into_iter()
+            .filter_map(read)
+            .filter(|limit| !is_deleted(&limit.object))
+            .collect()
     }
 
     /// Returns whether the limit applies in a namespace.
@@ -84,7 +91,7 @@ impl Limit {
         match self.kind {
             Kind::GlobalQuota => quota::covers(&self.object, namespace),
             Kind::CustomQuota | Kind::GlobalCustomQuota => quota::custom::covers(&self.object, namespace),
-            Kind::Pool => Selectors::read(&self.object).is_ok_and(|selectors| selectors.select(namespace)),
+            Kind::Pool => Selectors::of(&self.object).select(namespace),
         }
     }
 
@@ -103,6 +110,14 @@ impl Limit {
 impl std::fmt::Display for Limit {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "the {} {}", self.kind.resource().kind, client::cache::key(&self.object))
+    }
+}
+
+/// Indexes the synced caches of the limits, and connects them to what admission expects of them.
+pub fn follow(shared: &Shared) {
+    shared.quotas.global.index(quota::BY_TENANT, |it| vec![quota::confined_to(it).unwrap_or_default().to_owned()]);
+    for kind in Kind::ALL {
+        shared.quotas.limits.follow(&kind.resource().plural, kind.cache(shared));
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) fn collect(out: &mut Families, shared: &Shared) {
     parents(out, shared);
     permits(out, &shared.permits);
     inventory(out, shared);
-    crate::quota::custom::metrics::collect(out, &shared.custom_quotas);
+    crate::quota::custom::metrics::collect(out, &shared.quotas.custom);
 }
 
 fn count(count: usize) -> i64 {

@@ -12,21 +12,17 @@ use apiserver::http::Handler;
 use bytes::Bytes;
 use http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
-use object::{Value, json};
+use object::json;
 use parking_lot::RwLock;
 use rustls::ServerConfig;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 
 /// The size limit of a review in bytes. A review holds two versions of an object.
 const MAX_REVIEW: usize = 8 * 1024 * 1024;
-/// A ServiceAccount's denied request is rechecked, because the leader may have just recorded that it impersonates it.
-const RECHECKS: usize = 6;
-const RECHECK_INTERVAL: Duration = Duration::from_millis(150);
 
 /// The certificate that is served now. Connections keep what they began with.
 #[derive(Debug, Default)]
@@ -113,7 +109,7 @@ async fn respond(admission: &Admission, step: Step, body: &[u8]) -> Response<Ful
         Ok(review) => review,
         Err(error) => return plain_text(StatusCode::BAD_REQUEST, &error.to_string()),
     };
-    match answer(admission, step, &review).await {
+    match review::respond(admission, step, &review, clock::now()).await {
         Ok(answer) => {
             let mut response = Response::new(Full::from(json::to_vec(&answer)));
             response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -121,20 +117,4 @@ async fn respond(admission: &Admission, step: Step, body: &[u8]) -> Response<Ful
         }
         Err(why) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &why),
     }
-}
-
-async fn answer(admission: &Admission, step: Step, request: &Value) -> Result<Value, String> {
-    let mut answer = review::respond(admission, step, request, clock::now()).await?;
-    if review::user(request).starts_with("system:serviceaccount:") {
-        for _ in 0..RECHECKS {
-            // Only protection depends on a status that this replica may not have seen yet.
-            let message = answer.str_at(&["response", "status", "message"]).unwrap_or_default();
-            if !message.starts_with("protected by") && !message.ends_with("set by the controller only") {
-                break;
-            }
-            tokio::time::sleep(RECHECK_INTERVAL).await;
-            answer = review::respond(admission, step, request, clock::now()).await?;
-        }
-    }
-    Ok(answer)
 }

@@ -12,6 +12,7 @@
 mod autoscaling;
 pub(crate) mod boundary;
 mod confinement;
+mod executors;
 mod generated;
 pub(crate) mod namespaces;
 mod nodes;
@@ -169,6 +170,9 @@ impl Admission {
                 .map_err(|e| e.to_string())?;
         }
         let request = &Request { kind: parent.as_ref().map_or(request.kind, |parent| &parent.kind), ..request };
+        if request.user.starts_with("system:serviceaccount:") {
+            Box::pin(executors::catch_up(shared, request, object)).await;
+        }
         self.validate_cached(request, object)?;
         if request.subresource == "scale" {
             Box::pin(autoscaling::validate(shared, request)).await?;

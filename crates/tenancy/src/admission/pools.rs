@@ -1,17 +1,19 @@
 //! Defaults and guards for ResourcePools and ResourcePoolClaims. They read live objects, because a status may be stale.
 
 use super::protection::is_part_of_the_cluster;
+use super::rejection::Rejection;
 use super::{Context, is};
+use crate::api::amounts::{Amounts, add, excess};
+use crate::api::pool::{ClaimSpec, PoolSpec};
 use crate::api::{POOL_CLAIMS, POOLS, discovery};
 use crate::pool::allocation::{bound, total};
 use crate::pool::overlap::Rivals;
 use crate::pool::spec::{self, Claim, ClaimId, Pool, is_released, quota_name};
 use crate::pool::status;
-use crate::quota::usage::{add, amounts, excess};
 use crate::shared::Shared;
+use crate::shared::limits::is_same;
 use client::resources::RESOURCE_QUOTAS;
 use client::{Error, ListParams};
-use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 use runtime::status::is_deleted;
@@ -25,16 +27,16 @@ pub(super) fn concerns(request: &Request<'_>) -> bool {
 }
 
 /// Applies defaults. Returns whether the object changed.
-pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
+pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
     if is(request, &POOLS) {
         return Ok(add_zero_defaults(object));
     }
-    if !object.has("spec") || !object.sub("spec").text("pool").is_empty() {
-        return Ok(false);
-    }
-    let pool = match request.old.map(|old| old.sub("spec").text("pool")).filter(|pool| !pool.is_empty()) {
-        Some(pool) => pool.to_owned(),
-        None => choose_pool(shared, request, object).await.map_err(failed)?.unwrap_or_default(),
+    // The API server rejects a missing or malformed `spec` afterwards.
+    let claim = object.get("spec").and_then(|_| ClaimSpec::of(object).ok());
+    let Some(claim) = claim.filter(|claim| claim.pool.is_empty()) else { return Ok(false) };
+    let pool = match request.old.map(|old| ClaimSpec::stored(old).pool).filter(|pool| !pool.is_empty()) {
+        Some(pool) => pool,
+        None => choose_pool(shared, request, &claim.amounts()).await.map_err(failed)?.unwrap_or_default(),
     };
     // Capsule's CRD requires the field, even if it is empty.
     object.set_at(&["spec", "pool"], pool.into());
@@ -47,23 +49,24 @@ pub(super) async fn validate(
     request: &Request<'_>,
     object: Option<&Value>,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     // A stored object that is no longer valid can still have its labels and finalizers changed.
-    let changed = object.filter(|object| request.old.is_none_or(|old| old.get("spec") != object.get("spec")));
+    let changed = object.filter(|object| request.old.is_none_or(|old| !is_same(old, object)));
     if is(request, &POOLS) {
-        return changed.map_or(Ok(()), |pool| validate_pool(shared, pool, request.old, context));
+        return Ok(changed.map_or(Ok(()), |pool| validate_pool(shared, pool, request.old, context))?);
     }
     if let Some(old) = request.old
         && let Some(action) = guarded_action(old, object)
         && is_bound(shared, old).await.map_err(failed)?
     {
-        let pool = old.sub("spec").text("pool");
+        let pool = ClaimSpec::stored(old).pool;
         return Err(format!(
             "the claim cannot be {action} while the namespace uses its share of the ResourcePool {pool}"
-        ));
+        )
+        .into());
     }
     if let Some(object) = changed {
-        let (claim, name) = (Claim::read(object)?, object.sub("spec").text("pool"));
+        let (claim, name) = (Claim::read(object)?, &ClaimSpec::stored(object).pool);
         let (stored, pool) = find_pool(shared, name).await.map_err(failed)?.unwrap_or_default();
         let accepted = pool.accept(name, selects(shared, &pool, request.namespace), &claim);
         context.warnings.extend(accepted.err().or_else(|| cap(shared, &stored, &pool, &claim)));
@@ -74,27 +77,26 @@ pub(super) async fn validate(
 /// Returns a message if another pool would keep the namespace from using a claim once it is granted.
 fn cap(shared: &Shared, object: &Value, pool: &Pool, claim: &Claim) -> Option<String> {
     let (namespace, mut limit) = (shared.tenancy.namespace(&claim.id.namespace)?, pool.defaults.clone());
-    let grants = status::grants(object);
+    let grants = status::stored_grants(object);
     add(&mut limit, &total(grants.iter().filter(|it| it.id.namespace == claim.id.namespace && it.id != claim.id)));
     add(&mut limit, &claim.amounts);
     Rivals::of(shared, object, pool).cap(&namespace, &limit, &claim.amounts)
 }
 
 fn add_zero_defaults(pool: &mut Value) -> bool {
-    let spec = pool.sub("spec");
-    let offered = spec.sub("quota").members("hard").keys().filter(|_| spec.sub("config").flag("defaultsZero"));
-    let missing: Vec<String> = offered.filter(|name| !spec.sub("defaults").has(name)).map(str::to_owned).collect();
-    missing.iter().for_each(|name| pool.set_at(&["spec", "defaults", name], "0".into()));
+    let spec = PoolSpec::of(pool).unwrap_or_default();
+    let offered = spec.quota.hard.keys().filter(|_| spec.config.defaults_zero);
+    let missing: Vec<&String> = offered.filter(|name| !spec.defaults.contains_key(*name)).collect();
+    missing.iter().for_each(|name| pool.set_at(&["spec", "defaults", name.as_str()], "0".into()));
     !missing.is_empty()
 }
 
 /// Returns the first pool by name that has room for a claim, or else the first that offers its resources.
-async fn choose_pool(shared: &Shared, request: &Request<'_>, claim: &Value) -> Result<Option<String>, Error> {
-    let wanted = amounts(claim.sub("spec").members("claim"));
+async fn choose_pool(shared: &Shared, request: &Request<'_>, wanted: &Amounts) -> Result<Option<String>, Error> {
     let objects = discovery::list(&shared.client, &POOLS, "", ListParams::default()).await?;
     let candidates = objects.iter().filter(|object| !is_deleted(object)).filter_map(|object| {
         let pool = Pool::read(object).ok().filter(|pool| selects(shared, pool, request.namespace))?;
-        let is_full = !excess(&wanted, &excess(&pool.hard, &total(&status::grants(object)))).is_empty();
+        let is_full = !excess(wanted, &excess(&pool.hard, &total(&status::stored_grants(object)))).is_empty();
         wanted.keys().all(|name| pool.hard.contains_key(name)).then_some((is_full, object.name()))
     });
     Ok(candidates.min().map(|(_, name)| name.to_owned()))
@@ -109,21 +111,20 @@ fn validate_pool(
 ) -> Result<(), String> {
     spec::validate(object)?;
     let pool = Pool::read(object)?;
-    context.warnings.extend(spec::warnings(object, &pool));
+    context.warnings.extend(spec::warnings(&pool));
     context.warnings.extend(Rivals::of(shared, object, &pool).warning(shared, &pool));
     let Some(old) = old else { return Ok(()) };
-    let [before, after] = [old, object].map(|pool| pool.sub("spec").sub("quota"));
-    let scopes = |quota: &Value| quota.strings("scopes").into_iter().map(str::to_owned).collect::<BTreeSet<_>>();
-    if scopes(before) != scopes(after) {
+    let (before, after, grants) =
+        (PoolSpec::of(old).unwrap_or_default().quota, &pool.spec.quota, status::stored_grants(old));
+    if BTreeSet::from_iter(&before.scopes) != BTreeSet::from_iter(&after.scopes) {
         return Err("spec.quota.scopes is immutable, as in a ResourceQuota; create another pool".to_owned());
     }
-    let selector = |quota: &Value| quota.sub("scopeSelector").list("matchExpressions").to_vec();
-    if selector(before) != selector(after) && !status::grants(old).is_empty() {
+    if before.scope_requirements() != after.scope_requirements() && !grants.is_empty() {
         return Err(
             "spec.quota.scopeSelector cannot be changed while claims are granted; create another pool".to_owned()
         );
     }
-    let (granted, lowered) = (total(&status::grants(old)), excess(&amounts(before.members("hard")), &pool.hard));
+    let (granted, lowered) = (total(&grants), excess(&before.limits(), &pool.hard));
     for (name, granted) in granted.iter().filter(|(name, _)| lowered.contains_key(*name)) {
         let change = match pool.hard.get(name) {
             Some(limit) if limit >= granted => continue,
@@ -138,10 +139,10 @@ fn validate_pool(
 /// Returns what a write does to a claim, if that is allowed only while it is unused.
 fn guarded_action(old: &Value, new: Option<&Value>) -> Option<&'static str> {
     let Some(new) = new else { return Some("deleted") };
-    let [before, after] = [old, new].map(|claim| claim.sub("spec"));
-    if before.text("pool") != after.text("pool") {
+    let [before, after] = [old, new].map(ClaimSpec::stored);
+    if before.pool != after.pool {
         Some("moved")
-    } else if amounts(before.members("claim")) != amounts(after.members("claim")) {
+    } else if before.amounts() != after.amounts() {
         Some("resized")
     } else {
         (is_released(new) && !is_released(old)).then_some("released")
@@ -150,14 +151,14 @@ fn guarded_action(old: &Value, new: Option<&Value>) -> Option<&'static str> {
 
 /// A claim is never in use in a namespace that is terminating or has left the pool.
 async fn is_bound(shared: &Shared, claim: &Value) -> Result<bool, Error> {
-    let (name, namespace) = (claim.sub("spec").text("pool"), claim.namespace());
+    let (name, namespace) = (&ClaimSpec::stored(claim).pool, claim.namespace());
     let Some((object, pool)) = find_pool(shared, name).await?.filter(|(_, pool)| selects(shared, pool, namespace))
     else {
         return Ok(false);
     };
     let quota = shared.client.api(&RESOURCE_QUOTAS).find(namespace, &quota_name(name)).await?;
     let quotas = BTreeMap::from_iter(quota.map(|quota| (namespace.to_owned(), status::quota(&quota))));
-    Ok(bound(&pool, &status::grants(&object), &quotas).contains(&ClaimId::of(claim)))
+    Ok(bound(&pool, &status::stored_grants(&object), &quotas).contains(&ClaimId::of(claim)))
 }
 
 /// Returns a pool that is valid and is not being deleted.
@@ -173,6 +174,6 @@ fn selects(shared: &Shared, pool: &Pool, namespace: &str) -> bool {
     shared.tenancy.namespace(namespace).is_some_and(|namespace| pool.selectors.select(&namespace))
 }
 
-fn failed(error: Error) -> String {
-    format!("failed to read the state of the ResourcePool: {error}")
+fn failed(error: Error) -> Rejection {
+    Rejection::Unavailable(format!("failed to read the state of the ResourcePool: {error}"))
 }

@@ -38,3 +38,10 @@ impl From<&str> for Rejection {
         Rejection::Denied(why.to_owned())
     }
 }
+
+/// The released interfaces return the reason alone.
+impl From<Rejection> for String {
+    fn from(rejection: Rejection) -> Self {
+        rejection.into_message()
+    }
+}

@@ -1,13 +1,18 @@
 //! The kinds of `capsule.clastix.io/v1beta2`, and the definitions that make a server serve them.
 
+pub(crate) mod amounts;
 pub(crate) mod configuration;
 pub(crate) mod custom_quota;
 pub(crate) mod discovery;
 pub(crate) mod inherited;
 pub(crate) mod labels;
+pub(crate) mod ledger;
 pub(crate) mod matching;
 mod migration;
+pub(crate) mod pool;
+pub(crate) mod quota;
 pub(crate) mod subject;
+pub(crate) mod trust;
 pub(crate) mod unenforced;
 
 use client::{Client, Error, Resource};

@@ -1,13 +1,14 @@
 //! The usage and the limits that a quota object reports.
 
 use super::array;
+use crate::api::amounts::number;
+use crate::api::custom_quota::{Declaration, Total};
 use crate::api::labels::GLOBAL_QUOTA;
+use crate::api::quota::ResourceQuota;
 use crate::quota::projection::total_annotation;
-use crate::quota::usage::quantity;
 use client::resources::RESOURCE_QUOTAS;
 use inspect::internal::ObjectKey;
 use kinds::quantity::Quantity;
-use kinds::read::Read;
 use object::{Value, map};
 
 /// A ResourceQuota or CustomQuota.
@@ -44,14 +45,11 @@ pub struct Amount {
 
 impl Quota {
     pub(super) fn of_resource_quota(quota: &Value) -> Self {
-        let resources = quota.sub("spec").members("hard").iter().filter_map(|(name, hard)| {
-            let total = |part| Quantity::parse(quota.annotation(&total_annotation(part, name))?).ok();
-            let used = quantity(quota.sub("status").sub("used").sub(name));
-            Some(ResourceUsage {
-                name: name.to_owned(),
-                namespace: Amount { used, hard: quantity(hard)? },
-                tenant: total("hard").map(|hard| Amount { used: total("used"), hard }),
-            })
+        let ResourceQuota { spec, status } = ResourceQuota::stored(quota);
+        let resources = spec.limits().into_iter().map(|(name, hard)| {
+            let total = |part| Quantity::parse(quota.annotation(&total_annotation(part, &name))?).ok();
+            let tenant = total("hard").map(|hard| Amount { used: total("used"), hard });
+            ResourceUsage { namespace: Amount { used: status.used.get(&name).copied(), hard }, tenant, name }
         });
         let (resources, global) = (resources.collect::<Vec<_>>(), quota.label(GLOBAL_QUOTA));
         Quota {
@@ -65,8 +63,8 @@ impl Quota {
 
     /// A CustomQuota has one limit, which is named after the quota.
     pub(super) fn of_custom_quota(quota: &Value) -> Self {
-        let (name, used) = (quota.name().to_owned(), quantity(quota.sub("status").sub("usage").sub("used")));
-        let limit = quantity(quota.sub("spec").sub("limit"));
+        let (name, used) = (quota.name().to_owned(), Total::of(quota).used);
+        let limit = Declaration::of(quota).unwrap_or_default().limit;
         let resource =
             limit.map(|hard| ResourceUsage { name: name.clone(), namespace: Amount { used, hard }, tenant: None });
         Quota { object: ObjectKey::of(quota), name, is_shared: false, resources: resource.into_iter().collect() }
@@ -89,7 +87,7 @@ impl Amount {
     fn to_value(self) -> Value {
         let number = |amount: Quantity| match amount.is_integer() {
             true => Value::Int(amount.value()),
-            false => Value::Float(amount.milli_value() as f64 / 1000.0),
+            false => Value::Float(number(amount)),
         };
         map! {
             "used" => self.used.map(|used| used.to_string()), "usedNumber" => self.used.map(number),
@@ -102,6 +100,7 @@ impl Amount {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kinds::read::Read;
 
     fn read(text: &str) -> Value {
         object::yaml::parse(text.as_bytes()).unwrap()

@@ -1,7 +1,7 @@
 //! Decides which claims a pool grants. Performs no I/O.
 
 use super::spec::{Claim, ClaimId, Pool};
-use crate::quota::usage::{Amounts, add, excess, get};
+use crate::api::amounts::{Amounts, add, excess, get};
 use kinds::quantity::Quantity;
 use std::collections::{BTreeMap, BTreeSet};
 

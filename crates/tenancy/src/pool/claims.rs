@@ -2,23 +2,27 @@
 
 use super::allocation::Outcome;
 use super::spec::{RELEASE, is_released};
-use crate::api::{POOL_CLAIMS, POOLS};
-use crate::generated::ignore_gone;
-use crate::quota::usage::{Amounts, amounts, get};
+use crate::api::POOLS;
+use crate::api::amounts::{Amounts, get};
+use crate::api::pool::{ClaimSpec, ClaimStatus, PoolRef};
+use crate::quota::extend_status;
 use crate::shared::Shared;
+use client::Propagation;
 use client::events::EventType;
-use client::{Error, Patch, PatchParams};
-use keeper::guard::delete_if_unchanged;
 use kinds::read::Read;
 use object::{Map, Value, map};
+use runtime::internal::controller::{Error, Handle};
 use runtime::status::{self, Condition};
+
+/// The reason of the condition `Exhausted=False`.
+const NO_EXHAUSTIONS: &str = "NoExhaustions";
 
 /// What a claim's status reports.
 pub enum Report<'a> {
     /// No pool serves the claim, for this reason.
     Unassigned(String),
     Assigned {
-        pool: &'a Value,
+        pool: &'a PoolRef,
         /// `None` while the claim is being released.
         outcome: Option<&'a Outcome>,
         is_bound: bool,
@@ -30,11 +34,11 @@ pub enum Report<'a> {
 }
 
 /// Updates a claim. `has_grant` specifies whether the pool's stored status lists it.
-pub async fn update(shared: &Shared, claim: &Value, report: &Report<'_>, has_grant: bool) -> Result<(), Error> {
-    let api = shared.client.api(&POOL_CLAIMS);
-    if let Some(patch) = metadata_patch(claim, has_grant) {
-        // The change triggers the reconciliation that writes the status.
-        return ignore_gone(api.patch(claim.namespace(), claim.name(), &patch, &PatchParams::default()).await);
+pub async fn update(shared: &Shared, handle: &Handle, report: &Report<'_>, has_grant: bool) -> Result<(), Error> {
+    let claim = handle.seen();
+    if metadata_patch(claim, has_grant).is_some() {
+        // The report is outdated by this change, which queues the pool again.
+        return handle.patch(|latest| metadata_patch(latest, has_grant)).await;
     }
     let (generation, mut conditions) = (status::generation(claim), claim.sub("status").list("conditions").to_vec());
     let current = report.conditions(claim);
@@ -42,31 +46,30 @@ pub async fn update(shared: &Shared, claim: &Value, report: &Report<'_>, has_gra
     let conditions = status::with_conditions(Some(&conditions.into()), &current, generation, shared.now());
     let mut status = map! { "observedGeneration" => generation, "conditions" => conditions };
     if let Report::Assigned { pool, .. } = report {
-        status.insert("pool", map! { "name" => pool.name(), "uid" => pool.meta_str("uid") });
+        extend_status(&mut status, &ClaimStatus { pool: Some(PoolRef::clone(pool)) });
     }
-    if *claim.members("status") == status {
-        return Ok(());
-    }
-    let mut updated = claim.clone();
-    updated.set_at(&["status"], status.into());
-    match api.update_status(&updated).await {
-        Ok(_) => record_event(shared, claim, &updated),
-        // The newer version of the claim triggers another reconciliation.
-        Err(error) if error.is_conflict() || error.is_not_found() => {}
-        Err(error) => return Err(error),
-    }
+    handle.set_status(status).await?;
+    record_event(shared, claim, &handle.latest());
     Ok(())
 }
 
-/// Deletes a claim unless it changed since it was read.
-pub async fn delete(shared: &Shared, claim: &Value) -> Result<(), Error> {
-    let params = delete_if_unchanged(claim.meta_str("uid"), claim.meta_str("resourceVersion"));
-    ignore_gone(shared.client.api(&POOL_CLAIMS).delete(claim.namespace(), claim.name(), &params).await)
+/// Returns whether a claim's status names a pool.
+pub fn is_assigned(claim: &Value, pool: &PoolRef) -> bool {
+    ClaimStatus::of(claim).is_ok_and(|status| status.pool.as_ref() == Some(pool))
+}
+
+/// Deletes a claim, unless it has been changed since the pool listed it.
+pub async fn delete(handle: &Handle) -> Result<(), Error> {
+    let live = handle.confirm().await?;
+    if status::generation(&live) != status::generation(handle.seen()) {
+        return Err(Error::Stale(handle.describe()));
+    }
+    live.delete(Some(Propagation::Background)).await
 }
 
 /// Completes a release. Also removes Capsule's owner reference, through which the garbage collector would delete the claim
 /// with its pool regardless of `deleteBoundResources`.
-fn metadata_patch(claim: &Value, has_grant: bool) -> Option<Patch> {
+fn metadata_patch(claim: &Value, has_grant: bool) -> Option<Value> {
     let mut metadata = Map::new();
     if is_released(claim) && !has_grant {
         metadata.insert("annotations", map! { RELEASE => Value::Null });
@@ -76,10 +79,7 @@ fn metadata_patch(claim: &Value, has_grant: bool) -> Option<Patch> {
     if owners.iter().any(is_pool) {
         metadata.insert("ownerReferences", owners.iter().filter(|owner| !is_pool(owner)).cloned().collect::<Vec<_>>());
     }
-    (!metadata.is_empty()).then(|| {
-        metadata.insert("resourceVersion", claim.meta_str("resourceVersion"));
-        Patch::Merge(map! { "metadata" => metadata }.into())
-    })
+    (!metadata.is_empty()).then(|| map! { "metadata" => metadata }.into())
 }
 
 impl Report<'_> {
@@ -94,8 +94,8 @@ impl Report<'_> {
         let (is_exhausted, reason, message) = match outcome {
             Some(Outcome::PoolExhausted(available)) => (true, "PoolExhausted", shortage(claim, "available", available)),
             Some(Outcome::QueueExhausted(queued)) => (true, "QueueExhausted", shortage(claim, "queued", queued)),
-            Some(Outcome::Granted) => (false, "NoExhaustions", "the claim is granted".to_owned()),
-            None => (false, "NoExhaustions", "the claim is being released".to_owned()),
+            Some(Outcome::Granted) => (false, NO_EXHAUSTIONS, "the claim is granted".to_owned()),
+            None => (false, NO_EXHAUSTIONS, "the claim is being released".to_owned()),
         };
         let exhausted = Condition { kind: "Exhausted", status: Some(is_exhausted), reason, message };
         let (reason, message) = match (is_bound, is_exhausted) {
@@ -110,7 +110,7 @@ impl Report<'_> {
 }
 
 fn shortage(claim: &Value, label: &str, others: &Amounts) -> String {
-    let requested = amounts(claim.sub("spec").members("claim"));
+    let requested = ClaimSpec::stored(claim).amounts();
     let line =
         |(name, other): (&String, _)| format!("requested: {name}={}, {label}: {name}={other}", get(&requested, name));
     others.iter().map(line).collect::<Vec<_>>().join("; ")
@@ -118,12 +118,15 @@ fn shortage(claim: &Value, label: &str, others: &Amounts) -> String {
 
 /// Records that a claim was granted, began to wait, or lost its pool.
 fn record_event(shared: &Shared, old: &Value, new: &Value) {
-    let [before, after] = [old, new].map(|claim| status::condition(claim, "Exhausted"));
+    let [before, after] = [old, new].map(|claim| {
+        let condition = status::condition(claim, "Exhausted")?;
+        Some((condition.text("reason"), condition))
+    });
     match after {
-        _ if before.map(|it| it.text("reason")) == after.map(|it| it.text("reason")) => {}
-        Some(condition) => {
-            let kind = if condition.text("status") == "True" { EventType::Warning } else { EventType::Normal };
-            shared.event(new, kind, condition.text("reason"), condition.text("message"));
+        _ if before.map(|(reason, _)| reason) == after.map(|(reason, _)| reason) => {}
+        Some((reason, condition)) => {
+            let kind = if reason == NO_EXHAUSTIONS { EventType::Normal } else { EventType::Warning };
+            shared.event(new, kind, reason, condition.text("message"));
         }
         None => shared.event(new, EventType::Normal, "Disassociated", "the claim is no longer assigned to a pool"),
     }

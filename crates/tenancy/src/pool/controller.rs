@@ -1,26 +1,26 @@
 //! The controller of pools and their claims. Its keys are the pool names, including those that only a claim mentions.
 
-use super::allocation::{Allocation, State, allocate, bound};
+use super::allocation::{Allocation, Grant, bound};
 use super::claims::{self, Report};
 use super::overlap::Rivals;
-use super::spec::{self, Claim, ClaimId, POOL_LABEL, Pool, Selectors, quota_name};
+use super::plan::{Plan, Snapshot};
+use super::spec::{self, ClaimId, POOL_LABEL, Pool, Selectors, quota_name};
 use super::{metrics, status};
+use crate::api::amounts::Amounts;
 use crate::api::labels::FINALIZER;
+use crate::api::pool::{ClaimSpec, PoolRef, PoolSpec, PoolStatus};
 use crate::api::{POOL_CLAIMS, POOLS, discovery};
-use crate::generated::{Generated, delete_unchanged, ignore_gone};
-use crate::index::is_terminating;
-use crate::quota::Budget;
-use crate::quota::native::{quota_spec, without_invalid_entries};
-use crate::quota::usage::{Amounts, amounts};
+use crate::generated::{self, Generated, delete_unchanged};
+use crate::index::{TENANT_LABEL, is_terminating};
+use crate::quota::native::without_invalid_entries;
+use crate::quota::{Budget, complete, extend_status};
 use crate::shared::Shared;
 use crate::status::ready_status;
-use crate::tenant::queue_own;
 use client::cache::Selection;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
-use client::{Cache, Error, ListParams, Patch, PatchParams, Queue};
-use kinds::read::Read;
+use client::{Cache, ListParams, Patch, PatchParams, Queue};
 use object::{Map, Value, map};
-use runtime::runner::{self, Reconciler};
+use runtime::internal::controller::{self, Controller, Error, Handle, ignore_gone, is_declared_change};
 use runtime::status::{generation, is_deleted, with_conditions};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -28,11 +28,15 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 
 const BY_POOL: &str = "pool";
+/// The index of pools by the namespaces that have grants.
+const BY_GRANTEE: &str = "grantee";
 const BY_NAME: &str = "name";
 const WORKERS: usize = 4;
 /// When to check again on a resource that is not served, or on a ResourceQuota that is being lowered. The watch misses
 /// one that has lost its labels.
 const RECHECK: Duration = Duration::from_secs(10);
+/// When to verify a claim whose status alone has changed, which is normally this controller's doing.
+const VERIFY_DELAY: Duration = Duration::from_secs(1);
 
 struct Pools {
     shared: Arc<Shared>,
@@ -46,77 +50,56 @@ struct Pools {
 /// Runs the controller until the future is dropped.
 pub async fn run(shared: Arc<Shared>) {
     discovery::wait_for_permission(&shared.client, &POOL_CLAIMS).await;
-    let (pools, claims) = (shared.pools.clone(), Cache::open(shared.client.api(&POOL_CLAIMS), Selection::default()));
-    claims.index(BY_POOL, |claim| vec![pool_of(claim).to_owned()]);
+    let (pools, claims) =
+        (shared.quotas.pools.clone(), Cache::open(shared.client.api(&POOL_CLAIMS), Selection::default()));
+    claims.index(BY_POOL, |claim| vec![ClaimSpec::stored(claim).pool]);
+    pools.index(BY_GRANTEE, |pool| PoolStatus::of(pool).unwrap_or_default().claims.into_keys().collect());
     metrics::register(&shared.metrics, &pools, &claims);
-    let controller = Arc::new(Pools { shared, queue: Queue::default(), pools, claims, quotas: OnceLock::new() });
-    controller.subscribe();
-    controller.pools.synced().await;
-    controller.claims.synced().await;
+    let pools = Arc::new(Pools { shared, queue: Queue::default(), pools, claims, quotas: OnceLock::new() });
+    pools.subscribe();
+    pools.pools.synced().await;
+    pools.claims.synced().await;
     let mut tasks = JoinSet::new();
-    runner::run(&mut tasks, controller.clone(), &controller.queue, WORKERS, &controller.shared.metrics);
+    controller::start(&mut tasks, pools.clone(), &pools.queue, WORKERS, &pools.shared.metrics);
     while tasks.join_next().await.is_some() {}
 }
 
-fn pool_of(claim: &Value) -> &str {
-    claim.sub("spec").text("pool")
-}
-
-/// The objects that one allocation depends on.
-struct Snapshot {
-    /// The selected namespaces.
-    namespaces: BTreeSet<String>,
-    claims: Vec<Arc<Value>>,
-    /// By namespace.
-    quotas: BTreeMap<String, Arc<Value>>,
-    /// By namespace. Measured only if claims compete for the pool's first grants.
-    prior_usage: BTreeMap<String, Amounts>,
-    /// By terminating namespace. Measured only if it is about to lose a grant.
-    remaining_usage: BTreeMap<String, Amounts>,
-}
-
-/// An allocation with its input.
-struct Plan {
-    claims: Vec<Arc<Value>>,
-    /// The reason for each claim that the pool cannot serve.
-    rejected: BTreeMap<ClaimId, String>,
-    /// The ResourceQuotas in namespaces that are not selected.
-    obsolete: Vec<Arc<Value>>,
-    state: State,
-    allocation: Allocation,
-}
-
-impl Plan {
-    /// Returns the namespace of each new grant. A namespace keeps a grant that it uses, even if the claim was already deleted.
-    fn gaining(&self) -> impl Iterator<Item = String> {
-        let known: BTreeSet<_> = self.state.grants.iter().map(|grant| &grant.uid).collect();
-        let grants = self.allocation.grants.iter();
-        grants.filter(move |grant| !known.contains(&grant.uid)).map(|grant| grant.id.namespace.clone())
-    }
-}
-
-impl Reconciler for Pools {
+impl Controller for Pools {
     const NAME: &'static str = "resourcepools";
+    type State = ();
 
     fn sources(&self) -> Vec<&Cache> {
         vec![&self.pools]
     }
 
-    async fn sync(&self, name: &str) -> Result<Option<Duration>, Error> {
-        // A cached status could lack the latest grants.
-        let is_name = object::names::dns1123_subdomain(name).is_empty();
-        let found = if is_name { self.shared.client.api(&POOLS).find("", name).await? } else { None };
-        match found {
-            Some(object) if is_deleted(&object) => self.reconcile(object, &Pool::default()).await,
-            Some(object) => match Pool::read(&object) {
-                Ok(pool) => self.reconcile(object, &pool).await,
-                Err(problem) => {
-                    let status = ready_status(&self.shared, &object, &[Error::Content(problem)], &[]);
-                    self.store(object, status).await.map(|_| None)
-                }
-            },
-            None => self.unassign(name).await.map(|()| None),
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        // The cache may lack the last grants of the previous leader.
+        let object = Arc::new(handle.confirm().await?.into_value());
+        let pool = match is_deleted(&object) {
+            true => Ok(Pool { spec: PoolSpec::of(&object).unwrap_or_default(), ..Pool::default() }),
+            false => Pool::read(&object),
+        };
+        match pool {
+            Ok(pool) => self.serve(handle, object, &pool).await,
+            Err(problem) => {
+                let status = ready_status(&self.shared, &object, &[client::Error::Content(problem)], &[]);
+                store(handle, &object, status).await.map(|_| None)
+            }
         }
+    }
+
+    /// Reports on the claims for a pool that does not exist.
+    async fn absent(&self, name: &str) -> Result<Option<Duration>, Error> {
+        let (claims, is_name) = (self.claims.indexed(BY_POOL, name), object::names::dns1123_subdomain(name).is_empty());
+        // The cache queues a pool that it has yet to see.
+        if claims.is_empty() || is_name && self.shared.client.api(&POOLS).find("", name).await?.is_some() {
+            return Ok(None);
+        }
+        let (report, mut result) = (Report::Unassigned(spec::unavailable(name)), Ok(()));
+        for claim in &claims {
+            result = result.and(ignore_gone(claims::update(&self.shared, &self.handle(claim), &report, false).await));
+        }
+        result.map(|()| None)
     }
 }
 
@@ -124,37 +107,41 @@ impl Pools {
     fn subscribe(&self) {
         let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
         self.pools.subscribe(move |change| {
-            queue_own(&queue, change.key(), change);
             // The claims of other pools report what this one allows in their namespaces.
             let [old, new] = [&change.old, &change.new].map(|pool| {
-                pool.as_ref()
-                    .map(|it| [it.sub("spec"), it.sub("status").sub("claims"), it.sub("status").sub("namespaces")])
+                let PoolStatus { claims, namespaces, .. } = PoolStatus::of(pool.as_ref()?).ok()?;
+                Some((pool.as_ref().map(|pool| generation(pool)), claims, namespaces))
             });
-            let versions = [&change.old, &change.new].into_iter().flatten().filter(|_| old != new);
-            let namespaces: BTreeSet<&str> = versions.flat_map(|it| it.sub("status").strings("namespaces")).collect();
-            for other in pools.upgrade().map(|pools| pools.list()).unwrap_or_default() {
-                let is_affected = other.sub("status").members("claims").keys().any(|it| namespaces.contains(it));
-                if is_affected && other.name() != change.object().name() {
-                    queue.add(other.name().to_owned());
-                }
+            let Some(pools) = pools.upgrade().filter(|_| old != new) else { return };
+            for namespace in old.iter().chain(&new).flat_map(|(_, _, namespaces)| namespaces) {
+                let others = pools.indexed(BY_GRANTEE, namespace).into_iter().map(|other| other.name().to_owned());
+                others.filter(|other| other != change.object().name()).for_each(|other| queue.add(other));
             }
         });
         let queue = self.queue.clone();
         self.claims.subscribe(move |change| {
             for claim in [&change.old, &change.new].into_iter().flatten() {
-                queue_own(&queue, pool_of(claim).to_owned(), change);
+                match is_declared_change(change) {
+                    true => queue.add(ClaimSpec::stored(claim).pool),
+                    false => queue.after(ClaimSpec::stored(claim).pool, VERIFY_DELAY),
+                }
             }
         });
         let (queue, pools) = (self.queue.clone(), Arc::downgrade(&self.pools));
         self.shared.tenancy.namespaces.subscribe(move |change| {
-            for pool in pools.upgrade().map(|pools| pools.list()).unwrap_or_default() {
-                let selectors = Selectors::read(&pool).unwrap_or_default();
-                let is_member = |it: &Option<Arc<Value>>| it.as_ref().is_some_and(|it| selectors.select(it));
-                let has_grants = pool.sub("status").sub("claims").has(change.object().name());
-                if is_member(&change.old) != is_member(&change.new) || has_grants && is_terminating(change.object()) {
-                    queue.add(pool.name().to_owned());
-                }
+            let Some(pools) = pools.upgrade() else { return };
+            let mut affected = pools.list();
+            affected.retain(|pool| {
+                let selectors = Selectors::of(pool);
+                let [old, new] = [&change.old, &change.new].map(|it| {
+                    it.as_ref().filter(|namespace| selectors.select(namespace)).map(|it| it.label(TENANT_LABEL))
+                });
+                old != new
+            });
+            if is_terminating(change.object()) {
+                affected.extend(pools.indexed(BY_GRANTEE, change.object().name()));
             }
+            affected.iter().for_each(|pool| queue.add(pool.name().to_owned()));
         });
     }
 
@@ -162,76 +149,84 @@ impl Pools {
         self.quotas.get_or_init(|| Generated::open(&self.shared.client, &RESOURCE_QUOTAS, POOL_LABEL, &self.queue))
     }
 
-    /// Reconciles a pool. One that is being deleted is passed as a pool without namespaces.
-    async fn reconcile(&self, mut object: Value, pool: &Pool) -> Result<Option<Duration>, Error> {
-        let plan = self.plan(&object, pool).await?;
+    fn handle(&self, claim: &Arc<Value>) -> Handle {
+        Handle::new(&self.shared.client.api(&POOL_CLAIMS), claim.clone())
+    }
+
+    /// Plans an allocation and applies it. A pool that is being deleted is passed as one without namespaces.
+    async fn serve(&self, handle: &Handle, mut object: Arc<Value>, pool: &Pool) -> Result<Option<Duration>, Error> {
+        let stored = PoolStatus::of(&object).map_err(Error::permanent)?;
+        let plan = self.plan(&object, pool, &status::grants(&stored)).await?;
         let allocation = &plan.allocation;
         if !allocation.limits.is_empty() {
-            object = self.set_finalizer(object, true).await?;
+            handle.set_finalizer(FINALIZER, true).await?;
         }
         let status = status::of_allocation(pool, allocation);
-        if status.get("claims").and_then(Value::as_object) != Some(object.sub("status").members("claims")) {
-            object = self.store(object, status).await?;
+        if status.claims != stored.claims {
+            let mut fields = Map::new();
+            extend_status(&mut fields, &status);
+            object = store(handle, &object, fields).await?;
         }
-        let failures = self.write_quotas(&object, allocation).await;
-        let mut errors = Vec::new();
+        let failures = self.write_quotas(&object, pool, allocation).await;
+        let mut errors: Vec<Error> = Vec::new();
         for quota in &plan.obsolete {
-            errors.extend(self.delete_quota(&object, quota).await.err());
+            errors.extend(self.delete_quota(&object, quota).await.err().map(Error::from));
         }
         errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
         errors.extend(failures.into_values());
 
         if is_deleted(&object) && errors.is_empty() && allocation.grants.is_empty() {
-            return ignore_gone(self.set_finalizer(object, false).await).map(|()| None);
+            return handle.set_finalizer(FINALIZER, false).await.map(|()| None);
         }
-        let idle = pool.entries(&object).idle_entries(&self.shared).await;
-        let is_waiting = !allocation.shrinking.is_empty() || !idle.is_empty();
-        self.report(object, pool, &plan, &errors, idle).await?;
-        errors.into_iter().next().map_or(Ok(is_waiting.then_some(RECHECK)), Err)
+        let idle = pool.entries().idle_entries(&self.shared).await;
+        // Only the next allocation can grant the capacity that this one has returned.
+        let again = match allocation.shrinking.is_empty() {
+            true => (!idle.is_empty()).then_some(RECHECK),
+            false if status.claims != stored.claims => Some(Duration::ZERO),
+            false => Some(RECHECK),
+        };
+        let mut fields = self.conditions(&object, pool, &plan, &errors, idle);
+        extend_status(&mut fields, &status);
+        store(handle, &object, fields).await?;
+        errors.into_iter().next().map_or(Ok(again), Err)
     }
 
     /// Deletes an obsolete ResourceQuota. A deleted pool is not reconciled again, so it also deletes one that has changed.
-    async fn delete_quota(&self, pool: &Value, quota: &Value) -> Result<(), Error> {
+    async fn delete_quota(&self, pool: &Value, quota: &Value) -> Result<(), client::Error> {
         let api = self.shared.client.api(&RESOURCE_QUOTAS);
         if !is_deleted(pool) {
             return delete_unchanged(&api, quota).await;
         }
         let params = client::DeleteParams::background().with_uid(quota.meta_str("uid"));
-        ignore_gone(api.delete(quota.namespace(), quota.name(), &params).await)
+        generated::ignore_gone(api.delete(quota.namespace(), quota.name(), &params).await)
     }
 
-    /// Writes the whole status of a pool. `idle` describes the entries that limit nothing.
-    async fn report(
-        &self,
-        object: Value,
-        pool: &Pool,
-        plan: &Plan,
-        errors: &[Error],
-        idle: Vec<String>,
-    ) -> Result<(), Error> {
+    /// Returns the conditions of a pool, and its `observedGeneration`. `idle` describes the entries that limit nothing.
+    fn conditions(&self, object: &Value, pool: &Pool, plan: &Plan, errors: &[Error], idle: Vec<String>) -> Map {
         let allocation = &plan.allocation;
-        let mut problems: Vec<Error> = errors.iter().filter(|error| !error.is_conflict()).cloned().collect();
-        problems
-            .extend(status::overdraft(pool, &allocation.grants).filter(|_| !is_deleted(&object)).map(Error::Content));
-        let mut warnings = spec::warnings(&object, pool);
+        let mut problems: Vec<client::Error> =
+            errors.iter().filter(|it| !it.is_race()).cloned().map(Into::into).collect();
+        let overdraft = status::overdraft(pool, &allocation.grants).filter(|_| !is_deleted(object));
+        problems.extend(overdraft.map(client::Error::Content));
+        let mut warnings = spec::warnings(pool);
         warnings.extend(idle);
         warnings.extend(status::overuse(allocation, &plan.state.quotas));
-        let mut status = ready_status(&self.shared, &object, &problems, &warnings);
+        let mut status = ready_status(&self.shared, object, &problems, &warnings);
         let exhausted = [status::exhausted(allocation)];
-        let conditions = with_conditions(status.get("conditions"), &exhausted, generation(&object), self.shared.now());
+        let conditions = with_conditions(status.get("conditions"), &exhausted, generation(object), self.shared.now());
         status.insert("conditions", conditions);
-        status::of_allocation(pool, allocation).into_iter().for_each(|(field, value)| _ = status.insert(field, value));
-        self.store(object, status).await.map(drop)
+        status
     }
 
     /// Allocates from the caches, but reads a namespace from the server before it gains a grant or loses capacity.
-    async fn plan(&self, object: &Value, pool: &Pool) -> Result<Plan, Error> {
+    async fn plan(&self, object: &Value, pool: &Pool, grants: &[Grant]) -> Result<Plan, Error> {
         let (mut snapshot, mut current) = (self.snapshot(object.name(), pool).await, BTreeSet::new());
-        if status::grants(object).is_empty() {
-            snapshot.prior_usage = self.measure_competitors(object, &snapshot.plan(object, pool)).await?;
+        if grants.is_empty() {
+            snapshot.prior_usage =
+                self.measure_competitors(object, pool, &snapshot.plan(object.name(), pool, grants)).await?;
         }
         loop {
-            let plan = snapshot.plan(object, pool);
+            let plan = snapshot.plan(object.name(), pool, grants);
             let leaving =
                 plan.obsolete.iter().filter(|_| !is_deleted(object)).map(|quota| quota.namespace().to_owned());
             let losing = plan.allocation.shrinking.iter().cloned().chain(leaving);
@@ -249,12 +244,17 @@ impl Pools {
 
     /// Returns the usage of the namespaces with claims, if a plan grants some claims and not others. The ResourceQuotas of
     /// a new pool cannot report it yet.
-    async fn measure_competitors(&self, object: &Value, plan: &Plan) -> Result<BTreeMap<String, Amounts>, Error> {
+    async fn measure_competitors(
+        &self,
+        object: &Value,
+        pool: &Pool,
+        plan: &Plan,
+    ) -> Result<BTreeMap<String, Amounts>, Error> {
         if plan.allocation.grants.is_empty() || plan.allocation.exhaustions.is_empty() {
             return Ok(BTreeMap::new());
         }
         let namespaces: BTreeSet<_> = plan.state.claims.iter().map(|claim| claim.id.namespace.clone()).collect();
-        let budget = Budget::detached(object.sub("spec").sub("quota"));
+        let budget = Budget::detached(pool.spec.quota.clone());
         let usage = budget.list(&self.shared, &Vec::from_iter(namespaces)).await?;
         for unmeasured in &usage.unmeasured {
             tracing::warn!(pool = object.name(), "{unmeasured}; claims for them are served by age");
@@ -263,8 +263,8 @@ impl Pools {
     }
 
     /// Returns what the objects in a terminating namespace use. If some cannot be counted, that is the whole pool.
-    async fn measure_remainder(&self, object: &Value, namespace: &str) -> Result<Amounts, Error> {
-        let budget = Budget::detached(object.sub("spec").sub("quota"));
+    async fn measure_remainder(&self, pool: &Pool, namespace: &str) -> Result<Amounts, Error> {
+        let budget = Budget::detached(pool.spec.quota.clone());
         let usage = budget.list(&self.shared, &[namespace.to_owned()]).await?;
         Ok(if usage.unmeasured.is_empty() { usage.total } else { budget.hard })
     }
@@ -296,7 +296,7 @@ impl Pools {
         let (client, name) = (&self.shared.client, object.name());
         let live = client.api(&NAMESPACES).find("", namespace).await?;
         if live.as_ref().is_some_and(is_terminating) && !is_deleted(object) {
-            snapshot.remaining_usage.insert(namespace.to_owned(), self.measure_remainder(object, namespace).await?);
+            snapshot.remaining_usage.insert(namespace.to_owned(), self.measure_remainder(pool, namespace).await?);
         }
         match live {
             Some(live) if pool.selectors.select(&live) => snapshot.namespaces.insert(namespace.to_owned()),
@@ -304,7 +304,7 @@ impl Pools {
         };
         let claims = discovery::list(client, &POOL_CLAIMS, namespace, ListParams::default()).await?;
         snapshot.claims.retain(|claim| claim.namespace() != namespace);
-        snapshot.claims.extend(claims.into_iter().filter(|claim| pool_of(claim) == name).map(Arc::new));
+        snapshot.claims.extend(claims.into_iter().filter(|claim| ClaimSpec::stored(claim).pool == name).map(Arc::new));
         match client.api(&RESOURCE_QUOTAS).find(namespace, &quota_name(name)).await? {
             Some(quota) => snapshot.quotas.insert(namespace.to_owned(), Arc::new(quota)),
             None => snapshot.quotas.remove(namespace),
@@ -313,15 +313,13 @@ impl Pools {
     }
 
     /// Writes the ResourceQuotas, and returns the failures by namespace.
-    async fn write_quotas(&self, object: &Value, allocation: &Allocation) -> BTreeMap<String, Error> {
+    async fn write_quotas(&self, object: &Value, pool: &Pool, allocation: &Allocation) -> BTreeMap<String, Error> {
         let (quotas, name, mut failures) = (self.quotas(), quota_name(object.name()), BTreeMap::new());
         for (namespace, hard) in &allocation.limits {
             let mut quota = quotas.object((&POOLS, object), namespace, &name, object.name());
-            quota.set_at(&["spec"], without_invalid_entries(&quota_spec(object.sub("spec").sub("quota"), hard)));
-            // After a conflict, the change that caused it triggers another reconciliation.
-            if let Some(error) = ignore_gone(quotas.write(&quota).await).err().filter(|error| !error.is_conflict()) {
-                failures.insert(namespace.clone(), error);
-            }
+            complete(&mut quota, &without_invalid_entries(&pool.spec.quota.with_limits(hard)), &self.shared.tenancy);
+            let failure = generated::ignore_gone(quotas.write(&quota).await).err();
+            failures.extend(failure.map(|error| (namespace.clone(), Error::from(error))));
         }
         failures
     }
@@ -336,85 +334,53 @@ impl Pools {
         let Allocation { grants, outcomes, limits, .. } = &plan.allocation;
         let rivals = Rivals::of(&self.shared, object, pool);
         let cap = |claim: &Value| {
-            let (namespace, claimed) = (claim.namespace(), amounts(claim.sub("spec").members("claim")));
+            let (namespace, claimed) = (claim.namespace(), ClaimSpec::stored(claim).amounts());
             rivals.cap(self.shared.tenancy.namespace(namespace)?.as_ref(), limits.get(namespace)?, &claimed)
         };
         let bound = bound(pool, grants, &plan.state.quotas);
         let granted: BTreeSet<_> = grants.iter().map(|grant| &grant.id).collect();
-        let deletes = is_deleted(object) && object.sub("spec").sub("config").flag("deleteBoundResources");
+        let deletes = is_deleted(object) && pool.spec.config.delete_bound_resources;
+        let reference = PoolRef { name: object.name().to_owned(), uid: object.meta_str("uid").to_owned() };
         let mut errors = Vec::new();
         for claim in &plan.claims {
             let id = ClaimId::of(claim);
-            if deletes && claim.str_at(&["status", "pool", "uid"]) == Some(object.meta_str("uid")) {
-                errors.extend(claims::delete(&self.shared, claim).await.err());
+            if deletes && claims::is_assigned(claim, &reference) {
+                errors.extend(ignore_gone(claims::delete(&self.handle(claim)).await).err());
                 continue;
             }
             let report = match plan.rejected.get(&id) {
                 Some(reason) => Report::Unassigned(reason.clone()),
                 None => Report::Assigned {
-                    pool: object,
+                    pool: &reference,
                     outcome: outcomes.get(&id),
                     is_bound: bound.contains(&id),
                     cap: cap(claim),
-                    error: failures.get(&id.namespace),
+                    error: failures.get(&id.namespace).filter(|error| !error.is_race()),
                 },
             };
-            errors.extend(claims::update(&self.shared, claim, &report, granted.contains(&id)).await.err());
+            let updated = claims::update(&self.shared, &self.handle(claim), &report, granted.contains(&id)).await;
+            errors.extend(ignore_gone(updated).err());
         }
         errors
     }
-
-    /// Reports on the claims for a pool that does not exist.
-    async fn unassign(&self, name: &str) -> Result<(), Error> {
-        let (report, mut result) = (Report::Unassigned(spec::unavailable(name)), Ok(()));
-        for claim in self.claims.indexed(BY_POOL, name) {
-            result = result.and(claims::update(&self.shared, &claim, &report, false).await);
-        }
-        result
-    }
-
-    /// Sets fields of a pool's status, and returns the stored pool. Fails if the pool changed since it was read.
-    async fn store(&self, mut object: Value, fields: Map) -> Result<Value, Error> {
-        let mut status = object.members("status").clone();
-        fields.into_iter().for_each(|(field, value)| _ = status.insert(field, value));
-        // Capsule's CRD requires the field.
-        status.get_or_insert("conditions", || Value::Array(Vec::new()));
-        if status == *object.members("status") {
-            return Ok(object);
-        }
-        object.set_at(&["status"], status.into());
-        self.shared.client.api(&POOLS).update_status(&object).await
-    }
-
-    async fn set_finalizer(&self, object: Value, is_wanted: bool) -> Result<Value, Error> {
-        let mut finalizers = object.sub("metadata").strings("finalizers");
-        if finalizers.contains(&FINALIZER) == is_wanted {
-            return Ok(object);
-        }
-        finalizers.retain(|finalizer| *finalizer != FINALIZER);
-        finalizers.extend(is_wanted.then_some(FINALIZER));
-        let metadata = map! { "resourceVersion" => object.meta_str("resourceVersion"), "finalizers" => finalizers };
-        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
-        self.shared.client.api(&POOLS).patch("", object.name(), &patch, &PatchParams::default()).await
-    }
 }
 
-impl Snapshot {
-    fn plan(&self, object: &Value, pool: &Pool) -> Plan {
-        let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
-        let (namespaces, prior_usage) = (self.namespaces.clone(), self.prior_usage.clone());
-        let (grants, remaining_usage) = (status::grants(object), self.remaining_usage.clone());
-        let mut state = State { namespaces, claims: Vec::new(), grants, quotas, prior_usage, remaining_usage };
-        let mut rejected = BTreeMap::new();
-        for claim in &self.claims {
-            let is_selected = self.namespaces.contains(claim.namespace());
-            match Claim::read(claim).and_then(|read| pool.accept(object.name(), is_selected, &read).map(|()| read)) {
-                Ok(claim) => state.claims.push(claim),
-                Err(reason) => _ = rejected.insert(ClaimId::of(claim), reason),
-            }
+/// Sets fields of a pool's status, and returns the stored pool. Fails if its spec or status is no longer that of `basis`,
+/// because the grants are valid only for those.
+async fn store(handle: &Handle, basis: &Value, fields: Map) -> Result<Arc<Value>, Error> {
+    let before = basis.get("status");
+    let mut status = before.and_then(Value::as_object).cloned().unwrap_or_default();
+    fields.into_iter().for_each(|(field, value)| _ = status.insert(field, value));
+    // Capsule's CRD requires the field.
+    status.get_or_insert("conditions", || Value::Array(Vec::new()));
+    let status = Value::from(status);
+    let build = |latest: &Value| -> Result<Option<Patch>, Error> {
+        if generation(latest) != generation(basis) || latest.get("status") != before {
+            return Err(Error::Stale(handle.describe()));
         }
-        let obsolete =
-            self.quotas.values().filter(|quota| !self.namespaces.contains(quota.namespace())).cloned().collect();
-        Plan { claims: self.claims.clone(), rejected, obsolete, allocation: allocate(pool, &state), state }
-    }
+        let operation = || map! { "op" => "add", "path" => "/status", "value" => status.clone() };
+        Ok((before != Some(&status)).then(|| Patch::Json(vec![operation()].into())))
+    };
+    handle.write(&PatchParams::status(), &build).await?;
+    Ok(handle.latest())
 }

@@ -2,10 +2,9 @@
 
 use super::allocation::total;
 use super::status::grants;
-use crate::quota::usage::{Amounts, amounts, get, quantity};
+use crate::api::amounts::{get, number};
+use crate::api::pool::{ClaimSpec, PoolStatus};
 use client::Cache;
-use kinds::quantity::Quantity;
-use kinds::read::Read;
 use object::Value;
 use runtime::metrics::{Families, Gauge, Metrics};
 use std::sync::Arc;
@@ -15,7 +14,8 @@ pub fn register(metrics: &Metrics, pools: &Arc<Cache>, claims: &Arc<Cache>) {
     let (pools, claims) = (Arc::downgrade(pools), Arc::downgrade(claims));
     metrics.add_collector(move |out| {
         if let (Some(pools), Some(claims)) = (pools.upgrade(), claims.upgrade()) {
-            let pools = pools.list();
+            let parse = |pool: Arc<Value>| (PoolStatus::of(&pool).unwrap_or_default(), pool);
+            let pools: Vec<_> = pools.list().into_iter().map(parse).collect();
             collect_pools(out, &pools);
             collect_namespaces(out, &pools);
             collect_claims(out, &claims.list());
@@ -46,17 +46,17 @@ const RESOURCE_GAUGES: [(&str, &str, Sample); 7] = [
     }),
 ];
 
-fn collect_pools(out: &mut Families, pools: &[Arc<Value>]) {
+fn collect_pools(out: &mut Families, pools: &[(PoolStatus, Arc<Value>)]) {
     let mut conditions = Gauge::new(out, "capsule_pool_condition", "Conditions of ResourcePools.");
-    pools.iter().for_each(|pool| conditions.conditions(&[("pool", pool.name())], pool));
+    pools.iter().for_each(|(_, pool)| conditions.conditions(&[("pool", pool.name())], pool));
     let mut resources = Vec::new();
-    for pool in pools {
-        let used = allocated(pool, "used");
-        for (name, hard) in allocated(pool, "hard") {
-            let exhausted = |field| quantity(pool.at(&["status", "exhaustions", &name, field])?).map(number);
-            let exhaustion = exhausted("requesting").zip(exhausted("available"));
-            let resource = Resource { hard: number(hard), used: number(get(&used, &name)), exhaustion };
-            resources.push((pool.name(), name, resource));
+    for (status, pool) in pools {
+        for (name, hard) in &status.allocation.hard {
+            let exhaustion =
+                status.exhaustions.get(name).and_then(|it| it.requesting.map(number).zip(it.available.map(number)));
+            let resource =
+                Resource { hard: number(*hard), used: number(get(&status.allocation.used, name)), exhaustion };
+            resources.push((pool.name(), name.as_str(), resource));
         }
     }
     for (name, help, sample) in RESOURCE_GAUGES {
@@ -69,13 +69,12 @@ fn collect_pools(out: &mut Families, pools: &[Arc<Value>]) {
     }
 }
 
-fn collect_namespaces(out: &mut Families, pools: &[Arc<Value>]) {
+fn collect_namespaces(out: &mut Families, pools: &[(PoolStatus, Arc<Value>)]) {
     let mut rows = Vec::new();
-    for pool in pools {
-        let hard = allocated(pool, "hard");
-        for grants in grants(pool).chunk_by(|a, b| a.id.namespace == b.id.namespace) {
+    for (status, pool) in pools {
+        for grants in grants(status).chunk_by(|a, b| a.id.namespace == b.id.namespace) {
             for (name, used) in total(grants) {
-                let values = [number(used), percentage(number(used), number(get(&hard, &name)))];
+                let values = [number(used), percentage(number(used), number(get(&status.allocation.hard, &name)))];
                 rows.push((pool.name(), grants[0].id.namespace.clone(), name, values));
             }
         }
@@ -101,23 +100,15 @@ fn collect_claims(out: &mut Families, claims: &[Arc<Value>]) {
     let mut pools = Gauge::new(out, "capsule_claim_pool", "Maps each claim to its pool.");
     for claim in claims {
         let [name, namespace] = labels(claim);
-        pools.sample(&[name, namespace, ("pool", claim.sub("spec").text("pool"))], 1);
+        pools.sample(&[name, namespace, ("pool", ClaimSpec::stored(claim).pool.as_str())], 1);
     }
     let mut resources = Gauge::new(out, "capsule_claim_resource", "Amounts that each claim requests.");
     for claim in claims {
         let [name, namespace] = labels(claim);
-        for (resource, amount) in amounts(claim.sub("spec").members("claim")) {
+        for (resource, amount) in ClaimSpec::stored(claim).amounts() {
             resources.sample_f64(&[name, namespace, ("resource", &resource)], number(amount));
         }
     }
-}
-
-fn allocated(pool: &Value, part: &str) -> Amounts {
-    amounts(pool.sub("status").sub("allocation").members(part))
-}
-
-fn number(amount: Quantity) -> f64 {
-    if amount.is_integer() { amount.value() as f64 } else { amount.milli_value() as f64 / 1000.0 }
 }
 
 fn percentage(part: f64, whole: f64) -> f64 {

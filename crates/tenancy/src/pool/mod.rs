@@ -9,5 +9,6 @@ mod claims;
 pub(crate) mod controller;
 mod metrics;
 pub(crate) mod overlap;
+mod plan;
 pub(crate) mod spec;
 pub(crate) mod status;

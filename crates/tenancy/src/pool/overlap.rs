@@ -3,9 +3,9 @@
 use super::allocation::total;
 use super::spec::Pool;
 use super::status;
-use crate::quota::usage::{Amounts, add, get};
+use crate::api::amounts::{Amounts, add, get};
+use crate::api::quota::QuotaSpec;
 use crate::shared::Shared;
-use kinds::read::Read;
 use object::Value;
 use runtime::status::is_deleted;
 use std::sync::Arc;
@@ -15,24 +15,23 @@ pub struct Rivals(Vec<(Arc<Value>, Pool)>);
 
 impl Rivals {
     pub fn of(shared: &Shared, object: &Value, pool: &Pool) -> Self {
-        let scopes =
-            |pool: &Value| ["scopes", "scopeSelector"].map(|it| pool.sub("spec").sub("quota").get(it).cloned());
-        let others = shared.pools.list().into_iter().filter(|other| {
-            other.name() != object.name()
-                && !is_deleted(other)
-                && [scopes(object), [None, None]].contains(&scopes(other))
-        });
+        let others = shared.quotas.pools.list().into_iter().filter(|it| it.name() != object.name() && !is_deleted(it));
+        let scopes = |pool: &Pool| pool.spec.quota.with_limits(&Amounts::new());
+        let applies = |other: &Pool| [scopes(pool), QuotaSpec::default()].contains(&scopes(other));
         let parsed = others.filter_map(|other| Some((other.clone(), Pool::read(&other).ok()?)));
         let shares =
             |other: &Pool| pool.hard.keys().any(|it| other.hard.contains_key(it) || other.defaults.contains_key(it));
-        Rivals(parsed.filter(|(_, other)| shares(other)).collect())
+        Rivals(parsed.filter(|(_, other)| applies(other) && shares(other)).collect())
     }
 
     /// Returns a message if another pool keeps a namespace below `limit` for one of the `claimed` resources.
     pub fn cap(&self, namespace: &Value, limit: &Amounts, claimed: &Amounts) -> Option<String> {
         self.0.iter().filter(|(_, other)| other.selectors.select(namespace)).find_map(|(object, other)| {
             let mut allowed = other.defaults.clone();
-            add(&mut allowed, &total(status::grants(object).iter().filter(|it| it.id.namespace == namespace.name())));
+            add(
+                &mut allowed,
+                &total(status::stored_grants(object).iter().filter(|it| it.id.namespace == namespace.name())),
+            );
             let (name, amount) =
                 allowed.iter().find(|(name, it)| claimed.contains_key(*name) && **it < get(limit, name))?;
             Some(format!("the ResourcePool {} limits {name} to {amount} in this namespace", object.name()))

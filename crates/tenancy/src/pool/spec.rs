@@ -1,22 +1,25 @@
 //! The specs of pools and claims, and their validation.
 
+use crate::api::amounts::{Amounts, Entries, quantity};
+use crate::api::pool::{ClaimSpec, PoolSpec};
+use crate::api::quota::QuotaSpec;
 use crate::index::is_terminating;
 use crate::quota::Budget;
-use crate::quota::native::{check_quota, quota_spec};
-use crate::quota::usage::{Amounts, quantity};
+use crate::quota::native::check_quota;
 use kinds::quantity::Quantity;
 use kinds::read::Read;
+use object::Value;
 use object::selector::Labels;
-use object::{Map, Value};
 
 /// The annotation that returns a claim to the queue.
 pub const RELEASE: &str = "projectcapsule.dev/release";
 /// The label that names the pool of a generated ResourceQuota.
 pub const POOL_LABEL: &str = "projectcapsule.dev/pool";
 
-/// The spec of a ResourcePool.
+/// The valid spec of a ResourcePool.
 #[derive(Debug, Default)]
 pub struct Pool {
+    pub spec: PoolSpec,
     pub selectors: Selectors,
     pub hard: Amounts,
     /// Includes the zeros of `defaultsZero`.
@@ -48,19 +51,25 @@ pub struct ClaimId {
 
 impl Pool {
     pub fn read(pool: &Value) -> Result<Self, String> {
-        let (spec, config) = (pool.sub("spec"), pool.sub("spec").sub("config"));
-        let hard = read_amounts("spec.quota.hard", spec.sub("quota").members("hard"))?;
-        let mut defaults = read_amounts("spec.defaults", spec.members("defaults"))?;
-        for name in hard.keys().filter(|_| config.flag("defaultsZero")) {
+        let spec = PoolSpec::of(pool).map_err(|error| format!("spec: {error}"))?;
+        let hard = read_amounts("spec.quota.hard", &spec.quota.hard)?;
+        let mut defaults = read_amounts("spec.defaults", &spec.defaults)?;
+        for name in hard.keys().filter(|_| spec.config.defaults_zero) {
             defaults.entry(name.clone()).or_insert(Quantity::of_integer(0));
         }
-        Ok(Pool { selectors: Selectors::read(pool)?, hard, defaults, is_ordered: config.flag("orderedQueue") })
+        Ok(Pool { selectors: Selectors::read(&spec)?, hard, defaults, is_ordered: spec.config.ordered_queue, spec })
     }
 
-    /// Returns a budget with every entry that the pool's ResourceQuotas can have. `object` is the pool.
-    pub fn entries(&self, object: &Value) -> Budget {
+    /// Returns a budget with every entry that the pool's ResourceQuotas can have.
+    pub fn entries(&self) -> Budget {
         let all = self.defaults.clone().into_iter().chain(self.hard.clone()).collect();
-        Budget::detached(&quota_spec(object.sub("spec").sub("quota"), &all))
+        Budget::detached(self.spec.quota.with_limits(&all))
+    }
+
+    /// Applies the API server's validation to the pool's ResourceQuotas.
+    fn check(&self) -> Result<(), String> {
+        check_quota("spec.quota.hard", &self.spec.quota, &self.hard)?;
+        check_quota("spec.defaults", &self.spec.quota, &self.defaults)
     }
 
     /// Checks that the pool called `name` can serve a claim. `is_selected` refers to the claim's namespace.
@@ -82,12 +91,17 @@ pub fn unavailable(pool: &str) -> String {
 }
 
 impl Selectors {
-    pub fn read(pool: &Value) -> Result<Self, String> {
-        let selectors =
-            pool.sub("spec").list("selectors").iter().enumerate().filter(|(_, selector)| !is_blank(selector));
-        let read =
-            |(i, selector)| Labels::from_object(selector).map_err(|error| format!("spec.selectors[{i}]: {error}"));
-        selectors.map(read).collect::<Result<_, _>>().map(Selectors)
+    /// Returns the selectors of a pool. Invalid ones select nothing.
+    pub fn of(pool: &Value) -> Self {
+        PoolSpec::of(pool).ok().and_then(|spec| Selectors::read(&spec).ok()).unwrap_or_default()
+    }
+
+    fn read(spec: &PoolSpec) -> Result<Self, String> {
+        let selectors = spec.selectors.iter().enumerate().filter(|(_, selector)| !is_blank(selector));
+        selectors
+            .map(|(i, selector)| Labels::from_object(selector).map_err(|error| format!("spec.selectors[{i}]: {error}")))
+            .collect::<Result<_, _>>()
+            .map(Selectors)
     }
 
     /// A terminating namespace is never selected.
@@ -105,8 +119,9 @@ impl Claim {
     /// Rejects everything that would make the pool's status or a ResourceQuota invalid.
     pub fn read(claim: &Value) -> Result<Self, String> {
         check_name(claim)?;
-        let amounts = read_amounts("spec.claim", claim.sub("spec").members("claim"))?;
-        check_quota("spec.claim", &Value::Null, &amounts)?;
+        let spec = ClaimSpec::of(claim).map_err(|error| format!("spec: {error}"))?;
+        let amounts = read_amounts("spec.claim", &spec.claim)?;
+        check_quota("spec.claim", &QuotaSpec::default(), &amounts)?;
         Ok(Claim {
             id: ClaimId::of(claim),
             uid: claim.meta_str("uid").to_owned(),
@@ -143,14 +158,12 @@ pub fn validate(object: &Value) -> Result<(), String> {
         return Claim::read(object).map(drop);
     }
     check_name(object)?;
-    let (pool, template) = (Pool::read(object)?, object.sub("spec").sub("quota"));
-    check_quota("spec.quota.hard", template, &pool.hard)?;
-    check_quota("spec.defaults", template, &pool.defaults)
+    Pool::read(object)?.check()
 }
 
 /// Returns a message for each setting that leaves a pool without its expected effect.
-pub fn warnings(object: &Value, pool: &Pool) -> Vec<String> {
-    let blank = object.sub("spec").list("selectors").iter().enumerate().filter(|(_, selector)| is_blank(selector));
+pub fn warnings(pool: &Pool) -> Vec<String> {
+    let blank = pool.spec.selectors.iter().enumerate().filter(|(_, selector)| is_blank(selector));
     let mut warnings: Vec<_> =
         blank.map(|(i, _)| format!("spec.selectors[{i}] is empty and selects nothing")).collect();
     let unlimited: Vec<&str> =
@@ -165,12 +178,13 @@ pub fn warnings(object: &Value, pool: &Pool) -> Vec<String> {
 }
 
 /// Rounds up to thousandths, as a ResourceQuota does.
-fn read_amounts(path: &str, list: &Map) -> Result<Amounts, String> {
-    let read = |(name, value): (&str, &Value)| match quantity(value) {
-        Some(amount) if amount.sign().is_ge() => Ok((name.to_owned(), amount.rounded_to_milli())),
-        _ => Err(format!("{path}[{name}]: must be a quantity and must not be negative")),
-    };
-    list.iter().map(read).collect()
+fn read_amounts(path: &str, list: &Entries) -> Result<Amounts, String> {
+    list.iter()
+        .map(|(name, value)| match quantity(value) {
+            Some(amount) if amount.sign().is_ge() => Ok((name.clone(), amount.rounded_to_milli())),
+            _ => Err(format!("{path}[{name}]: must be a quantity and must not be negative")),
+        })
+        .collect()
 }
 
 /// Capsule's CRDs accept only DNS labels where a status refers to a pool or a claim.
@@ -184,7 +198,6 @@ fn check_name(object: &Value) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quota::native::format_amounts;
     use object::map;
 
     fn object(kind: &str, name: &str, spec: &str) -> Value {
@@ -216,13 +229,14 @@ mod tests {
             object("ResourcePool", "a", "{selectors: [{}], quota: {hard: {cpu: 1, pods: 1}}, defaults: {cpu: 0}}");
         let pool = Pool::read(&object).unwrap();
         assert!(!pool.selectors.select(&object));
-        let warnings = warnings(&object, &pool);
+        let warnings = warnings(&pool);
         assert!(warnings[0].contains("selects nothing") && warnings[1].contains("no limit on pods;"), "{warnings:?}");
     }
 
     #[test]
     fn amounts_are_written_as_they_are_counted() {
         let claim = Claim::read(&object("ResourcePoolClaim", "a", "{claim: {cpu: 1n, memory: 1.0005Ki}}")).unwrap();
-        assert_eq!(format_amounts(&claim.amounts), map! { "cpu" => "1m", "memory" => "1024512m" });
+        let written = runtime::internal::typed::write(&QuotaSpec::default().with_limits(&claim.amounts).hard);
+        assert_eq!(written, Value::from(map! { "cpu" => "1m", "memory" => "1024512m" }));
     }
 }

@@ -2,64 +2,66 @@
 
 use super::allocation::{Allocation, Grant, Quota, total};
 use super::spec::{ClaimId, Pool};
-use crate::quota::native::format_amounts;
-use crate::quota::usage::{Amounts, add, amounts, excess, get};
-use kinds::read::Read;
-use object::{Map, Value, map};
+use crate::api::amounts::{Amounts, add, exact, excess, get};
+use crate::api::pool::{PoolStatus, StoredExhaustion, StoredGrant};
+use crate::api::quota::{ResourceQuota, Totals};
+use object::Value;
 use runtime::status::Condition;
 use std::collections::BTreeMap;
 
 /// Returns the grants in a pool's status. Capsule accepted negative amounts, which would enlarge the pool.
-pub fn grants(pool: &Value) -> Vec<Grant> {
+pub fn grants(status: &PoolStatus) -> Vec<Grant> {
     let mut grants = Vec::new();
-    for (namespace, items) in pool.sub("status").members("claims").iter() {
-        for item in items.as_array().unwrap_or_default() {
-            let mut amounts = amounts(item.members("claims"));
+    for (namespace, items) in &status.claims {
+        for item in items {
+            let mut amounts = item.claims.clone();
             amounts.retain(|_, amount| amount.sign().is_ge());
-            let id = ClaimId { name: item.text("name").to_owned(), namespace: namespace.to_owned() };
-            grants.push(Grant { id, uid: item.text("uid").to_owned(), amounts });
+            let id = ClaimId { name: item.name.clone(), namespace: namespace.clone() };
+            grants.push(Grant { id, uid: item.uid.clone(), amounts });
         }
     }
     grants
 }
 
-/// Returns the state of a ResourceQuota.
-pub fn quota(object: &Value) -> Quota {
-    let read = |part, field| amounts(object.sub(part).members(field));
-    let mut enforced = read("spec", "hard");
-    let lag = excess(&read("status", "hard"), &enforced);
-    add(&mut enforced, &lag);
-    Quota { enforced, used: read("status", "used") }
+/// Returns the grants of a pool that the API server has validated.
+pub fn stored_grants(pool: &Value) -> Vec<Grant> {
+    grants(&PoolStatus::of(pool).unwrap_or_default())
 }
 
-/// Returns the fields of a pool's status that report an allocation.
-pub fn of_allocation(pool: &Pool, allocation: &Allocation) -> Map {
-    let mut claims = Map::new();
+/// Returns the state of a ResourceQuota.
+pub fn quota(object: &Value) -> Quota {
+    let ResourceQuota { spec, status } = ResourceQuota::stored(object);
+    let mut enforced = spec.limits();
+    let lag = excess(&status.hard, &enforced);
+    add(&mut enforced, &lag);
+    Quota { enforced, used: status.used }
+}
+
+/// Returns the status that reports an allocation.
+pub fn of_allocation(pool: &Pool, allocation: &Allocation) -> PoolStatus {
+    let mut claims: BTreeMap<String, Vec<StoredGrant>> = BTreeMap::new();
     for Grant { id, uid, amounts } in &allocation.grants {
-        let item = map! {
-            "name" => id.name.as_str(), "namespace" => id.namespace.as_str(), "uid" => uid.as_str(),
-            "claims" => format_amounts(amounts),
-        };
-        if let Some(items) = claims.get_or_insert(&id.namespace, || Value::Array(Vec::new())).as_array_mut() {
-            items.push(item.into());
-        }
+        let ClaimId { name, namespace } = id.clone();
+        let grant = StoredGrant { name, namespace, uid: uid.clone(), claims: exact(amounts) };
+        claims.entry(id.namespace.clone()).or_default().push(grant);
     }
     let used = total(&allocation.grants);
-    let of_each =
-        |amounts: &Amounts| format_amounts(&pool.hard.keys().map(|name| (name.clone(), get(amounts, name))).collect());
+    let of_each = |amounts: &Amounts| exact(&pool.hard.keys().map(|name| (name.clone(), get(amounts, name))).collect());
     let exhaustions = allocation.exhaustions.iter().map(|(name, it)| {
-        (name.as_str(), map! { "available" => it.available.to_string(), "requesting" => it.requesting.to_string() })
+        (name.clone(), StoredExhaustion { available: Some(it.available), requesting: Some(it.requesting) })
     });
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-    map! {
-        "allocation" => map! {
-            "hard" => of_each(&pool.hard), "used" => of_each(&used), "available" => of_each(&excess(&pool.hard, &used)),
+    PoolStatus {
+        namespaces: allocation.limits.keys().cloned().collect(),
+        namespace_count: count(allocation.limits.len()),
+        claim_count: count(allocation.grants.len()),
+        claims,
+        allocation: Totals {
+            hard: of_each(&pool.hard),
+            used: of_each(&used),
+            available: of_each(&excess(&pool.hard, &used)),
         },
-        "claims" => claims,
-        "claimCount" => count(allocation.grants.len()),
-        "namespaces" => allocation.limits.keys().cloned().collect::<Vec<_>>(),
-        "namespaceCount" => count(allocation.limits.len()),
-        "exhaustions" => exhaustions.collect::<Map>(),
+        exhaustions: exhaustions.collect(),
     }
 }
 

@@ -2,8 +2,10 @@
 
 use super::Budget;
 use super::ledger::{self, ATTEMPTS, Ledger};
+use super::pace::Pauses;
 use super::reservation::Claim;
-use super::usage::{Amounts, Unmeasured, get};
+use super::usage::Unmeasured;
+use crate::api::amounts::{Amounts, get};
 use crate::shared::Shared;
 use client::Error;
 use jiff::Timestamp;
@@ -18,6 +20,10 @@ use tokio::time::Instant;
 
 /// How long a ledger counts as blocking after its reservations have kept a write out.
 const BLOCKING: Duration = Duration::from_secs(3);
+/// How long the lists that confirm a rejection may take. The ledger is locked meanwhile.
+const LIST_TIMEOUT: Duration = Duration::from_secs(1);
+/// After lists that took longer than this, a budget's rejections go unconfirmed for ten times as long.
+const CHEAP_LIST: Duration = Duration::from_millis(100);
 
 /// What a request does with its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,6 +49,8 @@ pub enum Verdict {
         current: Amounts,
         /// Whether the write would fit without those reservations.
         is_only_reserved: bool,
+        /// The resource version of the ledger.
+        version: u64,
     },
     /// The objects of the write's resource cannot be counted.
     Unmeasured(Error),
@@ -54,6 +62,8 @@ pub struct Batches {
     waiting: Arc<Mutex<HashMap<String, Vec<Waiting>>>>,
     /// When reservations last kept a write out.
     blocked: Arc<Mutex<HashMap<String, Instant>>>,
+    /// The budgets that are too large to be listed for every rejection.
+    listing: Arc<Pauses>,
 }
 
 struct Waiting {
@@ -104,7 +114,7 @@ impl Batches {
         let mut queue = self.waiting.lock().remove(&key).unwrap_or_default();
         while let Some(budget) = queue.first().map(|first| first.budget.clone()) {
             let mut batch: Vec<Waiting> = queue.extract_if(.., |it| is_same_version(&it.budget, &budget)).collect();
-            let results: Vec<_> = match serve(&shared, &budget, &mut batch).await {
+            let results: Vec<_> = match serve(&shared, &budget, &mut batch, &self.listing).await {
                 Ok(verdicts) => verdicts.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error); batch.len()],
             };
@@ -127,13 +137,16 @@ impl Batches {
 
 fn is_same_version(left: &Budget, right: &Budget) -> bool {
     Arc::ptr_eq(&left.owner, &right.owner)
-        || left.owner.meta_str("uid") == right.owner.meta_str("uid")
-            && generation(&left.owner) == generation(&right.owner)
-            && left.hard == right.hard
+        || left.uid == right.uid && generation(&left.owner) == generation(&right.owner) && left.hard == right.hard
 }
 
 /// Returns the verdicts of the requests that remain in `batch`, once the ledger has their changes.
-async fn serve(shared: &Shared, budget: &Budget, batch: &mut Vec<Waiting>) -> Result<Vec<Verdict>, Error> {
+async fn serve(
+    shared: &Shared,
+    budget: &Budget,
+    batch: &mut Vec<Waiting>,
+    listing: &Pauses,
+) -> Result<Vec<Verdict>, Error> {
     let mut remembered = Ledger::remembered(shared, budget);
     for _ in 0..ATTEMPTS {
         batch.retain(|it| !(it.reply.is_closed() && matches!(it.action, Action::Check | Action::Reserve)));
@@ -151,7 +164,15 @@ async fn serve(shared: &Shared, budget: &Budget, batch: &mut Vec<Waiting>) -> Re
                 continue;
             }
             let (measured, unmeasured) = ledger.recount(shared, budget, is_covered).await?;
+            let is_listed = measured.is_listed;
             verdicts = decide(measured, &budget.hard, &unmeasured, &requests, shared.now());
+            let is_full = verdicts.iter().any(|it| matches!(it, Verdict::Exceeded { is_only_reserved: false, .. }));
+            if is_full
+                && !is_listed
+                && let Some(listed) = confirm(shared, budget, &ledger, listing).await
+            {
+                verdicts = decide(listed, &budget.hard, &unmeasured, &requests, shared.now());
+            }
         }
         let done = requests.iter().zip(&verdicts).filter(|(_, verdict)| matches!(verdict, Verdict::Done));
         let changes = done.filter(|((claim, action), _)| apply(&mut ledger, claim, *action, shared.now())).count();
@@ -161,6 +182,21 @@ async fn serve(shared: &Shared, budget: &Budget, batch: &mut Vec<Waiting>) -> Re
         }
     }
     Err(ledger::contended(shared, budget))
+}
+
+/// Measures with lists, because the watches may not have reported a deletion yet. Returns `None` if that is too expensive
+/// or fails. The rejection then stands.
+async fn confirm(shared: &Shared, budget: &Budget, ledger: &Ledger, listing: &Pauses) -> Option<Ledger> {
+    if listing.remaining(&budget.owner).is_some() {
+        return None;
+    }
+    let started = Instant::now();
+    let listed = tokio::time::timeout(LIST_TIMEOUT, ledger.listed(shared, budget)).await;
+    if started.elapsed() > CHEAP_LIST {
+        listing.start(&budget.owner, 10 * started.elapsed());
+    }
+    let (listed, _) = listed.ok()?.ok()?;
+    (listed.state.unmeasured == ledger.state.unmeasured).then_some(listed)
 }
 
 /// Decides on requests in their order, each on the result of those before it.
@@ -178,7 +214,7 @@ fn decide(
         verdicts.push(match unmeasured.iter().find(|it| claim.is_of(&it.resource)) {
             Some(unmeasured) if action.checks() => Verdict::Unmeasured(unmeasured.error.clone()),
             _ if action.checks() && !fits(&current) => {
-                Verdict::Exceeded { current, is_only_reserved: fits(ledger.used()) }
+                Verdict::Exceeded { current, is_only_reserved: fits(&ledger.state.used), version: ledger.version() }
             }
             _ => {
                 apply(&mut ledger, claim, action, now);
@@ -212,20 +248,22 @@ impl Action {
 mod tests {
     use super::super::custom::AMOUNT;
     use super::super::reservation::Write;
-    use super::super::reservation::tests::claim;
-    use super::super::usage::amounts;
+    use super::super::reservation::tests::{amount, claim};
     use super::*;
-    use object::map;
+    use crate::api::ledger::StoredLedger;
 
     /// Decides on a ledger in which 2Gi are used and 5Gi are reserved for the create of `data`, under a limit of 10Gi.
     fn verdicts(requests: &[(&Claim, Action)], unmeasured: &[Unmeasured]) -> Vec<String> {
-        let ledger =
-            Ledger::parse(object::json::parse(include_bytes!("custom-ledger.fixture.json")).ok().map(Arc::new));
-        let verdicts =
-            decide(ledger, &amounts(&map! { AMOUNT => "10Gi" }), unmeasured, requests, Timestamp::UNIX_EPOCH);
+        let ledger = Ledger::parse(
+            object::json::parse(include_bytes!("custom-ledger.fixture.json"))
+                .ok()
+                .map(StoredLedger::read)
+                .map(Arc::new),
+        );
+        let verdicts = decide(ledger, &amount("10Gi"), unmeasured, requests, Timestamp::UNIX_EPOCH);
         let describe = |verdict| match verdict {
             Verdict::Done => "done".to_owned(),
-            Verdict::Exceeded { current, is_only_reserved: true } => format!("reserved {}", get(&current, AMOUNT)),
+            Verdict::Exceeded { current, is_only_reserved: true, .. } => format!("reserved {}", get(&current, AMOUNT)),
             Verdict::Exceeded { current, .. } => format!("exceeded {}", get(&current, AMOUNT)),
             Verdict::Unmeasured(error) => error.to_string(),
         };

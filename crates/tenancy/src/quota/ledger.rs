@@ -8,10 +8,12 @@
 
 use super::reservation::{Claim, is_settled};
 use super::sources::Sources;
-use super::usage::{Amounts, Unmeasured, Usage, add, amounts, excess, get, to_map};
+use super::usage::{Unmeasured, Usage};
 use super::{Budget, Source, custom};
+use crate::api::amounts::{Amounts, add, excess, get};
+use crate::api::ledger::{Reservation, State, StoredLedger};
 use crate::api::subject::split_account;
-use crate::api::{GROUP, LEDGERS, labels};
+use crate::api::{LEDGERS, labels};
 use crate::generated::{delete_unchanged, reference};
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
@@ -19,8 +21,9 @@ use client::resources::NAMESPACES;
 use client::{Error, Resource};
 use jiff::{SignedDuration, Timestamp};
 use kinds::admission::quota::is_about;
-use kinds::read::Read;
 use object::{Value, map};
+use runtime::admission::wait_until;
+use runtime::internal::typed;
 use runtime::status::generation;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,8 +40,6 @@ const REMEMBERED: usize = 1024;
 const RESETTLE: Duration = Duration::from_millis(500);
 /// From this many reservations on, a ledger counts as busy.
 const BUSY: usize = 8;
-/// Capsule's CRD prunes this field, so `used` also omits the amounts of these resources.
-const UNMEASURED: &str = "unmeasured";
 
 /// The result of [`settle`].
 pub struct Settlement {
@@ -57,20 +58,24 @@ pub async fn settle(shared: &Shared, budget: &Budget) -> Result<Settlement, Erro
     };
     let _guard = lock(shared, budget).await;
     // Admission waits for the lock, so a busy ledger is not read if the conditional write is going to verify it.
-    let mut remembered = Ledger::remembered(shared, budget).filter(|(_, it)| it.reservations.len() >= BUSY);
+    let mut remembered = Ledger::remembered(shared, budget).filter(|(_, it)| it.state.reservations.len() >= BUSY);
     for _ in 0..ATTEMPTS {
         let (is_read, mut ledger) = match remembered.take() {
             Some((_, ledger)) => (false, ledger),
             None => (true, Ledger::read(shared, budget).await?),
         };
-        let count = ledger.reservations.len();
+        let count = ledger.state.reservations.len();
         let (is_busy, usage) = (count >= BUSY, ledger.measure(shared, budget, watches.as_ref()).await?);
-        if !is_read && ledger.reservations.len() == count {
+        if !is_read && ledger.state.reservations.len() == count {
             continue;
         }
         let is_needed = ledger.stored.is_some() || matches!(budget.source, Source::Global | Source::Custom(_));
         if !is_needed || ledger.write(shared, budget).await? {
-            return Ok(Settlement { usage, again: (!ledger.reservations.is_empty()).then_some(RESETTLE), is_busy });
+            return Ok(Settlement {
+                usage,
+                again: (!ledger.state.reservations.is_empty()).then_some(RESETTLE),
+                is_busy,
+            });
         }
     }
     Err(contended(shared, budget))
@@ -78,32 +83,38 @@ pub async fn settle(shared: &Shared, budget: &Budget) -> Result<Settlement, Erro
 
 /// Returns false if this process has seen the ledger without a reservation for the object of a claim.
 pub fn may_hold(shared: &Shared, budget: &Budget, claim: &Claim) -> bool {
-    shared.known_ledgers.lock().get(&key(shared, budget)).is_none_or(|(_, ledger)| {
-        ledger.sub("status").sub("resourceQuota").list("reservations").iter().any(|it| it.text("id") == claim.id)
-    })
+    shared
+        .quotas
+        .known_ledgers
+        .lock()
+        .get(&key(shared, budget))
+        .is_none_or(|(_, ledger)| ledger.state.reservations.iter().any(|it| it.id == claim.id))
 }
 
-/// Returns whether a stored ledger has reservations.
-pub fn has_reservations(ledger: &Value) -> bool {
-    !ledger.sub("status").sub("resourceQuota").list("reservations").is_empty()
+/// Waits until a budget's ledger has a later version than `version`. The caller limits the time.
+pub async fn changed(shared: &Shared, budget: &Budget, version: u64) {
+    let (ledgers, key) = (shared.quotas.ledgers(), key(shared, budget));
+    wait_until(|| ledgers.get_key(&key).is_some_and(|ledger| crate::api::ledger::version(&ledger) > version)).await;
 }
 
 /// The CustomQuotas of a namespace share its lock, so that they use at most one thread and one request at a time. Every other
 /// ledger has a lock of its own.
 pub(super) async fn lock(shared: &Shared, budget: &Budget) -> OwnedMutexGuard<()> {
     match budget.owner.namespace() {
-        "" => shared.ledger_locks.lock(&key(shared, budget)).await,
-        namespace => shared.ledger_locks.lock(namespace).await,
+        "" => shared.quotas.ledger_locks.lock(&key(shared, budget)).await,
+        namespace => shared.quotas.ledger_locks.lock(namespace).await,
     }
 }
 
 /// Remembers the response to a request that was sent at `time`.
-fn remember(shared: &Shared, budget: &Budget, time: Instant, ledger: Arc<Value>) {
-    let mut known = shared.known_ledgers.lock();
+fn remember(shared: &Shared, budget: &Budget, time: Instant, ledger: Value) -> Arc<StoredLedger> {
+    let ledger = Arc::new(StoredLedger::read(ledger));
+    let mut known = shared.quotas.known_ledgers.lock();
     if known.len() >= REMEMBERED {
         known.clear();
     }
-    known.insert(key(shared, budget), (time, ledger));
+    known.insert(key(shared, budget), (time, ledger.clone()));
+    ledger
 }
 
 pub(super) fn key(shared: &Shared, budget: &Budget) -> String {
@@ -114,63 +125,52 @@ pub(super) fn key(shared: &Shared, budget: &Budget) -> String {
 /// A ledger as it was read, with the changes that are to be written.
 #[derive(Clone)]
 pub(super) struct Ledger {
-    stored: Option<Arc<Value>>,
+    stored: Option<Arc<StoredLedger>>,
     /// Whether `used` was measured for the present limits and namespaces.
     is_current: bool,
-    /// The owner's generation and the namespaces for which `used` was measured.
-    generation: i64,
-    namespaces: Vec<String>,
-    /// The resources that `used` lacks, as `GROUP/PLURAL`.
-    unmeasured: Vec<String>,
-    used: Amounts,
-    reservations: Vec<Value>,
-    /// The sum of the reservations.
-    reserved: Amounts,
+    /// Whether `used` comes from a list that this copy has made.
+    pub is_listed: bool,
+    pub state: State,
 }
 
 impl Ledger {
     pub async fn read(shared: &Shared, budget: &Budget) -> Result<Self, Error> {
         let (time, (namespace, name)) = (Instant::now(), budget.ledger_location(namespace(shared)));
-        let stored = shared.client.api(&LEDGERS).find(namespace, &name).await?.map(Arc::new);
-        if let Some(stored) = &stored {
-            remember(shared, budget, time, stored.clone());
-        }
-        Ok(Ledger::new(shared, budget, stored))
+        let stored = shared.client.api(&LEDGERS).find(namespace, &name).await?;
+        Ok(Ledger::new(shared, budget, stored.map(|stored| remember(shared, budget, time, stored))))
     }
 
     /// Returns the ledger as this process last saw it, and a time at which it was current.
     pub fn remembered(shared: &Shared, budget: &Budget) -> Option<(Instant, Self)> {
-        let (time, stored) = shared.known_ledgers.lock().get(&key(shared, budget)).cloned()?;
+        let (time, stored) = shared.quotas.known_ledgers.lock().get(&key(shared, budget)).cloned()?;
         Some((time, Ledger::new(shared, budget, Some(stored))))
     }
 
-    fn new(shared: &Shared, budget: &Budget, stored: Option<Arc<Value>>) -> Self {
+    fn new(shared: &Shared, budget: &Budget, stored: Option<Arc<StoredLedger>>) -> Self {
         let ledger = Ledger::parse(stored.filter(|stored| belongs_to(stored, budget)));
         // Administrators add namespaces without a reservation.
         let is_current = !budget.counts_namespaces()
-            && ledger.generation == generation(&budget.owner)
-            && ledger.namespaces == budget.namespaces(&shared.tenancy);
+            && ledger.state.observed_generation == generation(&budget.owner)
+            && ledger.state.namespaces == budget.namespaces(&shared.tenancy);
         Ledger { is_current, ..ledger }
     }
 
-    pub fn parse(stored: Option<Arc<Value>>) -> Self {
-        let state = stored.as_deref().unwrap_or(&Value::Null).sub("status").sub("resourceQuota");
-        let [namespaces, unmeasured] =
-            ["namespaces", UNMEASURED].map(|field| state.strings(field).into_iter().map(str::to_owned).collect());
-        let (generation, used) = (state.int("observedGeneration"), amounts(state.members("used")));
-        let (reserved, reservations) = (sum(state.list("reservations")), state.list("reservations").to_vec());
-        Ledger { stored, is_current: false, generation, namespaces, unmeasured, used, reservations, reserved }
+    pub fn parse(stored: Option<Arc<StoredLedger>>) -> Self {
+        let mut state = stored.as_ref().map(|stored| stored.state.clone()).unwrap_or_default();
+        state.reserved = sum(&state.reservations);
+        Ledger { stored, is_current: false, is_listed: false, state }
+    }
+
+    /// Returns the resource version that was read.
+    pub fn version(&self) -> u64 {
+        self.stored.as_ref().map_or(0, |stored| stored.version)
     }
 
     /// Returns whether the stored measurement is sufficient to decide on a claim.
     pub fn covers(&self, claim: &Claim) -> bool {
         self.is_current
-            && claim.delta.keys().all(|name| self.used.contains_key(name))
-            && !self.unmeasured.iter().any(|resource| claim.is_of(resource))
-    }
-
-    pub fn used(&self) -> &Amounts {
-        &self.used
+            && claim.delta.keys().all(|name| self.state.used.contains_key(name))
+            && !self.state.unmeasured.iter().any(|resource| claim.is_of(resource))
     }
 
     /// Returns the ledger with the newest measurement that this process can take, and the resources that it lacks.
@@ -188,12 +188,17 @@ impl Ledger {
         } else if is_covered {
             Usage::default()
         } else {
-            // A list may be ahead of the leader's watches, so it must not drop stored reservations.
-            let mut listed = self.clone();
-            let usage = listed.measure(shared, budget, None).await?;
-            return Ok((listed, usage.unmeasured));
+            return self.listed(shared, budget).await;
         };
         Ok((self.clone(), usage.unmeasured))
+    }
+
+    /// Returns a copy that is measured with lists, and the resources that it lacks. A list may be ahead of the leader's
+    /// watches, so the copy must not be stored.
+    pub async fn listed(&self, shared: &Shared, budget: &Budget) -> Result<(Self, Vec<Unmeasured>), Error> {
+        let mut listed = self.clone();
+        let usage = listed.measure(shared, budget, None).await?;
+        Ok((listed, usage.unmeasured))
     }
 
     /// Measures from watches, or else from lists, and drops the reservations that are settled.
@@ -204,21 +209,23 @@ impl Ledger {
         watches: Option<&Sources<Arc<Watch>>>,
     ) -> Result<Usage, Error> {
         let now = shared.now();
-        (self.generation, self.namespaces) = (generation(&budget.owner), budget.namespaces(&shared.tenancy));
+        self.is_listed = watches.is_none();
+        self.state.observed_generation = generation(&budget.owner);
+        self.state.namespaces = budget.namespaces(&shared.tenancy);
         let (usage, watches) = match watches {
-            Some(watches) => (budget.tally(watches, &self.namespaces, now), watches.readable.as_slice()),
-            None => (budget.list(shared, &self.namespaces).await?, [].as_slice()),
+            Some(watches) => (budget.tally(watches, &self.state.namespaces, now), watches.readable.as_slice()),
+            None => (budget.list(shared, &self.state.namespaces).await?, [].as_slice()),
         };
-        for reservation in std::mem::take(&mut self.reservations) {
+        for reservation in std::mem::take(&mut self.state.reservations) {
             if !is_settled(shared, &reservation, &usage, watches, now).await? {
-                self.reservations.push(reservation);
+                self.state.reservations.push(reservation);
             }
         }
-        self.reserved = sum(&self.reservations);
-        self.unmeasured = usage.unmeasured.iter().map(|it| it.resource.clone()).collect();
-        self.used.clone_from(&usage.total);
-        for (group, plural) in self.unmeasured.iter().filter_map(|resource| resource.split_once('/')) {
-            self.used.retain(|name, _| !is_about(group, plural, name));
+        self.state.reserved = sum(&self.state.reservations);
+        self.state.unmeasured = usage.unmeasured.iter().map(|it| it.resource.clone()).collect();
+        self.state.used.clone_from(&usage.total);
+        for (group, plural) in self.state.unmeasured.iter().filter_map(|resource| resource.split_once('/')) {
+            self.state.used.retain(|name, _| !is_about(group, plural, name));
         }
         Ok(usage)
     }
@@ -226,49 +233,41 @@ impl Ledger {
     /// Returns the usage to which a claim adds its increase. That includes an earlier write of the same object that is
     /// not measured yet, but not an earlier attempt at the same write.
     pub fn allocated_before(&self, claim: &Claim) -> Amounts {
-        let earlier = self.reservations.iter().find(|reservation| reservation.text("id") == claim.id);
-        let mut total = self.used.clone();
-        add(&mut total, &excess(&self.reserved, &sum(earlier)));
+        let earlier = self.state.reservations.iter().find(|reservation| reservation.id == claim.id);
+        let mut total = self.state.used.clone();
+        add(&mut total, &excess(&self.state.reserved, &sum(earlier)));
         add(&mut total, &excess(&claim.merge(earlier).1, &claim.delta));
         total
     }
 
     pub fn insert(&mut self, claim: &Claim, now: Timestamp) {
         let reservation = claim.to_reservation(self.remove(claim, |_, _| true).as_ref(), now);
-        add(&mut self.reserved, &sum([&reservation]));
-        self.reservations.push(reservation);
+        add(&mut self.state.reserved, &sum([&reservation]));
+        self.state.reservations.push(reservation);
     }
 
     /// Removes the reservation for the object of a claim, if it meets a condition.
-    pub fn remove(&mut self, claim: &Claim, condition: fn(&Claim, &Value) -> bool) -> Option<Value> {
-        let position = self.reservations.iter().position(|it| it.text("id") == claim.id && condition(claim, it))?;
-        let removed = self.reservations.remove(position);
-        self.reserved = excess(&self.reserved, &sum([&removed]));
+    pub fn remove(&mut self, claim: &Claim, condition: fn(&Claim, &Reservation) -> bool) -> Option<Reservation> {
+        let position = self.state.reservations.iter().position(|it| it.id == claim.id && condition(claim, it))?;
+        let removed = self.state.reservations.remove(position);
+        self.state.reserved = excess(&self.state.reserved, &sum([&removed]));
         Some(removed)
     }
 
     /// Stores the ledger. Returns false if the caller has to start over.
     pub async fn write(&self, shared: &Shared, budget: &Budget) -> Result<bool, Error> {
         let Some(stored) = &self.stored else { return create(shared, budget).await.map(|()| false) };
-        let mut allocated = self.used.clone();
-        add(&mut allocated, &self.reserved);
-        let reserved = excess(&allocated, &self.used);
-        let mut state = map! {
-            "initialized" => true, "observedGeneration" => self.generation, "namespaces" => self.namespaces.clone(),
-            "used" => to_map(&self.used), "reserved" => to_map(&reserved),
-            "allocated" => to_map(&allocated), "reservations" => self.reservations.clone(),
-        };
-        if !self.unmeasured.is_empty() {
-            state.insert(UNMEASURED, self.unmeasured.clone());
-        }
-        if *stored.sub("status").members("resourceQuota") == state {
+        let mut state = State { initialized: true, allocated: self.state.used.clone(), ..self.state.clone() };
+        add(&mut state.allocated, &self.state.reserved);
+        state.reserved = excess(&state.allocated, &state.used);
+        let mut updated = stored.object.clone();
+        updated.set_at(&["status", "resourceQuota"], typed::write(&state));
+        if updated == stored.object {
             return Ok(true);
         }
-        let mut updated = Value::clone(stored);
-        updated.set_at(&["status", "resourceQuota"], state.into());
         if budget.is_custom() {
             // Capsule reports the amounts of a custom quota here.
-            for (field, amounts) in [("reserved", &reserved), ("allocated", &allocated)] {
+            for (field, amounts) in [("reserved", &state.reserved), ("allocated", &state.allocated)] {
                 updated.set_at(&["status", field], get(amounts, custom::AMOUNT).to_string().into());
             }
         }
@@ -277,23 +276,22 @@ impl Ledger {
             Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
             written => written?,
         };
-        remember(shared, budget, time, Arc::new(written));
+        remember(shared, budget, time, written);
         Ok(true)
     }
 }
 
 /// Returns the sum of the increases that some reservations hold.
-fn sum<'a>(reservations: impl IntoIterator<Item = &'a Value>) -> Amounts {
+fn sum<'a>(reservations: impl IntoIterator<Item = &'a Reservation>) -> Amounts {
     let mut total = Amounts::new();
-    reservations.into_iter().for_each(|reservation| add(&mut total, &amounts(reservation.members("delta"))));
+    reservations.into_iter().for_each(|reservation| add(&mut total, &reservation.delta));
     total
 }
 
 /// The name of a custom quota's ledger has no digest, so Capsule, a user or an earlier quota may have left one.
-fn belongs_to(ledger: &Value, budget: &Budget) -> bool {
+fn belongs_to(ledger: &StoredLedger, budget: &Budget) -> bool {
     !budget.is_custom()
-        || ledger.sub("spec").sub("targetRef").text("uid") == budget.owner.meta_str("uid")
-            && ledger.label(labels::MANAGED_BY) == Some(labels::CONTROLLER)
+        || ledger.target.uid == budget.uid && ledger.object.label(labels::MANAGED_BY) == Some(labels::CONTROLLER)
 }
 
 /// Takes a step towards an empty ledger: deletes one that is in its way, or creates it, or its namespace.
@@ -301,23 +299,19 @@ async fn create(shared: &Shared, budget: &Budget) -> Result<(), Error> {
     let (resource, owner, api) = (budget.owner_resource(), &*budget.owner, shared.client.api(&LEDGERS));
     let (namespace, name) = budget.ledger_location(namespace(shared));
     if budget.is_custom()
-        && let Some(other) = api.find(namespace, &name).await?.filter(|other| !belongs_to(other, budget))
+        && let Some(other) =
+            api.find(namespace, &name).await?.map(StoredLedger::read).filter(|other| !belongs_to(other, budget))
     {
         // If the cache is behind, the ledger may be that of the quota's successor.
         let live = shared.client.api(&resource).find(owner.namespace(), owner.name()).await?;
-        let is_current = live.is_some_and(|live| live.meta_str("uid") == owner.meta_str("uid"));
-        return if is_current { delete_unchanged(&api, &other).await } else { Ok(()) };
-    }
-    let mut target =
-        map! { "apiGroup" => GROUP, "kind" => &*resource.kind, "name" => owner.name(), "uid" => owner.meta_str("uid") };
-    if resource.namespaced {
-        target.insert("namespace", namespace);
+        let is_current = live.is_some_and(|live| live.meta_str("uid") == budget.uid);
+        return if is_current { delete_unchanged(&api, &other.object).await } else { Ok(()) };
     }
     let metadata = map! {
         "name" => name, "labels" => map! { labels::MANAGED_BY => labels::CONTROLLER },
         "ownerReferences" => vec![reference(&resource, owner)],
     };
-    let ledger = map! { "apiVersion" => LEDGERS.api_version(), "kind" => &*LEDGERS.kind, "metadata" => metadata, "spec" => map! { "targetRef" => target } };
+    let ledger = map! { "apiVersion" => LEDGERS.api_version(), "kind" => &*LEDGERS.kind, "metadata" => metadata, "spec" => map! { "targetRef" => typed::write(&budget.target()) } };
     match resource.namespaced {
         true => ignore_existing(api.create(namespace, &ledger.into()).await),
         false => create_internal(shared, &LEDGERS, &ledger.into()).await,

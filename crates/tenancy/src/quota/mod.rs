@@ -14,15 +14,18 @@ pub mod sources;
 pub mod triggers;
 pub mod usage;
 
+use crate::api::amounts::Amounts;
+use crate::api::ledger::Target;
 use crate::api::matching::selects;
-use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, TENANTS, labels};
+use crate::api::quota::{GlobalQuotaSpec, QuotaSpec};
+use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, GROUP, TENANTS, labels};
 use crate::index::{TENANT_LABEL, Tenancy};
 use crate::shared::custom_quotas::Compiled;
 use client::Resource;
 use kinds::read::Read;
-use object::{Value, map};
+use object::{Map, Value, map};
+use runtime::internal::typed::{self, Raw};
 use std::sync::Arc;
-use usage::Amounts;
 
 /// The index of GlobalResourceQuotas by the tenant that they are confined to, or the empty string.
 pub const BY_TENANT: &str = "tenant";
@@ -50,40 +53,45 @@ pub struct Budget {
     pub source: Source,
     /// The quota or Tenant.
     pub owner: Arc<Value>,
-    /// The limits and scopes, in the form of a ResourceQuota.
-    quota: Value,
+    /// The owner's UID.
+    uid: String,
+    pub spec: QuotaSpec,
+    /// The scopes of `spec` in the form of a ResourceQuota.
+    scopes: Value,
     pub hard: Amounts,
 }
 
 impl Budget {
-    fn new(source: Source, owner: &Arc<Value>, spec: Value) -> Self {
-        let hard = usage::amounts(spec.members("hard"));
-        Budget { source, owner: owner.clone(), hard, quota: map! { "spec" => spec }.into() }
+    fn new(source: Source, owner: &Arc<Value>, spec: QuotaSpec) -> Self {
+        let scopes = map! { "spec" => typed::write(&spec.with_limits(&Amounts::new())) }.into();
+        Budget {
+            source,
+            owner: owner.clone(),
+            uid: owner.meta_str("uid").to_owned(),
+            hard: spec.limits(),
+            scopes,
+            spec,
+        }
     }
 
-    /// Returns the budget of a GlobalResourceQuota.
+    /// Returns the budget of a GlobalResourceQuota that the API server has validated.
     pub fn global(quota: &Arc<Value>) -> Self {
-        Budget::new(Source::Global, quota, quota.sub("spec").sub("quota").clone())
+        Budget::new(Source::Global, quota, GlobalQuotaSpec::of(quota).unwrap_or_default().quota)
     }
 
     /// Returns a budget that measures what the `spec` of a ResourceQuota limits. It has no ledger.
-    pub fn detached(spec: &Value) -> Self {
-        Budget::new(Source::Global, &Arc::default(), spec.clone())
+    pub fn detached(spec: QuotaSpec) -> Self {
+        Budget::new(Source::Global, &Arc::default(), spec)
     }
 
     /// Returns the budgets that a Tenant declares directly.
     pub fn of_tenant(tenant: &Arc<Value>) -> Vec<Self> {
         let count = |source, resource: &str, limit: &Value| {
-            Budget::new(
-                source,
-                tenant,
-                map! { "hard" => map! { format!("count/{resource}").as_str() => limit.clone() } }.into(),
-            )
+            let hard = [(format!("count/{resource}"), Raw(limit.clone()))].into();
+            Budget::new(source, tenant, QuotaSpec { hard, ..QuotaSpec::default() })
         };
-        let quotas = tenant.sub("spec").sub("resourceQuotas");
-        let items = quotas.list("items").iter().enumerate().filter(|_| quotas.text("scope") != "Namespace");
-        let mut budgets: Vec<Self> =
-            items.map(|(i, spec)| Budget::new(Source::Item(i), tenant, spec.clone())).collect();
+        let items = items(tenant, false);
+        let mut budgets: Vec<Self> = items.map(|(i, spec)| Budget::new(Source::Item(i), tenant, spec)).collect();
         for (key, limit) in tenant.sub("metadata").members("annotations").iter() {
             if let Some((name, (resource, _))) =
                 key.strip_prefix(labels::COUNT_QUOTA).and_then(|name| Some((name, name.split_once('_')?)))
@@ -136,6 +144,22 @@ impl Budget {
         }
     }
 
+    /// Returns the name of the ResourceQuotas that hold each namespace's share, if the budget has any.
+    pub fn share_name(&self) -> Option<String> {
+        match self.source {
+            Source::Global => Some(format!("capsule-global-quota-{}", digest(self.owner.name(), 10))),
+            Source::Item(i) => Some(format!("capsule-{}-{i}", self.owner.name())),
+            Source::Count(_) | Source::Namespaces | Source::Custom(_) => None,
+        }
+    }
+
+    /// Returns the `targetRef` of the ledger.
+    fn target(&self) -> Target {
+        let [kind, namespace, name] =
+            [&*self.owner_resource().kind, self.owner.namespace(), self.owner.name()].map(str::to_owned);
+        Target { api_group: GROUP.to_owned(), kind, namespace, name, uid: self.uid.clone() }
+    }
+
     fn owner_resource(&self) -> Resource {
         match self.source {
             Source::Global => GLOBAL_QUOTAS,
@@ -157,7 +181,7 @@ impl Budget {
             Source::Custom(_) if own == manager => ("custom-quota", String::new()),
             Source::Custom(_) => return (if own.is_empty() { manager } else { own }, name.to_owned()),
         };
-        (manager, format!("{prefix}-{}", digest(&format!("{name}/{}{part}", self.owner.meta_str("uid")), 16)))
+        (manager, format!("{prefix}-{}", digest(&format!("{name}/{}{part}", self.uid), 16)))
     }
 }
 
@@ -185,9 +209,14 @@ pub fn confined_to(quota: &Value) -> Option<&str> {
 
 /// Returns the items of a Tenant's `resourceQuotas` if they have the scope `Namespace`, each with its path.
 pub fn per_namespace(tenant: &Value) -> Vec<(String, Budget)> {
+    items(tenant, true).map(|(i, spec)| (format!("spec.resourceQuotas.items[{i}]"), Budget::detached(spec))).collect()
+}
+
+/// Returns the items of a Tenant's `resourceQuotas` with their indexes, if their scope is as specified.
+fn items(tenant: &Value, is_per_namespace: bool) -> impl Iterator<Item = (usize, QuotaSpec)> {
     let quotas = tenant.sub("spec").sub("resourceQuotas");
-    let items = quotas.list("items").iter().enumerate().filter(|_| quotas.text("scope") == "Namespace");
-    items.map(|(i, spec)| (format!("spec.resourceQuotas.items[{i}]"), Budget::detached(spec))).collect()
+    let items = if (quotas.text("scope") == "Namespace") == is_per_namespace { quotas.list("items") } else { &[] };
+    items.iter().map(QuotaSpec::stored).enumerate()
 }
 
 /// An entry of a Tenant's `rules[].quota`.
@@ -199,6 +228,8 @@ pub struct RuleQuota<'a> {
     pub object_name: String,
     /// The `spec` of the generated GlobalResourceQuota.
     pub spec: Value,
+    /// Its field `quota`.
+    pub quota: QuotaSpec,
 }
 
 /// Returns the quotas in a Tenant's rules.
@@ -216,10 +247,29 @@ pub fn of_rules(tenant: &Value) -> Vec<RuleQuota<'_>> {
                 path: format!("rules[{i}].quota[{j}]"),
                 object_name: format!("{}-{name}", tenant.name()),
                 spec,
+                quota: QuotaSpec::stored(entry),
             });
         }
     }
     quotas
+}
+
+/// Adds the fields of a struct to a status.
+pub fn extend_status(status: &mut Map, fields: &impl serde::Serialize) {
+    if let Value::Object(fields) = typed::write(fields) {
+        fields.into_iter().for_each(|(field, value)| _ = status.insert(field, value));
+    }
+}
+
+/// Sets the `spec` of a generated ResourceQuota, and the labels by which capsule-proxy shows it to its namespace's tenant.
+/// The webhooks skip generated objects, and so do not add them.
+pub fn complete(quota: &mut Value, spec: &QuotaSpec, tenancy: &Tenancy) {
+    quota.set_at(&["spec"], typed::write(spec));
+    if let Some(tenant) = tenancy.tenant_of(quota.namespace()) {
+        for label in labels::TENANT_LABELS {
+            quota.set_at(&["metadata", "labels", label], tenant.as_str().into());
+        }
+    }
 }
 
 /// Returns the first bytes of a SHA-256 digest in hexadecimal.

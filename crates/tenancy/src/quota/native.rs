@@ -1,38 +1,22 @@
 //! The `spec` of a generated ResourceQuota, and the API server's validation of it.
 
-use super::usage::{Amounts, quantity, to_map};
-use kinds::quantity::Quantity;
-use kinds::read::Read;
-use object::{Map, Value, map};
-
-/// Returns the `spec` of a ResourceQuota with the scopes of `template`.
-pub fn quota_spec(template: &Value, hard: &Amounts) -> Value {
-    let mut spec = template.as_object().cloned().unwrap_or_default();
-    spec.remove("hard");
-    if !hard.is_empty() {
-        spec.insert("hard", format_amounts(hard));
-    }
-    spec.into()
-}
-
-/// Formats a resource list exactly. The binary format would round a fraction up.
-pub fn format_amounts(amounts: &Amounts) -> Map {
-    let exact = |amount: Quantity| if amount.is_integer() { amount } else { Quantity::of_integer(0).plus(amount) };
-    to_map(&amounts.iter().map(|(name, amount)| (name.clone(), exact(*amount))).collect())
-}
+use crate::api::amounts::{Amounts, quantity};
+use crate::api::quota::QuotaSpec;
+use object::map;
+use runtime::internal::typed;
 
 /// Applies the API server's validation to one entry in the `hard` of a `spec`. `path` is that of `hard`.
-pub fn check_entry(path: &str, spec: &Value, name: &str) -> Result<(), String> {
-    match quantity(spec.sub("hard").sub(name)) {
+pub fn check_entry(path: &str, spec: &QuotaSpec, name: &str) -> Result<(), String> {
+    match spec.hard.get(name).and_then(|entry| quantity(entry)) {
         Some(amount) => check_quota(path, spec, &Amounts::from([(name.to_owned(), amount)])),
         None => Err(format!("{path}[{name}]: must be a quantity")),
     }
 }
 
 /// Applies the API server's validation to a ResourceQuota whose limits come from `path`.
-pub fn check_quota(path: &str, template: &Value, hard: &Amounts) -> Result<(), String> {
+pub fn check_quota(path: &str, template: &QuotaSpec, hard: &Amounts) -> Result<(), String> {
     let Some((kind, _)) = kinds::find("", "v1", "resourcequotas") else { return Ok(()) };
-    let errors = (kind.strategy.validate)(&map! { "spec" => quota_spec(template, hard) }.into());
+    let errors = (kind.strategy.validate)(&map! { "spec" => typed::write(&template.with_limits(hard)) }.into());
     let Some(error) = errors.first() else { return Ok(()) };
     // The API server prints the value in Go's syntax.
     let error = if error.detail.is_empty() { error.to_string() } else { format!("{}: {}", error.field, error.detail) };
@@ -43,14 +27,9 @@ pub fn check_quota(path: &str, template: &Value, hard: &Amounts) -> Result<(), S
 }
 
 /// Returns `spec` without the entries for which the API server would reject the whole ResourceQuota.
-pub fn without_invalid_entries(spec: &Value) -> Value {
+pub fn without_invalid_entries(spec: &QuotaSpec) -> QuotaSpec {
     let mut valid = spec.clone();
-    for name in spec.members("hard").keys().filter(|name| check_entry("hard", spec, name).is_err()) {
-        valid.remove_at(&["hard", name]);
-    }
-    if valid.members("hard").is_empty() {
-        valid.remove_at(&["hard"]);
-    }
+    valid.hard.retain(|name, _| check_entry("hard", spec, name).is_ok());
     valid
 }
 
@@ -66,7 +45,7 @@ mod tests {
             ("{hard: {cpu: 1, pods: 1}, scopes: [BestEffort]}", "{hard: {pods: 1}, scopes: [BestEffort]}"),
             ("{hard: {cpus: 1}}", "{}"),
         ] {
-            assert_eq!(without_invalid_entries(&read(spec)), read(expected));
+            assert_eq!(typed::write(&without_invalid_entries(&QuotaSpec::stored(&read(spec)))), read(expected));
         }
     }
 }

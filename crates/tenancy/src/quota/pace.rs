@@ -1,11 +1,13 @@
 //! Limits the writes that follow from a change of usage, so that they do not compete with the writes of users.
 
-use super::usage::{amounts, excess};
+use crate::api::amounts::excess;
+use crate::api::quota::ResourceQuota;
 use crate::generated::QUOTA_ANNOTATIONS;
 use client::Cache;
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::typed;
 use runtime::status::generation;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -59,13 +61,14 @@ fn key(owner: &Value) -> (String, i64) {
 
 /// Returns `desired` with the share and the totals of `live`, if those differ and allow at least as much.
 fn keep_share(desired: &Value, live: &Value) -> Option<Value> {
-    let [wanted, present] = [desired, live].map(|quota| amounts(quota.sub("spec").members("hard")));
+    let share = ResourceQuota::stored(live).spec;
+    let (wanted, present) = (ResourceQuota::stored(desired).spec.limits(), share.limits());
     if !wanted.keys().eq(present.keys()) || !excess(&wanted, &present).is_empty() {
         return None;
     }
     let mut kept = desired.clone();
     if !excess(&present, &wanted).is_empty() {
-        kept.set_at(&["spec", "hard"], live.sub("spec").sub("hard").clone());
+        kept.set_at(&["spec", "hard"], typed::write(&share.hard));
     }
     for (key, total) in live.sub("metadata").members("annotations").iter() {
         if key.starts_with(QUOTA_ANNOTATIONS) && desired.annotation(key).is_some() {

@@ -3,17 +3,19 @@
 use super::ledger::Settlement;
 use super::native::without_invalid_entries;
 use super::pace::Pauses;
-use super::usage::{Amounts, Usage, add, excess, get, to_map};
-use super::{Budget, Source, confined_to, covers, digest, ledger, per_namespace};
+use super::usage::Usage;
+use super::{Budget, Source, complete, confined_to, covers, extend_status, ledger, per_namespace};
+use crate::api::amounts::{Amounts, add, entries, excess, get};
+use crate::api::quota::{GlobalQuotaStatus, NamespaceUsage, QuotaSpec, ResourceQuota, Totals};
 use crate::api::{GLOBAL_QUOTAS, TENANTS, labels};
 use crate::generated::{Generated, QUOTA_ANNOTATIONS};
 use crate::shared::Shared;
 use crate::status::{ready_status, report_unenforced, write_status};
 use client::resources::RESOURCE_QUOTAS;
-use client::{Cache, Error, Patch, PatchParams, Queue};
-use kinds::read::Read;
-use object::{Map, Value, map};
-use runtime::runner::Reconciler;
+use client::{Cache, Patch, PatchParams, Queue};
+use object::{Value, map};
+use runtime::internal::controller::{Controller, Error, Handle};
+use runtime::internal::typed;
 use runtime::status::{is_deleted, is_observed};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,11 +34,9 @@ pub struct GlobalQuotas {
 }
 
 impl GlobalQuotas {
-    /// Creates the controller and connects it to `queue`.
+    /// Creates the controller and adds the quotas that other objects affect to `queue`.
     pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
-        let own = queue.clone();
-        shared.global_quotas.subscribe(move |change| own.add(change.key()));
-        let (own, quotas) = (queue.clone(), shared.global_quotas.clone());
+        let (own, quotas) = (queue.clone(), shared.quotas.global.clone());
         shared.tenancy.namespaces.subscribe(move |change| {
             for namespace in [&change.old, &change.new].into_iter().flatten() {
                 let candidates = super::candidates(&quotas, namespace);
@@ -55,59 +55,55 @@ impl GlobalQuotas {
     }
 }
 
-impl Reconciler for GlobalQuotas {
+impl Controller for GlobalQuotas {
     const NAME: &'static str = "globalresourcequotas";
+    type State = ();
 
     fn sources(&self) -> Vec<&Cache> {
-        vec![&self.shared.global_quotas]
+        vec![&self.shared.quotas.global]
     }
 
-    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
-        let shared = &self.shared;
-        let Some(quota) = shared.global_quotas.get("", key).filter(|quota| !is_deleted(quota)) else { return Ok(None) };
-        if let Some(wait) = self.reconciling.remaining(&quota) {
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let (shared, quota, key) = (&self.shared, handle.seen(), handle.seen().name());
+        if is_deleted(quota) {
+            return Ok(None);
+        }
+        if let Some(wait) = self.reconciling.remaining(quota) {
             return Ok(Some(wait));
         }
-        let budget = Budget::global(&quota);
+        let budget = Budget::global(quota);
         let Settlement { usage, again, is_busy } = ledger::settle(shared, &budget).await?;
         if is_busy {
-            self.reconciling.start(&quota, BUSY_PAUSE);
+            self.reconciling.start(quota, BUSY_PAUSE);
         }
         // Lowering every share would also delay the next settlement, and so let the ledger grow.
-        if (is_busy || again.is_some()) && is_observed(&quota) && self.lowering.remaining(&quota).is_none() {
-            self.lowering.start(&quota, BUSY_PAUSE);
+        if (is_busy || again.is_some()) && is_observed(quota) && self.lowering.remaining(quota).is_none() {
+            self.lowering.start(quota, BUSY_PAUSE);
         }
-        let template = without_invalid_entries(quota.sub("spec").sub("quota"));
-        let name = format!("capsule-global-quota-{}", digest(key, 10));
+        let template = without_invalid_entries(&budget.spec);
+        let name = budget.share_name().unwrap_or_default();
         let mark = if object::names::label_value(key).is_empty() { key } else { &name };
         let project = |namespace: &String| {
-            let mut object = self.projections.object((&GLOBAL_QUOTAS, &quota), namespace, &name, mark);
-            object.set_at(&["spec"], template.clone());
-            set_share(&mut object, &budget, &usage);
+            let mut object = self.projections.object((&GLOBAL_QUOTAS, &**quota), namespace, &name, mark);
+            complete(&mut object, &share(&template, &budget, &usage, namespace), &shared.tenancy);
             // The total of a quota that several tenants may share would reveal their usage to each other.
-            if confined_to(&quota).is_some() {
+            if confined_to(quota).is_some() {
                 annotate(&mut object, &budget, &usage);
             }
             object
         };
         let mut desired: Vec<Value> = usage.by_namespace.keys().map(project).collect();
-        let deferred = self.lowering.defer_lowering(&quota, &self.projections.cache, &mut desired);
+        let deferred = self.lowering.defer_lowering(quota, &self.projections.cache, &mut desired);
         let errors = self.projections.sync(&shared.tenancy, key, &desired).await;
-        if errors.iter().any(Error::is_conflict) {
-            return Ok(Some(Duration::from_millis(20)));
+        if let Some(race) = errors.iter().cloned().map(Error::from).find(Error::is_race) {
+            return Err(race);
         }
         let problems = budget.problems(&usage.unmeasured);
-        report_unenforced(shared, &quota, &problems);
-        let mut status = ready_status(shared, &quota, &errors, &problems);
-        let total = map! { "hard" => to_map(&budget.hard), "used" => to_map(&usage.total), "available" => to_map(&available(&budget, &usage)) };
-        let by_namespace =
-            usage.by_namespace.iter().map(|(namespace, used)| (namespace.as_str(), map! { "used" => to_map(used) }));
-        status.insert("total", total);
-        status.insert("namespaceUsage", by_namespace.collect::<Map>());
-        status.insert("namespaces", usage.by_namespace.keys().cloned().collect::<Vec<_>>());
-        status.insert("namespaceCount", i64::try_from(desired.len()).unwrap_or(i64::MAX));
-        write_status(&shared.client.api(&GLOBAL_QUOTAS), &quota, status).await?;
-        errors.into_iter().next().map_or(Ok(earliest([again, deferred, recheck(&usage)])), Err)
+        report_unenforced(shared, quota, &problems);
+        let mut status = ready_status(shared, quota, &errors, &problems);
+        extend_status(&mut status, &report(&budget, &usage));
+        write_status(handle.api(), quota, status).await?;
+        errors.into_iter().next().map_or(Ok(earliest([again, deferred, recheck(&usage)])), |error| Err(error.into()))
     }
 }
 
@@ -118,7 +114,7 @@ pub async fn reconcile_tenant(
     tenant: &Arc<Value>,
     quotas: &mut [Value],
     problems: &mut Vec<String>,
-) -> Result<Option<Duration>, Error> {
+) -> Result<Option<Duration>, client::Error> {
     let mut next = None;
     for (path, budget) in per_namespace(tenant) {
         let idle = budget.idle_entries(shared).await;
@@ -126,7 +122,7 @@ pub async fn reconcile_tenant(
         problems.extend(idle.iter().map(|problem| format!("{path}: {problem}")));
     }
     for quota in quotas.iter_mut() {
-        quota.set_at(&["spec"], without_invalid_entries(quota.sub("spec")));
+        quota.set_at(&["spec"], typed::write(&without_invalid_entries(&ResourceQuota::stored(quota).spec)));
     }
     for budget in Budget::of_tenant(tenant) {
         let Settlement { usage, again, .. } = ledger::settle(shared, &budget).await?;
@@ -137,7 +133,8 @@ pub async fn reconcile_tenant(
                 for quota in
                     quotas.iter_mut().filter(|quota| quota.label(labels::RESOURCE_QUOTA) == Some(&i.to_string()))
                 {
-                    set_share(quota, &budget, &usage);
+                    let share = share(&ResourceQuota::stored(quota).spec, &budget, &usage, quota.namespace());
+                    quota.set_at(&["spec"], typed::write(&share));
                     annotate(quota, &budget, &usage);
                 }
             }
@@ -145,7 +142,7 @@ pub async fn reconcile_tenant(
                 let (key, used) = (format!("{}{resource}", labels::COUNT_USED), usage.by_object.len().to_string());
                 if tenant.annotation(&key) != Some(&used) {
                     let patch = Patch::Merge(
-                        map! { "metadata" => map! { "annotations" => map! { key.as_str() => used } } }.into(),
+                        map! { "metadata" => map! { "uid" => budget.uid.as_str(), "annotations" => map! { key.as_str() => used } } }.into(),
                     );
                     shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
                 }
@@ -170,13 +167,22 @@ fn available(budget: &Budget, usage: &Usage) -> Amounts {
     budget.hard.keys().map(|name| (name.clone(), get(&left, name))).collect()
 }
 
-/// Replaces the limits of a ResourceQuota with the share of its namespace.
-fn set_share(quota: &mut Value, budget: &Budget, usage: &Usage) {
+/// Returns `template` with the share of a namespace as its limits.
+fn share(template: &QuotaSpec, budget: &Budget, usage: &Usage, namespace: &str) -> QuotaSpec {
     let mut share = available(budget, usage);
-    add(&mut share, usage.by_namespace.get(quota.namespace()).unwrap_or(&Amounts::new()));
-    share.retain(|name, _| quota.sub("spec").sub("hard").has(name));
-    if !share.is_empty() {
-        quota.set_at(&["spec", "hard"], to_map(&share).into());
+    add(&mut share, usage.by_namespace.get(namespace).unwrap_or(&Amounts::new()));
+    share.retain(|name, _| template.hard.contains_key(name));
+    QuotaSpec { hard: entries(&share), ..template.clone() }
+}
+
+fn report(budget: &Budget, usage: &Usage) -> GlobalQuotaStatus {
+    let by_namespace =
+        usage.by_namespace.iter().map(|(name, used)| (name.clone(), NamespaceUsage { used: used.clone() }));
+    GlobalQuotaStatus {
+        namespaces: usage.by_namespace.keys().cloned().collect(),
+        namespace_count: i64::try_from(usage.by_namespace.len()).unwrap_or(i64::MAX),
+        total: Totals { hard: budget.hard.clone(), used: usage.total.clone(), available: available(budget, usage) },
+        namespace_usage: by_namespace.collect(),
     }
 }
 

@@ -2,31 +2,22 @@
 
 use super::ALL_NAMESPACES;
 use super::ledger::LIFETIME;
-use super::usage::{Amounts, Counted, Usage, add, amounts, excess, object_id, to_map};
+use super::usage::{Counted, Usage, object_id};
+use crate::api::amounts::{Amounts, add, excess};
+use crate::api::ledger::{ObjectRef, Reservation};
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
 use client::Error;
 use jiff::Timestamp;
-use kinds::read::Read;
-use object::{Value, map};
 use runtime::status::rfc3339;
 use std::sync::Arc;
-
-// Capsule's CRD prunes these three fields. A reservation without them is released later, and never earlier.
-/// Marks a reservation that is for nothing but the create of the object with its UID.
-const IS_CREATE: &str = "isCreate";
-/// The newest resource version that one of the reserved updates replaces.
-const BASE_VERSION: &str = "baseVersion";
-/// Marks a reservation that combines an update with earlier writes.
-const IS_MERGED: &str = "isMerged";
 
 /// A write that increases usage.
 #[derive(Clone)]
 pub struct Claim {
     /// See [`object_id`].
     pub id: String,
-    /// The reservation's `objectRef`.
-    pub object: Value,
+    pub object: ObjectRef,
     /// The object's usage after the write.
     pub usage: Amounts,
     /// The increase.
@@ -52,9 +43,9 @@ impl Claim {
     }
 
     /// Returns the usage and the increase to reserve. Repeated and competing claims for one object reserve their maximum.
-    pub(super) fn merge(&self, earlier: Option<&Value>) -> (Amounts, Amounts) {
+    pub(super) fn merge(&self, earlier: Option<&Reservation>) -> (Amounts, Amounts) {
         let Some(earlier) = earlier else { return (self.usage.clone(), self.delta.clone()) };
-        let (mut usage, mut delta) = (amounts(earlier.members("usage")), amounts(earlier.members("delta")));
+        let (mut usage, mut delta) = (earlier.usage.clone(), earlier.delta.clone());
         let growth = excess(&self.usage, &usage);
         add(&mut usage, &growth);
         add(&mut delta, &growth);
@@ -64,81 +55,77 @@ impl Claim {
     }
 
     /// Returns the reservation that replaces the `earlier` one for the same object.
-    pub(super) fn to_reservation(&self, earlier: Option<&Value>, now: Timestamp) -> Value {
+    pub(super) fn to_reservation(&self, earlier: Option<&Reservation>, now: Timestamp) -> Reservation {
         let (usage, delta) = self.merge(earlier);
-        let mut reservation = map! {
-            "id" => self.id.as_str(), "objectRef" => self.object.clone(), "usage" => to_map(&usage), "delta" => to_map(&delta),
-            "createdAt" => rfc3339(now), "updatedAt" => rfc3339(now), "expiresAt" => rfc3339(now.checked_add(LIFETIME).unwrap_or(now)),
+        // The object of an update exists, so an earlier create of its name is over.
+        let base = match self.write {
+            Write::Update(version) => Some(earlier.and_then(base_version).map_or(version, |it| it.max(version))),
+            Write::Create | Write::Unknown => None,
         };
-        match self.write {
-            Write::Create if earlier.is_none_or(|earlier| self.is_alone_in(earlier)) => {
-                reservation.insert(IS_CREATE, true);
-            }
-            // The object exists, so an earlier create of its name is over.
-            Write::Update(version) => {
-                let newest = earlier.and_then(base_version).map_or(version, |earlier| earlier.max(version));
-                reservation.insert(BASE_VERSION, newest.to_string());
-                if earlier.is_some() {
-                    reservation.insert(IS_MERGED, true);
-                }
-            }
-            Write::Create | Write::Unknown => {}
+        Reservation {
+            id: self.id.clone(),
+            object_ref: self.object.clone(),
+            usage,
+            delta,
+            created_at: rfc3339(now),
+            updated_at: rfc3339(now),
+            expires_at: rfc3339(now.checked_add(LIFETIME).unwrap_or(now)),
+            is_create: self.write == Write::Create && earlier.is_none_or(|earlier| self.is_alone_in(earlier)),
+            base_version: base.map(|version| version.to_string()),
+            is_merged: base.is_some() && earlier.is_some(),
         }
-        reservation.into()
     }
 
     /// Returns whether a reservation is for this write and no other.
-    pub(super) fn is_alone_in(&self, reservation: &Value) -> bool {
-        self.has_uid_of(reservation)
+    pub(super) fn is_alone_in(&self, reservation: &Reservation) -> bool {
+        reservation.object_ref.uid == self.object.uid
             && match self.write {
-                Write::Create => reservation.flag(IS_CREATE),
-                Write::Update(version) => base_version(reservation) == Some(version) && !reservation.flag(IS_MERGED),
+                Write::Create => reservation.is_create,
+                Write::Update(version) => base_version(reservation) == Some(version) && !reservation.is_merged,
                 Write::Unknown => false,
             }
     }
 
     /// Returns whether a reservation is for this write, and otherwise only for earlier attempts at it.
-    pub(super) fn is_last_in(&self, reservation: &Value) -> bool {
-        self.has_uid_of(reservation)
+    pub(super) fn is_last_in(&self, reservation: &Reservation) -> bool {
+        reservation.object_ref.uid == self.object.uid
             && match self.write {
                 Write::Create => base_version(reservation).is_none(),
                 Write::Update(version) => {
                     base_version(reservation).is_none_or(|base| base == version)
-                        && excess(&amounts(reservation.members("delta")), &self.delta).is_empty()
+                        && excess(&reservation.delta, &self.delta).is_empty()
                 }
                 Write::Unknown => false,
             }
-    }
-
-    fn has_uid_of(&self, reservation: &Value) -> bool {
-        reservation.sub("objectRef").text("uid") == self.object.text("uid")
     }
 }
 
 /// Returns whether a reservation is no longer needed: `usage` includes its write, or the write can no longer add usage.
 pub(super) async fn is_settled(
     shared: &Shared,
-    reservation: &Value,
+    reservation: &Reservation,
     usage: &Usage,
     watches: &[Arc<Watch>],
     now: Timestamp,
 ) -> Result<bool, Error> {
-    let (id, object) = (reservation.text("id"), reservation.sub("objectRef"));
-    let (uid, namespace, name) = (object.text("uid"), object.text("namespace"), object.text("name"));
+    let Reservation { id, object_ref: ObjectRef { uid, namespace, name, .. }, .. } = reservation;
     let counted = usage.by_object.get(id);
     let own = counted.filter(|counted| is_for(reservation, counted));
     if own.is_some_and(|own| is_superseded(reservation, own)) {
         return Ok(true);
     }
-    let is_expired = !reservation.text("expiresAt").parse().is_ok_and(|expiry: Timestamp| expiry > now);
+    let is_expired = !reservation.expires_at.parse().is_ok_and(|expiry: Timestamp| expiry > now);
     // The server responds to such a create with AlreadyExists.
     let is_name_taken = counted.is_some() && own.is_none();
-    let watch = watches.iter().find(|w| object_id(&w.resource.group, &w.resource.plural, namespace, name) == id);
+    let watch = watches.iter().find(|w| object_id(&w.resource.group, &w.resource.plural, namespace, name) == *id);
     match watch {
         None => Ok(is_expired || is_name_taken),
         Some(watch) if watch.was_deleted(uid) => Ok(true),
         // Its namespace has left the budget.
-        Some(_) if is_expired && ![namespace, ALL_NAMESPACES].iter().any(|it| usage.by_namespace.contains_key(*it)) => {
+        Some(_)
+            if is_expired
+                && ![namespace.as_str(), ALL_NAMESPACES].iter().any(|it| usage.by_namespace.contains_key(*it)) =>
+        {
             Ok(true)
         }
         Some(watch) if is_expired || is_name_taken => {
@@ -152,43 +139,46 @@ pub(super) async fn is_settled(
 }
 
 /// Returns whether the measured version of a reservation's object is the result of its write, or a later one.
-fn is_superseded(reservation: &Value, own: &Counted) -> bool {
+fn is_superseded(reservation: &Reservation, own: &Counted) -> bool {
     let is_past = match (base_version(reservation), own.resource_version.parse::<u64>()) {
         (Some(base), Ok(measured)) => measured > base,
-        _ => excess(&amounts(reservation.members("usage")), &own.amounts).is_empty(),
+        _ => excess(&reservation.usage, &own.amounts).is_empty(),
     };
-    is_past || reservation.flag(IS_CREATE) || own.is_finished
+    is_past || reservation.is_create || own.is_finished
 }
 
 /// Returns whether a reservation is for an object of its name. One without a UID is for any.
-fn is_for(reservation: &Value, counted: &Counted) -> bool {
-    let uid = reservation.sub("objectRef").text("uid");
-    uid.is_empty() || counted.uid == uid
+fn is_for(reservation: &Reservation, counted: &Counted) -> bool {
+    reservation.object_ref.uid.is_empty() || reservation.object_ref.uid == counted.uid
 }
 
-fn base_version(reservation: &Value) -> Option<u64> {
-    reservation.text(BASE_VERSION).parse().ok()
+fn base_version(reservation: &Reservation) -> Option<u64> {
+    reservation.base_version.as_ref()?.parse().ok()
 }
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::super::custom::AMOUNT;
     use super::*;
+    use crate::api::ledger::State;
 
     const UID: &str = "6f1c2d9e";
 
+    pub fn amount(text: &str) -> Amounts {
+        super::super::custom::amounts(kinds::quantity::Quantity::parse(text).ok())
+    }
+
     pub fn claim(name: &str, uid: &str, [usage, delta]: [&str; 2], write: Write) -> Claim {
-        let [usage, delta] = [usage, delta].map(|amount| amounts(&map! { AMOUNT => amount }));
+        let [usage, delta] = [usage, delta].map(amount);
         let id = object_id("", "persistentvolumeclaims", "solar-a", name);
-        Claim { id, object: map! { "uid" => uid }.into(), usage, delta, write }
+        Claim { id, object: ObjectRef { uid: uid.to_owned(), ..ObjectRef::default() }, usage, delta, write }
     }
 
-    fn stored(fixture: &[u8]) -> Vec<Value> {
-        object::json::parse(fixture).unwrap().sub("status").sub("resourceQuota").list("reservations").to_vec()
+    fn stored(fixture: &[u8]) -> Vec<Reservation> {
+        State::of(&object::json::parse(fixture).unwrap()).reservations
     }
 
-    fn counted(uid: &str, version: u64, amount: &str) -> Counted {
-        let amounts = amounts(&map! { AMOUNT => amount });
+    fn counted(uid: &str, version: u64, text: &str) -> Counted {
+        let amounts = amount(text);
         Counted { uid: uid.to_owned(), resource_version: version.to_string(), amounts, is_finished: false }
     }
 
@@ -215,7 +205,7 @@ pub(super) mod tests {
             assert_eq!([next.is_alone_in(&reservation), next.is_last_in(&reservation)], [is_alone, is_last]);
         }
         let unmarked = stored(include_bytes!("ledger.fixture.json")).remove(0);
-        assert!(!claim("a", unmarked.sub("objectRef").text("uid"), ["1", "1"], Write::Create).is_alone_in(&unmarked));
+        assert!(!claim("a", &unmarked.object_ref.uid, ["1", "1"], Write::Create).is_alone_in(&unmarked));
     }
 
     #[test]
@@ -227,7 +217,7 @@ pub(super) mod tests {
         // A delayed request for an older version does not lower the base.
         let delayed = claim("web", UID, ["2", "1"], Write::Update(60));
         assert_eq!(base_version(&delayed.to_reservation(Some(&reservation), Timestamp::UNIX_EPOCH)), Some(71));
-        reservation.remove_at(&[BASE_VERSION]);
+        reservation.base_version = None;
         assert!(is_superseded(&reservation, &counted(UID, 72, "5")));
         assert!(!is_superseded(&reservation, &counted(UID, 73, "1")));
     }

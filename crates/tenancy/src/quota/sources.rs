@@ -12,7 +12,6 @@ use client::resources::{
 };
 use client::{Error, ListParams, Resource};
 use kinds::admission::quota::is_about;
-use kinds::read::Read;
 use object::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +33,7 @@ impl Budget {
     /// Opens the watches of the limited resources and waits until they have synced.
     pub async fn open_watches(&self, shared: &Shared) -> Result<Sources<Arc<Watch>>, Error> {
         let open = |view: View| async move {
-            let watch = shared.usage_watches.open(&shared.client, &view).await?;
+            let watch = shared.quotas.usage.open(&shared.client, &view).await?;
             let synced = tokio::time::timeout(SYNC_TIMEOUT, watch.cache.synced()).await;
             synced
                 .map_err(|_| Error::Content(format!("timed out waiting for the cache of {}", view.resource.plural)))?;
@@ -45,11 +44,11 @@ impl Budget {
 
     /// Returns the watches of the limited resources if this process has all of them synced.
     pub async fn synced_watches(&self, shared: &Shared) -> Result<Option<Sources<Arc<Watch>>>, Error> {
-        if !shared.usage_watches.is_started() {
+        if !shared.quotas.usage.is_started() {
             return Ok(None);
         }
         let Sources { readable, unmeasured } = self.views(shared).await?;
-        let synced = |view: &View| shared.usage_watches.get(view).filter(|watch| watch.cache.is_synced());
+        let synced = |view: &View| shared.quotas.usage.get(view).filter(|watch| watch.cache.is_synced());
         Ok(readable.iter().map(synced).collect::<Option<_>>().map(|readable| Sources { readable, unmeasured }))
     }
 
@@ -79,7 +78,7 @@ impl Budget {
     /// Returns a message for each entry or resource that would not be enforced.
     pub async fn inspect(&self, shared: &Shared) -> Result<Vec<String>, Error> {
         let probe = |view: View| async move {
-            if shared.usage_watches.get(&view).is_some() {
+            if shared.quotas.usage.get(&view).is_some() {
                 return Ok(());
             }
             let params = ListParams { limit: 1, metadata_only: true, ..ListParams::default() };
@@ -96,11 +95,11 @@ impl Budget {
     /// Returns a message for each entry that limits nothing, and for each resource that a measurement lacks.
     pub fn problems(&self, unmeasured: &[Unmeasured]) -> Vec<String> {
         let mut problems = Vec::new();
-        for name in self.quota.sub("spec").members("hard").keys() {
+        for name in self.spec.hard.keys() {
             let is_known = name.starts_with("count/")
                 || CORE.iter().any(|resource| is_about("", &resource.plural, name))
                 || is_about(DEVICE_CLAIMS.0, DEVICE_CLAIMS.1, name);
-            match native::check_entry("hard", self.quota.sub("spec"), name) {
+            match native::check_entry("hard", &self.spec, name) {
                 Err(problem) => problems.push(problem),
                 Ok(()) if !is_known => problems.push(format!("hard[{name}]: no object uses a resource of this name")),
                 Ok(()) => {}

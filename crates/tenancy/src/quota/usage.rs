@@ -1,7 +1,11 @@
 //! Measures how much of a budget objects use.
 
+pub use crate::api::amounts::quantity;
+
 use super::sources::Sources;
 use super::{ALL_NAMESPACES, Budget, Source, custom};
+use crate::api::amounts::{Amounts, add};
+use crate::api::custom_quota::CountedObject;
 use crate::shared::Shared;
 use crate::shared::watches::Watch;
 use client::resources::PODS;
@@ -10,13 +14,10 @@ use jiff::Timestamp;
 use kinds::admission::quota;
 use kinds::quantity::Quantity;
 use kinds::read::Read;
-use object::{Map, Value};
+use object::Value;
 use runtime::runner::compute;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-
-/// Quantities by the resource names of a ResourceQuota.
-pub type Amounts = BTreeMap<String, Quantity>;
 
 /// The usage of the objects that exist.
 #[derive(Default)]
@@ -26,7 +27,7 @@ pub struct Usage {
     /// By [`object_id`].
     pub by_object: HashMap<String, Counted>,
     /// The `status.claims` of a custom quota.
-    pub claims: Vec<Value>,
+    pub claims: Vec<CountedObject>,
     /// The objects whose amount a custom quota cannot read.
     pub problems: Vec<String>,
     /// The resources whose objects are missing from the amounts.
@@ -66,16 +67,17 @@ pub struct Counted {
 impl Budget {
     /// Returns how much of the budget one object uses.
     pub fn usage_of(&self, group: &str, plural: &str, object: &Value, now: Timestamp) -> Amounts {
-        if !self.limits(group, plural) || !quota::within_scopes(&self.quota, group, plural, object) {
+        if !self.limits(group, plural) || !quota::within_scopes(&self.scopes, group, plural, object) {
             return Amounts::new();
         }
         let mut usage = quota::usage(group, plural, object, now);
         // Pod-level resources replace the sum over the containers of a Pod that has not finished.
         if usage.contains_key("pods") {
             for part in ["requests", "limits"] {
-                for (name, amount) in amounts(object.sub("spec").sub("resources").members(part)) {
+                let entries = object.sub("spec").sub("resources").members(part).iter();
+                for (name, amount) in entries.filter_map(|(name, value)| Some((name, quantity(value)?))) {
                     usage.insert(format!("{part}.{name}"), amount);
-                    usage.extend((part == "requests").then_some((name, amount)));
+                    usage.extend((part == "requests").then(|| (name.to_owned(), amount)));
                 }
             }
         }
@@ -159,37 +161,4 @@ impl Budget {
 /// Returns the identifier of an object in a ledger.
 pub fn object_id(group: &str, plural: &str, namespace: &str, name: &str) -> String {
     format!("{group}/{plural}/{namespace}/{name}")
-}
-
-/// Reads a quantity from a string or an integer.
-pub fn quantity(value: &Value) -> Option<Quantity> {
-    value.as_int().map(Quantity::of_integer).or_else(|| Quantity::parse(value.as_str()?).ok())
-}
-
-/// Reads a resource list.
-pub fn amounts(list: &Map) -> Amounts {
-    list.iter().filter_map(|(name, value)| Some((name.to_owned(), quantity(value)?))).collect()
-}
-
-/// Formats a resource list.
-pub fn to_map(amounts: &Amounts) -> Map {
-    amounts.iter().map(|(name, amount)| (name.as_str(), amount.to_string())).collect()
-}
-
-/// Returns an amount, or zero.
-pub fn get(amounts: &Amounts, name: &str) -> Quantity {
-    amounts.get(name).copied().unwrap_or(Quantity::of_integer(0))
-}
-
-/// Adds `more` to `total`.
-pub fn add(total: &mut Amounts, more: &Amounts) {
-    for (name, amount) in more.iter().filter(|(_, amount)| amount.sign().is_ne()) {
-        total.insert(name.clone(), amount.plus(get(total, name)));
-    }
-}
-
-/// Returns the amounts by which `left` exceeds `right`.
-pub fn excess(left: &Amounts, right: &Amounts) -> Amounts {
-    let differences = left.iter().map(|(name, amount)| (name.clone(), amount.minus(get(right, name))));
-    differences.filter(|(_, difference)| difference.sign().is_gt()).collect()
 }

@@ -1,7 +1,7 @@
 //! The caches of CustomQuotas and GlobalCustomQuotas, and their parsed specs.
 
 use super::limits::is_same;
-use super::watches::{isolated, synced_or_forbidden};
+use super::watches::isolated;
 use crate::api::custom_quota::{Evaluation, Spec};
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS};
 use client::cache::Selection;
@@ -42,20 +42,13 @@ impl CustomQuotas {
             let weak = Arc::downgrade(&quotas);
             cache.subscribe(move |change| {
                 let Some(quotas) = weak.upgrade() else { return };
-                let uid = change.new.as_deref().map(|new| new.meta_str("uid"));
-                if let Some(old) = change.old.as_ref().filter(|old| Some(old.meta_str("uid")) != uid) {
-                    quotas.parsed.lock().remove(old.meta_str("uid"));
+                let [old, new] = [&change.old, &change.new].map(|it| it.as_deref().map(|it| it.meta_str("uid")));
+                if let Some(old) = old.filter(|_| old != new) {
+                    quotas.parsed.lock().remove(old);
                 }
             });
         }
         quotas
-    }
-
-    /// Waits until each cache has synced or turns out to be forbidden.
-    pub async fn synced(&self) {
-        for cache in self.caches() {
-            synced_or_forbidden(cache).await;
-        }
     }
 
     pub fn caches(&self) -> [&Cache; 2] {

@@ -30,8 +30,16 @@ pub struct Registration {
     pub covers_tenants: bool,
     /// Grows whenever other webhooks may be needed.
     pub wanted: watch::Sender<u64>,
-    /// The value of `wanted` for which the webhooks were last registered.
-    pub registered: watch::Sender<u64>,
+    pub registered: watch::Sender<Derived>,
+}
+
+/// Identifies the webhooks that were derived from the limits.
+#[derive(Clone, Default)]
+pub struct Derived {
+    /// The value of [`Registration::wanted`] that they were derived for.
+    pub revision: u64,
+    /// Their digest, unless there are none.
+    pub digest: Option<String>,
 }
 
 impl Limits {

@@ -5,6 +5,7 @@ pub(crate) mod custom_quotas;
 pub(crate) mod limits;
 mod locks;
 pub(crate) mod pending;
+pub(crate) mod quotas;
 pub(crate) mod rules;
 pub(crate) mod watches;
 
@@ -18,14 +19,13 @@ use classes::Classes;
 use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
-use custom_quotas::CustomQuotas;
 use keeper::Keeper;
 use kinds::read::Read;
-use limits::Limits;
 use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
 use pending::PendingScopes;
+use quotas::Quotas;
 use rules::RuleCache;
 use runtime::admission::Request;
 use runtime::metrics::Metrics;
@@ -33,8 +33,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::time::Instant;
-use watches::Watches;
 
 /// The index of parents by the users that work for them.
 pub(crate) const BY_ACCOUNT: &str = "account";
@@ -51,14 +49,11 @@ pub(crate) struct Shared {
     pub recorder: Recorder,
     pub metrics: Metrics,
     pub tenancy: Tenancy,
-    pub trust: Trust,
+    pub trust: Arc<Trust>,
+    pub quotas: Quotas,
+    pub custom_quotas: Arc<custom_quotas::CustomQuotas>,
     pub configurations: Arc<Cache>,
     pub tenant_owners: Arc<Cache>,
-    pub global_quotas: Arc<Cache>,
-    pub custom_quotas: Arc<CustomQuotas>,
-    /// The ResourcePools. A missing CRD or permission does not make the manager unready.
-    pub pools: Arc<Cache>,
-    pub limits: Limits,
     pub cluster_role_bindings: Arc<Cache>,
     /// ServiceAccounts that are labelled as owners.
     pub promoted_owners: Arc<Cache>,
@@ -66,15 +61,8 @@ pub(crate) struct Shared {
     pub promoted_accounts: Arc<Cache>,
     pub classes: Classes,
     pub rules: RuleCache,
-    /// By `NAMESPACE/NAME` of a ledger, or by the namespace of a CustomQuota.
-    pub ledger_locks: Locks,
-    /// The QuantityLedgers as this process last saw them and when, by namespace and name.
-    pub known_ledgers: Mutex<HashMap<String, (Instant, Arc<Value>)>>,
-    /// By the namespace of an admitted write that is being examined.
-    pub follow_up_locks: Locks,
-    pub usage_watches: Watches,
-    /// Opened by the first write that a shared quota or a pool covers.
-    pub resource_quotas: OnceLock<Arc<Cache>>,
+    /// By the namespace of a ServiceAccount whose write waits for the caches.
+    pub account_locks: Locks,
     pub hostname_locks: Locks,
     /// Opened by the first collision check. The number is the highest resource version that the cache has held.
     pub ingresses: OnceLock<(Arc<Cache>, Arc<AtomicU64>)>,

@@ -186,7 +186,8 @@ impl Watch {
     }
 }
 
-fn differs(change: &Change, path: &[&str]) -> bool {
+/// Returns whether a change affects a field.
+pub fn differs(change: &Change, path: &[&str]) -> bool {
     change.old.as_ref().map(|old| old.at(path)) != change.new.as_ref().map(|new| new.at(path))
 }
 

@@ -9,16 +9,17 @@ pub(crate) mod record;
 pub(crate) mod upkeep;
 
 use crate::api::TRUST_RECORDS;
+use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, Tenancy};
 use client::resources::NAMESPACES;
 use client::{Api, Cache, Client, Clock, Error, ListParams, Patch, PatchParams, Resource};
 use content::{Content, UNTRUSTED_KEYS, contents, holds_values};
 use family::Family;
-use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
 use object::{Status, Value};
 use parking_lot::Mutex;
 use record::{Basis, Entry, UPGRADE_PREFIX};
 use runtime::internal::confinement::{UNRECORDED, confining_patch, is_confined};
+use runtime::internal::controller::{Live, WriteError, retry_on_conflict};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -65,8 +66,8 @@ impl Trust {
         // An administrator releases a former tenant namespace by deleting its record.
         let observed = memberships.clone();
         records.subscribe(move |change| {
-            if let Some(uid) = change.object().str_at(&["spec", "subject", "uid"]).filter(|_| change.is_deletion()) {
-                observed.lock().remove(uid);
+            if change.is_deletion() {
+                observed.lock().remove(&RecordSpec::of(change.object()).subject.uid);
             }
         });
         Trust { client: client.clone(), tenancy, records, families, clock, memberships, snapshot: Default::default() }
@@ -192,13 +193,13 @@ impl Trust {
     ) -> Result<(), Error> {
         let (api, name) = (self.api(), object.meta_str("uid"));
         retry_on_conflict(|_| async {
-            let stored = api.find("", name).await?;
-            let before = Entry::all(stored.as_ref());
+            let stored = Live::read(&api, "", name).await?;
+            let before = Entry::all(stored.as_deref());
             let after = change(&before);
             let written = match stored {
-                Some(stored) if after.is_empty() => self.delete(&stored).await,
+                Some(stored) if after.is_empty() => stored.delete(None).await.map_err(Error::from),
                 _ if after == before => Ok(()),
-                Some(stored) => api.update(&record::with_entries(stored, &after)).await.map(drop),
+                Some(stored) => api.update(&record::with_entries(stored.into_value(), &after)).await.map(drop),
                 None => {
                     let new = record::with_entries(record::new(name, Some((resource, object))), &after);
                     api.create("", &new).await.map(drop)
@@ -316,14 +317,6 @@ impl Trust {
     async fn create(&self, record: &Value) -> Result<(), Error> {
         match self.api().create("", record).await {
             Err(error) if !error.is_already_exists() => Err(error),
-            _ => Ok(()),
-        }
-    }
-
-    async fn delete(&self, record: &Value) -> Result<(), Error> {
-        let params = delete_if_unchanged(record.meta_str("uid"), record.meta_str("resourceVersion"));
-        match self.api().delete("", record.name(), &params).await {
-            Err(error) if !error.is_not_found() => Err(error),
             _ => Ok(()),
         }
     }

@@ -8,10 +8,12 @@
 
 use super::content::Content;
 use crate::api::TRUST_RECORDS;
+use crate::api::ledger::ObjectRef;
+use crate::api::trust::{RecordSpec, StoredEntry};
 use client::Resource;
 use jiff::{SignedDuration, Timestamp};
-use kinds::read::Read;
 use object::{Value, map};
+use runtime::internal::typed;
 use runtime::status::rfc3339;
 
 pub(crate) const NAMESPACE_PREFIX: &str = "namespace-";
@@ -59,7 +61,7 @@ pub(crate) struct Entry {
 impl Entry {
     /// Returns the entries of a record. One that cannot be read grants nothing.
     pub fn all(record: Option<&Value>) -> Vec<Entry> {
-        record.iter().flat_map(|record| record.sub("spec").list("entries")).filter_map(Entry::read).collect()
+        record.into_iter().flat_map(|record| RecordSpec::of(record).entries).filter_map(Entry::read).collect()
     }
 
     /// Returns whether the write that it was added for may still be under way.
@@ -67,23 +69,15 @@ impl Entry {
         now.duration_since(self.time) < GRACE
     }
 
-    fn read(entry: &Value) -> Option<Self> {
-        let content = Content {
-            key: entry.text("key").to_owned(),
-            digest: entry.text("digest").to_owned(),
-            generation: entry.get("generation")?.as_int()?,
-        };
-        let basis = Basis::ALL.into_iter().find(|basis| basis.name() == entry.text("basis"))?;
-        Some(Entry { content, basis, user: entry.text("user").to_owned(), time: entry.text("time").parse().ok()? })
+    fn read(StoredEntry { key, digest, generation, basis, user, time }: StoredEntry) -> Option<Self> {
+        let basis = Basis::ALL.into_iter().find(|it| it.name() == basis)?;
+        Some(Entry { content: Content { key, digest, generation: generation? }, basis, user, time: time.parse().ok()? })
     }
 
-    fn to_value(&self) -> Value {
-        let Content { key, digest, generation } = &self.content;
-        map! {
-            "key" => key.as_str(), "digest" => digest.as_str(), "generation" => *generation,
-            "basis" => self.basis.name(), "user" => self.user.as_str(), "time" => rfc3339(self.time),
-        }
-        .into()
+    fn to_stored(&self) -> StoredEntry {
+        let Entry { content: Content { key, digest, generation }, basis, user, time } = self.clone();
+        let (generation, basis) = (Some(generation), basis.name().to_owned());
+        StoredEntry { key, digest, generation, basis, user, time: rfc3339(time) }
     }
 }
 
@@ -113,17 +107,16 @@ pub(crate) fn new(name: &str, subject: Option<(&Resource, &Value)>) -> Value {
         "apiVersion" => TRUST_RECORDS.api_version(), "kind" => &*TRUST_RECORDS.kind, "metadata" => map! { "name" => name },
     });
     if let Some((resource, object)) = subject {
-        let subject = map! {
-            "apiVersion" => resource.api_version(), "kind" => &*resource.kind,
-            "namespace" => object.namespace(), "name" => object.name(), "uid" => object.meta_str("uid"),
-        };
-        record.set_at(&["spec", "subject"], subject.into());
+        let [kind, namespace, name, uid] =
+            [&*resource.kind, object.namespace(), object.name(), object.meta_str("uid")].map(str::to_owned);
+        let subject = ObjectRef { api_version: resource.api_version(), kind, namespace, name, uid };
+        record.set_at(&["spec", "subject"], typed::write(&subject));
     }
     record
 }
 
 pub(crate) fn with_entries(mut record: Value, entries: &[Entry]) -> Value {
-    record.set_at(&["spec", "entries"], Value::Array(entries.iter().map(Entry::to_value).collect()));
+    record.set_at(&["spec", "entries"], typed::write(&entries.iter().map(Entry::to_stored).collect::<Vec<_>>()));
     record
 }
 
@@ -133,7 +126,7 @@ pub(crate) fn name_of_namespace(namespace: &str) -> String {
 
 /// Returns whether a record is about an object, and not about a predecessor with the same name.
 pub(crate) fn is_about(record: &Value, object: &Value) -> bool {
-    record.sub("spec").sub("subject").text("uid") == object.meta_str("uid")
+    RecordSpec::of(record).subject.uid == object.meta_str("uid")
 }
 
 #[cfg(test)]
@@ -141,6 +134,7 @@ mod tests {
     use super::*;
     use crate::api::TENANT_RESOURCES;
     use crate::trust::content::contents;
+    use kinds::read::Read;
 
     #[test]
     fn outdated_entries_are_dropped_unless_they_can_be_restored() {

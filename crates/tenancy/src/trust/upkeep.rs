@@ -5,87 +5,121 @@ use super::family::Family;
 use super::record::{self, Entry, GRACE, NAMESPACE_PREFIX, UPGRADE_PREFIX};
 use super::{Membership, Trust};
 use crate::api::labels::FORMER_TENANT;
+use crate::api::trust::RecordSpec;
 use crate::index::{TENANT_LABEL, is_terminating};
 use client::resources::NAMESPACES;
-use client::{Error, Patch, PatchParams, Queue};
-use kinds::read::Read;
+use client::{Cache, Queue};
 use object::{Value, map};
+use runtime::internal::controller::{self, Controller, Error, Handle, ignore_gone};
 use runtime::internal::resync_after;
-use runtime::runner::work;
+use runtime::metrics::Metrics;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::JoinSet;
 
 /// The interval at which a record is compared with its object, which may have been deleted or confined.
 const SWEEP_PERIOD: Duration = Duration::from_secs(3600);
+const WORKERS: usize = 3;
 
-impl Trust {
-    /// Runs until the future is dropped.
-    pub async fn run(&self) {
-        let [upgrade, namespaces, objects]: [Queue; 3] = Default::default();
-        upgrade.add(String::new());
-        let queue = namespaces.clone();
-        self.tenancy.namespaces.subscribe(move |change| queue.add(change.object().name().to_owned()));
-        let (of_namespaces, of_objects) = (namespaces.clone(), objects.clone());
-        self.records.subscribe(move |change| {
-            let name = change.object().name();
-            if let Some(namespace) = name.strip_prefix(NAMESPACE_PREFIX) {
-                of_namespaces.add(namespace.to_owned());
-            } else if !name.starts_with(UPGRADE_PREFIX) && !change.is_deletion() {
-                of_objects.after(name.to_owned(), GRACE.unsigned_abs());
-            }
-        });
-        futures_util::future::join3(
-            work("trust", upgrade, String::clone, |_| async { self.upgrade().await.map(|()| None) }),
-            work("trust", namespaces, String::clone, |name| async move { self.track(&name).await.map(|()| None) }),
-            work("trust", objects, String::clone, |name| async move { self.sweep(&name).await }),
-        )
-        .await;
+/// The controller. Its keys are the names of records, including those that are still to be created.
+struct Upkeep {
+    trust: Arc<Trust>,
+    queue: Queue,
+}
+
+/// Starts the controller.
+pub fn start(tasks: &mut JoinSet<()>, trust: &Arc<Trust>, metrics: &Metrics) {
+    let (queue, namespaces) = (Queue::default(), &trust.tenancy.namespaces);
+    queue.add(UPGRADE_PREFIX.to_owned());
+    let own = queue.clone();
+    namespaces.subscribe(move |change| own.add(record::name_of_namespace(change.object().name())));
+    let upkeep = Upkeep { trust: trust.clone(), queue: queue.clone() };
+    controller::start(tasks, Arc::new(upkeep), &queue, WORKERS, metrics);
+}
+
+impl Controller for Upkeep {
+    const NAME: &'static str = "trust";
+    type State = ();
+
+    fn sources(&self) -> Vec<&Cache> {
+        vec![self.trust.records()]
     }
 
+    /// The write for which an object's record was created may still be under way.
+    fn postpones(&self, record: &Value) -> bool {
+        let is_of_object = ![NAMESPACE_PREFIX, UPGRADE_PREFIX].iter().any(|it| record.name().starts_with(it));
+        if is_of_object {
+            self.queue.after(record.name().to_owned(), GRACE.unsigned_abs());
+        }
+        is_of_object
+    }
+
+    async fn reconcile(&self, record: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let name = record.seen().name();
+        match name.strip_prefix(NAMESPACE_PREFIX) {
+            Some(namespace) => self.trust.track(namespace, Some(record)).await.map(|()| None),
+            None if name.starts_with(UPGRADE_PREFIX) => Ok(None),
+            None => self.trust.sweep(record).await,
+        }
+    }
+
+    async fn absent(&self, key: &str) -> Result<Option<Duration>, Error> {
+        match key.strip_prefix(NAMESPACE_PREFIX) {
+            Some(namespace) => self.trust.track(namespace, None).await?,
+            None if key == UPGRADE_PREFIX => self.trust.upgrade().await?,
+            None => {}
+        }
+        Ok(None)
+    }
+}
+
+impl Trust {
     /// Records that a namespace is a tenant's, and labels it for the webhooks once it no longer is.
-    async fn track(&self, name: &str) -> Result<(), Error> {
-        let (api, record_name) = (self.client.api(&NAMESPACES), record::name_of_namespace(name));
-        let namespace = self.tenancy.namespace(name);
-        let record = self.records.get("", &record_name);
-        if let Some(record) = &record
-            && !namespace.as_ref().is_some_and(|namespace| record::is_about(record, namespace))
+    async fn track(&self, name: &str, record: Option<&Handle>) -> Result<(), Error> {
+        let (api, namespace) = (self.client.api(&NAMESPACES), self.tenancy.namespace(name));
+        if let Some(record) = record
+            && !namespace.as_ref().is_some_and(|namespace| record::is_about(record.seen(), namespace))
         {
-            let is_outdated = !api.find("", name).await?.is_some_and(|live| record::is_about(record, &live));
+            let record = record.confirm().await?;
+            let is_outdated = !api.find("", name).await?.is_some_and(|live| record::is_about(&record, &live));
             // Either cache queues the namespace again when it catches up.
-            return if is_outdated { self.delete(record).await } else { Ok(()) };
+            return if is_outdated { record.delete(None).await } else { Ok(()) };
         }
         let Some(namespace) = namespace.filter(|namespace| !is_terminating(namespace)) else { return Ok(()) };
         let is_guarded = self.has_had_tenant(&namespace);
         self.join(name).await?;
         if is_guarded && record.is_none() && self.membership(&namespace) != Some(Membership::Outside) {
-            self.create(&record::new(&record_name, Some((&NAMESPACES, &*namespace)))).await?;
+            self.create(&record::new(&record::name_of_namespace(name), Some((&NAMESPACES, &*namespace)))).await?;
         }
-        let is_former = is_guarded && namespace.label(TENANT_LABEL).is_none();
-        if is_former != namespace.label(FORMER_TENANT).is_some() {
+        let relabel = |latest: &Value| -> Option<Value> {
+            let is_former = is_guarded && latest.label(TENANT_LABEL).is_none();
             let labels = map! { FORMER_TENANT => is_former.then_some("true") };
-            let metadata = map! { "uid" => namespace.meta_str("uid"), "labels" => labels };
-            api.patch("", name, &Patch::Merge(map! { "metadata" => metadata }.into()), &PatchParams::default()).await?;
-        }
-        Ok(())
+            (is_former != latest.label(FORMER_TENANT).is_some())
+                .then(|| map! { "metadata" => map! { "labels" => labels } }.into())
+        };
+        ignore_gone(Handle::new(&api, namespace).patch(relabel).await)
     }
 
     /// Removes the entries that match neither the stored object nor a write that may be under way.
-    async fn sweep(&self, name: &str) -> Result<Option<Duration>, Error> {
-        let Some(record) = self.records.get("", name) else { return Ok(None) };
-        let subject = record.sub("spec").sub("subject");
+    async fn sweep(&self, handle: &Handle) -> Result<Option<Duration>, Error> {
+        let (now, subject) = ((self.clock)(), RecordSpec::of(handle.seen()).subject);
         // The record of a family that does not run is needed when it runs again.
-        let resource = self.families.iter().flat_map(Family::kinds).find(|it| it.kind == subject.text("kind"));
+        let resource = self.families.iter().flat_map(Family::kinds).find(|it| it.kind == subject.kind);
         let Some(resource) = resource else { return Ok(None) };
-        let now = (self.clock)();
-        let live = self.client.api(&resource).find(subject.text("namespace"), subject.text("name")).await?;
-        let current = live.map(|live| contents(&resource, &live)).unwrap_or_default();
-        let before = Entry::all(Some(&*record));
+        // Admission has just written the record, and has removed the outdated entries itself.
+        if Entry::all(Some(handle.seen())).iter().any(|entry| entry.is_recent(now)) {
+            return Ok(Some(resync_after(GRACE.unsigned_abs())));
+        }
+        let record = handle.confirm().await?;
+        let object = self.client.api(&resource).find(&subject.namespace, &subject.name).await?;
+        let current = object.map(|object| contents(&resource, &object)).unwrap_or_default();
+        let before = Entry::all(Some(&record));
         let after = record::without_outdated(&before, &current, now);
         if after.is_empty() {
-            self.delete(&record).await?;
+            record.delete(None).await?;
         } else if after != before {
-            self.api().update(&record::with_entries(Value::clone(&record), &after)).await?;
+            self.api().update(&record::with_entries(record.into_value(), &after)).await?;
         }
-        let is_settled = after.iter().all(|entry| current.contains(&entry.content) || !entry.is_recent(now));
-        Ok(Some(resync_after(if is_settled { SWEEP_PERIOD } else { GRACE.unsigned_abs() })))
+        Ok(Some(resync_after(SWEEP_PERIOD)))
     }
 }

@@ -1,24 +1,25 @@
 //! Reserves the share of a write in all its budgets, or in none.
 
-use super::super::Context;
 use super::super::rejection::Rejection;
-use super::{Charge, TOO_MANY_NAMESPACES, check_resource_quotas, custom, rejected};
+use super::{Charge, TOO_MANY_NAMESPACES, Warnings, check_resource_quotas, custom, rejected};
+use crate::api::amounts::{Amounts, get};
+use crate::api::quota::{QuotaStatus, ResourceQuota};
 use crate::quota::batch::{Action, Batches, Verdict};
 use crate::quota::reservation::Claim;
 use crate::quota::sources::is_lasting;
-use crate::quota::usage::{Amounts, get};
-use crate::quota::{Budget, Source};
+use crate::quota::{Budget, Source, ledger};
 use crate::shared::Shared;
 use futures_util::future::join_all;
-use kinds::read::Read;
 use object::Value;
-use runtime::admission::Request;
+use runtime::admission::{Request, wait_until};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, timeout, timeout_at};
 
-/// The waits of a write that does not fit, in milliseconds. The first lets the watches report a deletion. The others apply
-/// while only reservations are in its way, and outlast those of a rejected write.
-const WAITS: [u64; 5] = [100, 200, 400, 800, 1000];
+/// How long a write waits while only reservations are in its way. It outlasts those of a rejected write.
+const RESERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
+/// How long a write that fits a budget waits for its namespace's share to rise.
+const SHARE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(PartialEq)]
 enum Outcome {
@@ -41,26 +42,31 @@ pub(super) async fn charge(
     request: &Request<'_>,
     object: &Value,
     mut charges: Vec<Charge>,
-    context: &mut Context<'_>,
+    dry_run: bool,
+    warnings: &mut Warnings,
 ) -> Result<(), Rejection> {
     let mut held = Held { shared, batches, charges: Vec::new() };
-    let native = if context.dry_run { Ok(()) } else { check_resource_quotas(shared, request, object).await };
-    let is_final = context.dry_run || native.is_err();
+    let native = if dry_run { Ok(()) } else { check_resource_quotas(shared, request, object).await };
+    let is_final = dry_run || native.is_err();
     if is_final || charges.len() > 1 {
         for charge in &charges {
-            if held.submit(request, charge, Action::Check, context).await? == Outcome::NameTaken {
+            if held.submit(request, charge, Action::Check, warnings).await? == Outcome::NameTaken {
                 return Ok(());
             }
         }
     }
-    // The share of a namespace may have risen while the check waited.
-    if context.dry_run || native.is_err() && check_resource_quotas(shared, request, object).await.is_err() {
-        return Ok(native?);
+    if dry_run {
+        return Ok(());
+    }
+    if native.is_err() {
+        // The budgets have room, which the ResourceQuotas of the namespace may not show yet.
+        let _ = timeout(SHARE_TIMEOUT, wait_until(|| charges.iter().all(|it| fits_share(shared, it)))).await;
+        check_resource_quotas(shared, request, object).await?;
     }
     // A CustomQuota comes first, so that its failure costs no other namespace anything.
     charges.sort_by_key(|(budget, _)| budget.owner.namespace().is_empty());
     for charge in charges {
-        let outcome = held.submit(request, &charge, Action::Reserve, context).await;
+        let outcome = held.submit(request, &charge, Action::Reserve, warnings).await;
         if outcome != Ok(Outcome::Fits) {
             // After a failure, the reservation expires.
             join_all(held.release()).await;
@@ -78,16 +84,14 @@ impl Held<'_> {
         request: &Request<'_>,
         (budget, claim): &Charge,
         action: Action,
-        context: &mut Context<'_>,
+        warnings: &mut Warnings,
     ) -> Result<Outcome, Rejection> {
         let mut result = self.batches.submit(self.shared, budget, claim, action).await;
-        for (i, wait) in WAITS.into_iter().enumerate() {
-            let Ok(Verdict::Exceeded { is_only_reserved, .. }) = result else { break };
-            // Namespaces are counted with a list, which is never behind.
-            if !is_only_reserved && (i > 0 || budget.counts_namespaces()) {
-                break;
-            }
-            tokio::time::sleep(Duration::from_millis(wait)).await;
+        let deadline = Instant::now() + RESERVATION_TIMEOUT;
+        while let Ok(Verdict::Exceeded { is_only_reserved: true, version, .. }) = result
+            && Instant::now() < deadline
+        {
+            let _ = timeout_at(deadline, ledger::changed(self.shared, budget, version)).await;
             result = self.batches.submit(self.shared, budget, claim, action).await;
         }
         let name = budget.owner.name();
@@ -102,8 +106,7 @@ impl Held<'_> {
             Ok(Verdict::Exceeded { current, .. }) => Err(exceeded(budget, request, &current, &claim.delta).into()),
             // A quota that is older than the manager's permissions must not block its kind.
             Ok(Verdict::Unmeasured(error)) if is_lasting(&error) => {
-                context.warnings.retain(|earlier| !earlier.starts_with(&format!("the quota {name} is not ")));
-                context.warnings.push(format!("the quota {name} is not enforced: {error}"));
+                warnings.unenforced(name, &error.to_string());
                 Ok(Outcome::Fits)
             }
             Ok(Verdict::Unmeasured(error)) | Err(error) => {
@@ -125,8 +128,16 @@ impl Drop for Held<'_> {
     }
 }
 
+/// Returns whether the cached ResourceQuota with a namespace's share of a budget has room for a claim, if there is one.
+fn fits_share(shared: &Shared, (budget, claim): &Charge) -> bool {
+    let share =
+        budget.share_name().and_then(|name| shared.quotas.resource_quotas().get(&claim.object.namespace, &name));
+    let QuotaStatus { hard, used } = share.map(|share| ResourceQuota::stored(&share).status).unwrap_or_default();
+    claim.delta.iter().all(|(name, delta)| hard.get(name).is_none_or(|hard| delta.plus(get(&used, name)) <= *hard))
+}
+
 async fn exists(shared: &Shared, request: &Request<'_>, claim: &Claim) -> bool {
-    let Ok(Some(resource)) = shared.client.resource_of(claim.object.text("apiVersion"), request.kind).await else {
+    let Ok(Some(resource)) = shared.client.resource_of(&claim.object.api_version, request.kind).await else {
         return false;
     };
     shared.client.api(&resource).get_metadata(request.namespace, request.name).await.is_ok()

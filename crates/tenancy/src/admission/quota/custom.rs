@@ -1,14 +1,13 @@
 //! Finds the custom quotas that cover a write, and what it adds to each.
 
-use super::super::Context;
 use super::super::autoscaling::AUTOSCALER_USERS;
 use super::super::protection::is_part_of_the_cluster;
 use super::super::rejection::Rejection;
-use super::{Charge, claim};
-use crate::api::custom_quota::Kind;
+use super::{Charge, Warnings, claim};
+use crate::api::amounts::{Amounts, get};
+use crate::api::custom_quota::{Kind, Total};
 use crate::index::is_terminating;
 use crate::quota::custom::{AMOUNT, amounts, at_least_zero, covers, in_turn, mentions};
-use crate::quota::usage::{Amounts, get, quantity};
 use crate::quota::{Budget, ledger};
 use crate::shared::Shared;
 use crate::shared::custom_quotas::Compiled;
@@ -30,12 +29,12 @@ pub(super) fn covering(
     shared: &Shared,
     request: &Request<'_>,
     namespace: &Value,
-    context: &mut Context<'_>,
+    warnings: &mut Warnings,
 ) -> Vec<Quota> {
     if is_exempt(shared, request) {
         return Vec::new();
     }
-    let quotas = &shared.custom_quotas;
+    let quotas = &shared.quotas.custom;
     // No ledger can be created in a terminating namespace, and neither can any other object.
     let applies = |quota: &Arc<Value>| {
         mentions(quota, request.kind)
@@ -47,10 +46,9 @@ pub(super) fn covering(
     for quota in quotas.list("").into_iter().chain(quotas.list(request.namespace)).filter(applies) {
         let name = quota.name();
         match quotas.parse(&quota) {
-            Err(problem) => context.warnings.push(format!("the quota {name} is not enforced: {problem}")),
+            Err(problem) => warnings.unenforced(name, &problem),
             Ok(compiled) => {
-                let problem = compiled.spec.problems.first();
-                context.warnings.extend(problem.map(|it| format!("the quota {name} is not fully enforced: {it}")));
+                warnings.partly_enforced(name, compiled.spec.problems.first());
                 if compiled.spec.sources_of(request.group, request.kind).next().is_some() {
                     found.push((quota, compiled));
                 }
@@ -75,8 +73,7 @@ pub(in crate::admission) fn is_counted_afterwards(request: &Request<'_>) -> bool
 }
 
 fn room((quota, compiled): &Quota) -> Quantity {
-    let used = quantity(quota.sub("status").sub("usage").sub("used"));
-    used.map_or(compiled.spec.limit, |used| compiled.spec.limit.minus(used))
+    Total::of(quota).used.map_or(compiled.spec.limit, |used| compiled.spec.limit.minus(used))
 }
 
 /// Returns what a write adds to each quota. Rejects an object whose amount cannot be read, unless that was so before.

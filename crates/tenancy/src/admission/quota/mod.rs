@@ -10,22 +10,22 @@ pub(crate) mod webhooks;
 
 use super::rejection::Rejection;
 use super::{Context, catch_up, is, namespaces};
+use crate::api::amounts::{Amounts, excess};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
+use crate::api::ledger::ObjectRef;
 use crate::api::subject::is_superuser;
 use crate::index::TENANT_LABEL;
 use crate::limits::{Kind, Limit};
 use crate::quota::batch::Batches;
 use crate::quota::reservation::{Claim, Write};
-use crate::quota::usage::{Amounts, excess, object_id};
+use crate::quota::usage::object_id;
 use crate::quota::{Budget, candidates, covers, of_rules};
 use crate::shared::Shared;
 use crate::status::unenforced_message;
-use client::Cache;
-use client::cache::Selection;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
 use kinds::admission::quota as native;
 use kinds::read::Read;
-use object::{Value, map};
+use object::Value;
 use runtime::admission::{Request, wait_until};
 use runtime::status::{generation, is_observed};
 use std::sync::Arc;
@@ -40,6 +40,22 @@ const SYNC_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A budget and what a write adds to it.
 type Charge = (Budget, Claim);
+
+/// The warnings about the quotas that cover a write, each with the name of its quota.
+#[derive(Default)]
+struct Warnings(Vec<(String, String)>);
+
+impl Warnings {
+    fn partly_enforced(&mut self, quota: &str, problem: Option<&String>) {
+        self.0.extend(problem.map(|it| (quota.to_owned(), format!("the quota {quota} is not fully enforced: {it}"))));
+    }
+
+    /// Replaces the earlier warnings about the same quota.
+    fn unenforced(&mut self, quota: &str, problem: &str) {
+        self.0.retain(|(name, _)| name != quota);
+        self.0.push((quota.to_owned(), format!("the quota {quota} is not enforced: {problem}")));
+    }
+}
 
 /// Rejects a namespace that joins a tenant whose cached namespaces already fill `namespaceOptions.quota`.
 pub(super) fn check_namespace_count(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
@@ -65,6 +81,23 @@ pub(super) async fn admit(
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
     let Some(object) = object else { return Ok(()) };
+    if context.dry_run && webhooks::is_probe(shared, request, object) {
+        return Err("the API server has loaded the webhooks for quotas".into());
+    }
+    let mut warnings = Warnings::default();
+    let result = reserve(shared, batches, request, object, context.dry_run, &mut warnings).await;
+    context.warnings.extend(warnings.0.into_iter().map(|(_, warning)| warning));
+    result
+}
+
+async fn reserve(
+    shared: &Arc<Shared>,
+    batches: &Batches,
+    request: &Request<'_>,
+    object: &Value,
+    dry_run: bool,
+    warnings: &mut Warnings,
+) -> Result<(), Rejection> {
     let is_namespace = is(request, &NAMESPACES);
     if is_namespace && (is_superuser(request) || namespaces::is_exempt(shared, request))
         || shared.is_controller(request.user) && object.label(MANAGED_BY) == Some(CONTROLLER)
@@ -77,23 +110,23 @@ pub(super) async fn admit(
     }
     let cached = shared.tenancy.namespace(request.namespace);
     let Some(namespace) = (if is_namespace { Some(object) } else { cached.as_deref() }) else { return Ok(()) };
-    if !is_namespace && !shared.pools.is_empty() {
+    if !is_namespace && !shared.quotas.pools.is_empty() {
         Box::pin(pools::await_quotas(shared, request, object, namespace)).await?;
     }
     let mut charges = Vec::new();
     if matches!(request.subresource, "" | "resize") {
         let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
         let mut budgets = tenant.as_ref().map(Budget::of_tenant).unwrap_or_default();
-        let global = candidates(&shared.global_quotas, namespace);
+        let global = candidates(&shared.quotas.global, namespace);
         budgets.extend(global.iter().filter(|quota| covers(quota, namespace)).map(Budget::global));
         for budget in budgets.into_iter().filter(|budget| budget.counts_namespaces() == is_namespace) {
-            context.warnings.extend(warning(&budget, request));
+            warnings.partly_enforced(budget.owner.name(), problem(&budget, request).as_ref());
             let usage_of = |object| budget.usage_of(request.group, request.resource, object, request.now);
             let claim = claim(request, object, &request.old.map(usage_of).unwrap_or_default(), usage_of(object));
             charges.extend(claim.map(|claim| (budget, claim)));
         }
     }
-    let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace, context) };
+    let custom = if is_namespace { Vec::new() } else { custom::covering(shared, request, namespace, warnings) };
     if charges.is_empty() && custom.is_empty() {
         return Ok(());
     }
@@ -102,9 +135,9 @@ pub(super) async fn admit(
         if charges.is_empty() {
             return Ok(());
         }
-        charge::charge(shared, batches, request, object, charges, context).await
+        charge::charge(shared, batches, request, object, charges, dry_run, warnings).await
     });
-    if shared.limits.registration.get().is_none() {
+    if shared.quotas.limits.registration.get().is_none() {
         return charged.await;
     }
     let timed_out = |_| Rejection::Unavailable("timed out reserving quota; try again".to_owned());
@@ -115,19 +148,19 @@ pub(super) async fn admit(
 async fn observe_limits(shared: &Shared, request: &Request<'_>) -> Result<(), Rejection> {
     let tenant = shared.tenancy.tenant_of(request.namespace);
     let applies = |limit: &Limit| shared.tenancy.namespace(request.namespace).is_some_and(|it| limit.selects(&it));
-    if tenant.is_none() && shared.limits.registration.get().is_some() {
+    if tenant.is_none() && shared.quotas.limits.registration.get().is_some() {
         // The API server may have selected the webhook by a label that the cache lacks.
         let limits = Limit::cluster_scoped(shared, "");
         if !limits.is_empty() && !limits.iter().any(applies) {
             let caught_up = catch_up(shared, &shared.tenancy.namespaces, &NAMESPACES, request.namespace).await;
-            caught_up.map_err(Rejection::Unavailable)?;
+            caught_up.map_err(|why| Rejection::Unavailable(why.into()))?;
         }
     }
     if let Some(name) = tenant {
         // The Tenant controller generates these quotas, or reports why it cannot.
         let is_generated = |tenant: Arc<Value>| {
             is_observed(&tenant)
-                || of_rules(&tenant).iter().all(|it| shared.global_quotas.get("", &it.object_name).is_some())
+                || of_rules(&tenant).iter().all(|it| shared.quotas.global.get("", &it.object_name).is_some())
         };
         let _ =
             tokio::time::timeout(SYNC_TIMEOUT, wait_until(|| shared.tenancy.tenant(&name).is_none_or(is_generated)))
@@ -158,16 +191,15 @@ async fn observe(shared: &Shared, expected: &Limit) -> Result<(), Rejection> {
     }
 }
 
-/// Returns the warning for a create that a quota counts, if some of its entries have no effect.
-fn warning(budget: &Budget, request: &Request<'_>) -> Option<String> {
+/// Returns why some entries of a quota have no effect, if it counts a create.
+fn problem(budget: &Budget, request: &Request<'_>) -> Option<String> {
     if request.old.is_some() || !budget.limits(request.group, request.resource) {
         return None;
     }
-    let problem = match budget.source {
-        crate::quota::Source::Global => unenforced_message(&budget.owner)?.to_owned(),
-        _ => budget.problems(&[]).into_iter().next()?,
-    };
-    Some(format!("the quota {} is not fully enforced: {problem}", budget.owner.name()))
+    match budget.source {
+        crate::quota::Source::Global => unenforced_message(&budget.owner).map(str::to_owned),
+        _ => budget.problems(&[]).into_iter().next(),
+    }
 }
 
 /// Returns what a write adds to the usage of a budget, if anything.
@@ -175,26 +207,25 @@ fn claim(request: &Request<'_>, object: &Value, before: &Amounts, usage: Amounts
     let delta = Some(excess(&usage, before)).filter(|delta| !delta.is_empty())?;
     let api_version = Some(object.text("apiVersion")).filter(|version| !version.is_empty()).unwrap_or("v1");
     let uid = request.old.unwrap_or(object).meta_str("uid");
-    let reference = map! {
-        "apiVersion" => api_version, "kind" => request.kind, "namespace" => request.namespace, "name" => request.name, "uid" => uid,
-    };
     let id = object_id(request.group, request.resource, request.namespace, request.name);
     let write = match request.old {
         _ if uid.is_empty() => Write::Unknown,
         None => Write::Create,
         Some(old) => old.meta_str("resourceVersion").parse().map_or(Write::Unknown, Write::Update),
     };
-    Some(Claim { id, object: reference.into(), usage, delta, write })
+    let [api_version, kind, namespace, name, uid] =
+        [api_version, request.kind, request.namespace, request.name, uid].map(str::to_owned);
+    Some(Claim { id, object: ObjectRef { api_version, kind, namespace, name, uid }, usage, delta, write })
 }
 
 /// Returns the error with which the ResourceQuota admission plugin, which runs last, is going to reject a write.
-async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
+async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), Rejection> {
     let (Request { resource: plural, namespace, .. }, write) = (*request, native_request(request, object));
     // How the plugin counts Pod-level resources depends on the server's version and feature gates.
     if namespace.is_empty() || !write.counts() || plural == "pods" && object.sub("spec").has("resources") {
         return Ok(());
     }
-    let (api, cache) = (shared.client.api(&RESOURCE_QUOTAS), resource_quotas(shared));
+    let (api, cache) = (shared.client.api(&RESOURCE_QUOTAS), shared.quotas.resource_quotas());
     let _ = tokio::time::timeout(SYNC_TIMEOUT, cache.synced()).await;
     for cached in cache.in_namespace(namespace).iter().filter(|quota| native::charge(quota, &write).is_err()) {
         // The cache may be behind.
@@ -209,9 +240,4 @@ async fn check_resource_quotas(shared: &Shared, request: &Request<'_>, object: &
 pub(super) fn native_request<'a>(request: &Request<'a>, object: &'a Value) -> native::Request<'a> {
     let Request { group, resource: plural, subresource, old, now, .. } = *request;
     native::Request { group, plural, subresource, object, old, now }
-}
-
-/// Returns the cache of all ResourceQuotas, which the first call opens.
-fn resource_quotas(shared: &Shared) -> &Cache {
-    shared.resource_quotas.get_or_init(|| Cache::open(shared.client.api(&RESOURCE_QUOTAS), Selection::default()))
 }

@@ -4,18 +4,18 @@
 //! therefore repeated as a dry run by the same user. That passes the same steps and starts later, so its rejection shows that
 //! the original is over.
 
-use super::{Charge, resource_quotas};
+use super::Charge;
+use crate::api::amounts::excess;
+use crate::api::quota::ResourceQuota;
 use crate::api::subject::split_account;
 use crate::quota::batch::{Action, Batches};
 use crate::quota::reservation::{Claim, Write};
-use crate::quota::usage::{amounts, excess};
 use crate::quota::{Budget, ledger};
 use crate::shared::Shared;
 use crate::tenant::provisioner::WEBHOOKS_NAME;
 use client::resources::RESOURCE_QUOTAS;
 use client::{Api, Error, WriteParams};
 use kinds::admission::quota as native;
-use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub(super) fn follow(
             tokio::time::sleep(POLL).await;
         }
         // A busy server gets at most one more request at a time from each namespace.
-        let _guard = shared.follow_up_locks.lock(write.object.namespace()).await;
+        let _guard = shared.quotas.follow_up_locks.lock(write.object.namespace()).await;
         match write.was_rejected(&shared).await {
             Ok(true) => {
                 write
@@ -86,7 +86,7 @@ impl Admitted {
 
     async fn was_rejected(&self, shared: &Shared) -> Result<bool, Error> {
         let Some(claim) = self.pending(shared) else { return Ok(false) };
-        let resource = shared.client.resource_of(claim.object.text("apiVersion"), claim.object.text("kind")).await?;
+        let resource = shared.client.resource_of(&claim.object.api_version, &claim.object.kind).await?;
         let Some(api) = resource.map(|resource| shared.client.api(&resource)) else { return Ok(false) };
         if !self.is_unchanged(&api, claim.write).await? {
             return Ok(false);
@@ -146,12 +146,13 @@ impl Admitted {
         if namespace.is_empty() || !write.counts() {
             return Ok(false);
         }
-        for cached in resource_quotas(shared).in_namespace(namespace) {
+        for cached in shared.quotas.resource_quotas().in_namespace(namespace) {
             let live = shared.client.api(&RESOURCE_QUOTAS).find(namespace, cached.name()).await?;
             let Some(live) = live.filter(|live| native::charge(live, &write).is_err()) else { continue };
-            let mut counted = amounts(live.sub("status").members("used"));
+            let ResourceQuota { spec, status } = ResourceQuota::stored(&live);
+            let mut counted = status.used;
             counted.retain(|name, _| native::is_about(write.group, write.plural, name));
-            let stored = Budget::detached(live.sub("spec")).list(shared, &[namespace.to_owned()]).await?;
+            let stored = Budget::detached(spec).list(shared, &[namespace.to_owned()]).await?;
             if excess(&counted, &stored.total).is_empty() {
                 return Ok(true);
             }

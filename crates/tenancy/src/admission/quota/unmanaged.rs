@@ -2,6 +2,7 @@
 
 use super::super::protection::is_part_of_the_cluster;
 use super::{custom, native_request, pools};
+use crate::api::quota::GlobalQuotaSpec;
 use crate::api::subject::is_superuser;
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, POOLS, discovery};
 use crate::pool::spec::quota_name;
@@ -9,7 +10,6 @@ use crate::quota;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
 use client::{Client, Error, ListParams, Resource};
 use kinds::admission::quota::is_about;
-use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 use runtime::status::is_deleted;
@@ -43,7 +43,7 @@ pub(in crate::admission) async fn find(
         return Ok(None);
     }
     for global in list(client, &GLOBAL_QUOTAS, "").await? {
-        let hard = global.sub("spec").sub("quota").members("hard");
+        let hard = GlobalQuotaSpec::of(&global).unwrap_or_default().quota.hard;
         if quota::covers(&global, &namespace) && hard.keys().any(|it| is_about(request.group, request.resource, it)) {
             return Ok(describe(&GLOBAL_QUOTAS, &global));
         }

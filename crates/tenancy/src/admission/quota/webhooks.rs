@@ -3,37 +3,43 @@
 //! The tenancy webhooks already select every kind in tenant namespaces, so a tenant's limit normally needs none. Any other
 //! gets a webhook that selects its resources in its namespaces.
 
-use super::super::{Admission, Context, webhooks};
+use super::super::{Admission, Context, is, webhooks};
 use crate::api::custom_quota::{self, Kind};
 use crate::api::labels::NAME;
+use crate::api::pool::PoolSpec;
+use crate::api::quota::QuotaSpec;
+use crate::api::{GROUP, LEDGERS};
 use crate::index::TENANT_LABEL;
 use crate::limits::{self, Limit};
 use crate::pool::spec::Pool;
-use crate::quota::native::quota_spec;
-use crate::quota::{Budget, confined_to, ledger};
+use crate::quota::{Budget, confined_to, digest, ledger};
 use crate::shared::Shared;
-use crate::shared::limits::Registration;
-use client::{Change, Error, Resource};
+use crate::shared::limits::{Derived, Registration};
+use crate::shared::watches::differs;
+use client::{Change, Error, Resource, WriteParams};
 use kinds::read::Read;
 use object::{Value, json, map};
+use runtime::admission::{Request, condition, rule, webhook};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// How long the write of a quota waits for its webhook.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// An aggregated API that hangs must not hold up the other webhooks.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time that API servers get to observe a changed webhook configuration.
-const PROPAGATION: Duration = Duration::from_millis(100);
+/// The label of the probe. Its value is the digest of the webhooks whose configuration selects the probe.
+const PROBE_LABEL: &str = "stanchion.dev/quota-webhooks";
+/// The shortest interval between two probes.
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Derives the validating webhooks for quotas and pools.
 pub struct QuotaWebhooks {
     shared: Arc<Shared>,
     wanted: watch::Receiver<u64>,
-    /// The value of `wanted` that the last webhooks were derived for.
-    revision: u64,
+    derived: Derived,
     /// The last result of discovery, which is used while discovery fails.
     resources: HashMap<Kind, Resource>,
     /// The same for the resources that a ResourceQuota names, by `GROUP/PLURAL`.
@@ -56,22 +62,34 @@ impl QuotaWebhooks {
     /// have their wildcards.
     pub fn follow(admission: &Admission, covers_tenants: bool) -> Option<Self> {
         let shared = admission.shared.get()?.clone();
-        let [wanted, registered] = [0, 0].map(watch::Sender::new);
+        let (wanted, registered) = (watch::Sender::new(0), watch::Sender::new(Derived::default()));
         let registration = Registration { covers_tenants, wanted, registered };
-        let wanted = shared.limits.registration.get_or_init(|| registration).wanted.subscribe();
+        let wanted = shared.quotas.limits.registration.get_or_init(|| registration).wanted.subscribe();
         let subscribe = |cache: &client::Cache, kind: Option<limits::Kind>| {
             let weak = Arc::downgrade(&shared);
             cache.subscribe(move |change| {
                 let Some(shared) = weak.upgrade() else { return };
                 if kind.map_or_else(|| namespace_changed(&shared, change), |kind| limit_changed(&shared, kind, change))
                 {
-                    shared.limits.registration.get().into_iter().for_each(|it| it.wanted.send_modify(|n| *n += 1));
+                    shared
+                        .quotas
+                        .limits
+                        .registration
+                        .get()
+                        .into_iter()
+                        .for_each(|it| it.wanted.send_modify(|n| *n += 1));
                 }
             });
         };
         limits::Kind::ALL.into_iter().for_each(|kind| subscribe(kind.cache(&shared), Some(kind)));
         subscribe(&shared.tenancy.namespaces, None);
-        Some(QuotaWebhooks { shared, wanted, revision: 0, resources: HashMap::new(), counted: HashMap::new() })
+        Some(QuotaWebhooks {
+            shared,
+            wanted,
+            derived: Derived::default(),
+            resources: HashMap::new(),
+            counted: HashMap::new(),
+        })
     }
 
     /// Waits until other webhooks may be needed than those last derived.
@@ -82,7 +100,7 @@ impl QuotaWebhooks {
 
     /// Returns the webhooks for the present limits, and for those that are being written.
     pub async fn derive(&mut self) -> Vec<Value> {
-        self.revision = *self.wanted.borrow_and_update();
+        let revision = *self.wanted.borrow_and_update();
         let (shared, mut scopes) = (self.shared.clone(), Scopes::default());
         // A limit moves from the first list to the second.
         let mut all = Limit::expected(&shared);
@@ -95,7 +113,7 @@ impl QuotaWebhooks {
                 // The ResourceQuota enforces a grant. Admission only has to wait for its first version.
                 limits::Kind::Pool => {
                     let defaults = Pool::read(&limit.object).unwrap_or_default().defaults;
-                    self.counted_by(&Budget::detached(&quota_spec(&Value::Null, &defaults))).await
+                    self.counted_by(&Budget::detached(QuotaSpec::default().with_limits(&defaults))).await
                 }
                 limits::Kind::CustomQuota | limits::Kind::GlobalCustomQuota => {
                     let kinds = custom_quota::named_kinds(&limit.object);
@@ -109,13 +127,17 @@ impl QuotaWebhooks {
             };
             resources.into_iter().for_each(|resource| scopes.insert(&shared, &limit, resource));
         }
-        scopes.into_webhooks(&shared)
+        let mut all = scopes.into_webhooks(&shared);
+        let digest = (!all.is_empty()).then(|| digest(&json::to_string(&all.clone().into()), 16));
+        all.extend(digest.as_deref().map(|digest| probe_webhook(&shared.user, digest)));
+        self.derived = Derived { revision, digest };
+        all
     }
 
     /// Notes that the webhooks last derived are registered.
     pub fn set_registered(&self) {
-        if let Some(registration) = self.shared.limits.registration.get() {
-            registration.registered.send_replace(self.revision);
+        if let Some(registration) = self.shared.quotas.limits.registration.get() {
+            registration.registered.send_replace(self.derived.clone());
         }
     }
 
@@ -144,22 +166,55 @@ pub(in crate::admission) async fn expect(
     limit: &Value,
     context: &mut Context<'_>,
 ) {
-    shared.limits.expect(&kind.resource().plural, limit);
-    let Some(registration) = shared.limits.registration.get().filter(|_| needs_webhook(shared, kind, limit)) else {
+    shared.quotas.limits.expect(&kind.resource().plural, limit);
+    let Some(registration) = shared.quotas.limits.registration.get().filter(|_| needs_webhook(shared, kind, limit))
+    else {
         return;
     };
-    let (mut registered, mut revision) = (registration.registered.subscribe(), 0);
+    let mut revision = 0;
     registration.wanted.send_modify(|wanted| {
         *wanted += 1;
         revision = *wanted;
     });
-    let waited = tokio::time::timeout(REGISTRATION_TIMEOUT, registered.wait_for(|it| *it >= revision)).await.is_ok();
-    match waited {
-        true => tokio::time::sleep(PROPAGATION).await,
-        false => {
-            context.warnings.push("the quota is not enforced until the manager has registered its webhook".to_owned())
-        }
+    if tokio::time::timeout(REGISTRATION_TIMEOUT, loaded(shared, registration, revision)).await.is_err() {
+        context.warnings.push("the quota is not enforced until the manager has registered its webhook".to_owned());
     }
+}
+
+/// Waits until the API server calls the webhooks of a revision or a later one. It loads a configuration as a whole, so
+/// that is the case once the probe's webhook rejects a dry run.
+async fn loaded(shared: &Shared, registration: &Registration, revision: u64) {
+    let _ = registration.registered.subscribe().wait_for(|it| it.revision >= revision).await;
+    let (api, started) = (shared.client.api(&LEDGERS), Instant::now());
+    let params = WriteParams { dry_run: true, ..WriteParams::default() };
+    loop {
+        let Some(digest) = registration.registered.borrow().digest.clone() else { return };
+        let metadata = map! { "name" => "quota-webhooks-probe", "labels" => map! { PROBE_LABEL => digest } };
+        let target = map! { "apiGroup" => GROUP, "kind" => "GlobalCustomQuota", "name" => "probe" };
+        let probe = map! {
+            "apiVersion" => LEDGERS.api_version(), "kind" => &*LEDGERS.kind, "metadata" => metadata,
+            "spec" => map! { "targetRef" => target },
+        };
+        // The manager's own namespace may not exist yet.
+        if api.create_with("kube-system", &probe.into(), &params).await.is_err_and(|error| error.is_forbidden()) {
+            return;
+        }
+        tokio::time::sleep(PROBE_INTERVAL.max(started.elapsed() / 4)).await;
+    }
+}
+
+/// Returns the webhook that selects only the probe for a digest.
+fn probe_webhook(user: &str, digest: &str) -> Value {
+    let by_manager = condition("the-manager", format!("request.userInfo.username == {}", object::go::quote(user)));
+    let mut webhook =
+        webhook("quota-probe", rule(GROUP, vec![LEDGERS.plural.to_string()], &["CREATE"]), vec![by_manager]);
+    webhook.set_at(&["objectSelector", "matchLabels", PROBE_LABEL], digest.into());
+    webhook
+}
+
+/// Returns whether a dry run is the probe of [`loaded`].
+pub(super) fn is_probe(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
+    is(request, &LEDGERS) && shared.is_controller(request.user) && object.label(PROBE_LABEL).is_some()
 }
 
 impl Scopes {
@@ -215,7 +270,7 @@ fn system_namespaces(shared: &Shared) -> [&str; 2] {
 }
 
 fn covers_tenants(shared: &Shared) -> bool {
-    shared.limits.registration.get().is_some_and(|registration| registration.covers_tenants)
+    shared.quotas.limits.registration.get().is_some_and(|registration| registration.covers_tenants)
 }
 
 fn needs_webhook(shared: &Shared, kind: limits::Kind, limit: &Value) -> bool {
@@ -223,7 +278,7 @@ fn needs_webhook(shared: &Shared, kind: limits::Kind, limit: &Value) -> bool {
         limits::Kind::CustomQuota => shared.tenancy.tenant_of(limit.namespace()).is_some(),
         limits::Kind::GlobalQuota | limits::Kind::GlobalCustomQuota => confined_to(limit).is_some(),
         limits::Kind::Pool => {
-            limit.sub("spec").list("selectors").iter().all(|it| it.sub("matchLabels").has(TENANT_LABEL))
+            PoolSpec::of(limit).unwrap_or_default().selectors.iter().all(|it| it.sub("matchLabels").has(TENANT_LABEL))
         }
     };
     !(is_in_a_tenant && covers_tenants(shared))
@@ -238,15 +293,11 @@ fn limit_changed(shared: &Shared, kind: limits::Kind, change: &Change) -> bool {
 }
 
 fn namespace_changed(shared: &Shared, change: &Change) -> bool {
-    let (quotas, name) = (&shared.custom_quotas, change.object().name());
+    let (quotas, name) = (&shared.quotas.custom, change.object().name());
     match system_namespaces(shared).contains(&name) {
         true => differs(change, &["metadata", "labels"]),
         false => differs(change, &["metadata", "labels", TENANT_LABEL]) && !quotas.list(name).is_empty(),
     }
-}
-
-fn differs(change: &Change, path: &[&str]) -> bool {
-    change.old.as_ref().map(|old| old.at(path)) != change.new.as_ref().map(|new| new.at(path))
 }
 
 /// Returns the requirements of a label selector, as the API server stores them.

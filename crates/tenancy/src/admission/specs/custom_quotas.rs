@@ -2,13 +2,12 @@
 
 use super::super::Context;
 use super::super::confinement::is_allowed;
-use crate::api::custom_quota::{Kind, Spec};
+use super::super::rejection::Rejection;
+use crate::api::custom_quota::{Declaration, Kind, Spec, Total};
 use crate::api::discovery;
 use crate::quota::custom::in_turn;
-use crate::quota::usage::quantity;
 use crate::shared::Shared;
-use client::Resource;
-use kinds::read::Read;
+use client::{Error, Resource};
 use object::{Value, map};
 use runtime::admission::Request;
 use runtime::runner::compute;
@@ -22,13 +21,13 @@ pub(super) async fn review(
     request: &Request<'_>,
     quota: &Value,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     let spec = in_turn(shared, quota, || Spec::read(quota)).await?;
-    let (quotas, namespace) = (&shared.custom_quotas, request.namespace);
+    let (quotas, namespace) = (&shared.quotas.custom, request.namespace);
     match request.old {
         Some(old) => check_change(old, quota, &spec)?,
         None if !namespace.is_empty() && quotas.list(namespace).len() >= MAX_PER_NAMESPACE => {
-            return Err(format!("a namespace can have at most {MAX_PER_NAMESPACE} CustomQuotas"));
+            return Err(format!("a namespace can have at most {MAX_PER_NAMESPACE} CustomQuotas").into());
         }
         None => {}
     }
@@ -38,10 +37,11 @@ pub(super) async fn review(
             .push(format!("{} are not enforced until the manager can list and watch them", request.resource));
     }
     for kind in spec.kinds() {
-        let resource =
-            kind.resolve(&shared.client).await.map_err(|error| format!("failed to discover {kind}: {error}"))?;
+        let resource = kind.resolve(&shared.client).await.map_err(|error| undiscovered(kind, &error))?;
         match &resource {
-            Some(resource) if !resource.namespaced => return Err(format!("spec.sources: {kind} is not namespaced")),
+            Some(resource) if !resource.namespaced => {
+                return Err(format!("spec.sources: {kind} is not namespaced").into());
+            }
             Some(resource) => check_watchable(shared, kind, resource).await?,
             None => context.warnings.push(format!("{kind} is not served; the quota applies to it once it is")),
         }
@@ -53,32 +53,36 @@ pub(super) async fn review(
             return Err(format!(
                 "spec.sources: user {:?} cannot list {kind}, which the quota would disclose",
                 request.user
-            ));
+            )
+            .into());
         }
     }
     Ok(())
 }
 
-async fn check_watchable(shared: &Shared, kind: &Kind, resource: &Resource) -> Result<(), String> {
-    match discovery::is_watchable(&shared.client, resource).await {
-        Ok(true) => Ok(()),
-        Ok(false) => Err(format!("spec.sources: {kind} cannot be limited, because it cannot be listed and watched")),
-        Err(error) => Err(format!("failed to discover {kind}: {error}")),
+async fn check_watchable(shared: &Shared, kind: &Kind, resource: &Resource) -> Result<(), Rejection> {
+    match discovery::is_watchable(&shared.client, resource).await.map_err(|error| undiscovered(kind, &error))? {
+        true => Ok(()),
+        false => Err(format!("spec.sources: {kind} cannot be limited, because it cannot be listed and watched").into()),
     }
 }
 
-fn check_change(old: &Value, new: &Value, spec: &Spec) -> Result<(), String> {
-    let used = quantity(old.sub("status").sub("usage").sub("used"));
-    let Some(used) = used.filter(|used| used.sign().is_gt()) else { return Ok(()) };
-    let (stored, old, new) = (old, old.sub("spec"), new.sub("spec"));
-    let changed = ["sources", "scopeSelectors"].into_iter().find(|field| old.list(field) != new.list(field));
+fn undiscovered(kind: &Kind, error: &Error) -> Rejection {
+    Rejection::Unavailable(format!("failed to discover {kind}: {error}"))
+}
+
+fn check_change(stored: &Value, new: &Value, spec: &Spec) -> Result<(), String> {
+    let Some(used) = Total::of(stored).used.filter(|used| used.sign().is_gt()) else { return Ok(()) };
+    let [old, new] = [stored, new].map(|quota| Declaration::of(quota).unwrap_or_default());
+    let changed = (old.sources != new.sources).then_some("sources");
+    let changed = changed.or((old.scope_selectors != new.scope_selectors).then_some("scopeSelectors"));
     // An invalid source can always be corrected.
     if let Some(field) = changed.filter(|_| compute(|| Spec::read(stored)).is_ok()) {
         return Err(format!(
             "spec.{field} cannot be changed while usage is recorded (usage: {used}); create a new quota instead"
         ));
     }
-    if spec.limit < used && quantity(old.sub("limit")).is_some_and(|previous| spec.limit < previous) {
+    if spec.limit < used && old.limit.is_some_and(|previous| spec.limit < previous) {
         return Err(format!(
             "spec.limit cannot be lowered below current usage ({used}); requested limit: {}",
             spec.limit

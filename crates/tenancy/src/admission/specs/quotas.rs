@@ -3,16 +3,18 @@
 use super::super::Context;
 use super::super::quota::selection;
 use super::{check_selector, each, require};
+use crate::api::amounts::get;
+use crate::api::quota::{GlobalQuotaSpec, GlobalQuotaStatus, QuotaSpec};
 use crate::index::is_owned_by;
 use crate::limits::{Kind, Limit};
 use crate::pool::spec::Pool;
 use crate::quota::native::check_entry;
-use crate::quota::usage::{amounts, get};
 use crate::quota::{Budget, of_rules, per_namespace};
 use crate::shared::Shared;
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::typed;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,13 +31,9 @@ pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value
                 quota.path, quota.name
             ));
         }
-        let live = shared.global_quotas.get("", &quota.object_name).filter(|live| is_owned_by(live, tenant));
+        let live = shared.quotas.global.get("", &quota.object_name).filter(|live| is_owned_by(live, tenant));
         validate(&quota.path, &quota.spec, live.as_deref())?;
-        check_entries(
-            &quota.path,
-            quota.spec.sub("quota"),
-            stored.iter().find(|it| it.name == quota.name).map(|it| it.spec.sub("quota")),
-        )?;
+        check_spec(&quota.path, &quota.quota, stored.iter().find(|it| it.name == quota.name).map(|it| &it.quota))?;
     }
     let [items, stored] =
         [tenant, old.unwrap_or(&Value::Null)].map(|it| it.sub("spec").sub("resourceQuotas").list("items"));
@@ -47,12 +45,15 @@ pub(super) fn validate_rules(shared: &Shared, tenant: &Value, old: Option<&Value
 
 /// Rejects the entries that a ResourceQuota cannot have, except those that were already invalid in the `stored` version.
 pub(super) fn check_entries(path: &str, quota: &Value, stored: Option<&Value>) -> Result<(), String> {
-    let path = format!("{path}.hard");
+    check_spec(path, &QuotaSpec::stored(quota), stored.map(QuotaSpec::stored).as_ref())
+}
+
+fn check_spec(path: &str, quota: &QuotaSpec, stored: Option<&QuotaSpec>) -> Result<(), String> {
+    let (path, limits) = (format!("{path}.hard"), quota.limits());
     let was_invalid =
-        |name: &str| stored.is_some_and(|it| it.sub("hard").has(name) && check_entry(&path, it, name).is_err());
-    let is_quantity = |name: &str| amounts(quota.members("hard")).get(name).is_some_and(|limit| limit.sign().is_ge());
-    let mut names = quota.members("hard").keys().filter(|name| is_quantity(name) && !was_invalid(name));
-    names.try_for_each(|name| check_entry(&path, quota, name))
+        |name: &str| stored.is_some_and(|it| it.hard.contains_key(name) && check_entry(&path, it, name).is_err());
+    let mut names = limits.iter().filter(|(name, limit)| limit.sign().is_ge() && !was_invalid(name));
+    names.try_for_each(|(name, _)| check_entry(&path, quota, name))
 }
 
 /// Warns of what a Tenant, a quota or a pool with a new `spec` is not going to enforce.
@@ -63,14 +64,14 @@ pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value,
         let limit = Limit { kind, object: Arc::new(object.clone()) };
         budgets.extend((kind == Kind::GlobalQuota).then(|| Budget::global(&limit.object)).map(|it| (it.field(), it)));
         if kind == Kind::Pool {
-            native.extend(Pool::read(object).map(|pool| ("the pool".to_owned(), pool.entries(object))));
+            native.extend(Pool::read(object).map(|pool| ("the pool".to_owned(), pool.entries())));
         }
         limits.push(limit);
     } else if request.resource == "tenants" {
         budgets.extend(Budget::of_tenant(&Arc::new(object.clone())).into_iter().map(|it| (it.field(), it)));
         native = per_namespace(object);
         for rule in of_rules(object) {
-            budgets.push((rule.path.clone(), Budget::detached(rule.spec.sub("quota"))));
+            budgets.push((rule.path.clone(), Budget::detached(rule.quota.clone())));
             limits.push(Limit::of_rule(rule));
         }
     }
@@ -95,9 +96,10 @@ pub(super) async fn warn(shared: &Shared, request: &Request<'_>, object: &Value,
 /// Checks the `spec` of a GlobalResourceQuota. A limit of the `live` object cannot be lowered below its usage.
 pub(super) fn validate(path: &str, spec: &Value, live: Option<&Value>) -> Result<(), String> {
     each("spec", spec, "namespaceSelectors", check_selector)?;
-    let hard = amounts(spec.sub("quota").members("hard"));
+    let spec: GlobalQuotaSpec = typed::read(spec).map_err(|error| format!("spec: {error}"))?;
+    let hard = spec.quota.limits();
     require(!hard.is_empty(), &format!("{path}.hard"), "at least one resource is required")?;
-    for name in spec.sub("quota").members("hard").keys() {
+    for name in spec.quota.hard.keys() {
         require(
             hard.get(name).is_some_and(|limit| limit.sign().is_ge()),
             &format!("{path}.hard[{name:?}]"),
@@ -105,9 +107,10 @@ pub(super) fn validate(path: &str, spec: &Value, live: Option<&Value>) -> Result
         )?;
     }
     let Some(live) = live else { return Ok(()) };
-    let is_rescoped = live.sub("spec").list("namespaceSelectors") != spec.list("namespaceSelectors");
-    let used = amounts(live.sub("status").sub("total").members("used"));
-    for (name, previous) in amounts(live.sub("spec").sub("quota").members("hard")) {
+    let (stored, used) =
+        (GlobalQuotaSpec::of(live).unwrap_or_default(), GlobalQuotaStatus::of(live).unwrap_or_default().total.used);
+    let is_rescoped = stored.namespace_selectors != spec.namespace_selectors;
+    for (name, previous) in stored.quota.limits() {
         let (limit, used) = (hard.get(&name), get(&used, &name));
         let change = match limit {
             Some(limit) if *limit >= previous => continue,

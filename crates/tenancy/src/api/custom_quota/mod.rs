@@ -1,9 +1,12 @@
 //! The `spec` of a CustomQuota or GlobalCustomQuota, and the amount that it charges for an object.
 
 mod expression;
+mod stored;
 mod syntax;
 #[cfg(test)]
 mod tests;
+
+pub use stored::{CountedObject, Declaration, DeclaredSource, Status, Target, Total};
 
 use client::{Client, Error, Resource};
 use expression::{Amount, Condition, Path};
@@ -11,6 +14,8 @@ use kinds::quantity::Quantity;
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, names};
+use runtime::internal::typed::Raw;
+use std::ops::Deref;
 
 /// The most work that one quota spends on one object, in CEL cost units and JSONPath steps.
 const MAX_WORK: u64 = 100_000;
@@ -32,8 +37,7 @@ pub struct Spec {
 
 /// An entry of `sources`.
 pub struct Source {
-    /// The position in `spec.sources`.
-    pub index: usize,
+    pub declared: DeclaredSource,
     pub kind: Kind,
     amount: Amount,
     is_subtracted: bool,
@@ -77,7 +81,13 @@ pub fn validate(quota: &Value) -> Result<(), String> {
 
 /// Returns the kinds that the sources of a quota name, even if it is otherwise invalid.
 pub fn named_kinds(quota: &Value) -> Vec<Kind> {
-    quota.sub("spec").list("sources").iter().take(MAX_SOURCES).filter_map(|source| Kind::read(source).ok()).collect()
+    Declaration::of(quota)
+        .unwrap_or_default()
+        .sources
+        .iter()
+        .take(MAX_SOURCES)
+        .filter_map(|source| Kind::read(source).ok())
+        .collect()
 }
 
 impl Spec {
@@ -90,24 +100,26 @@ impl Spec {
     /// Reads a `spec` that admission may not have checked. Invalid sources and namespace selectors are left out, as long as
     /// one source remains.
     pub fn read_stored(quota: &Value) -> Result<Self, String> {
-        let spec = quota.sub("spec");
-        if budget::size(spec) > MAX_BYTES {
+        if budget::size(quota.sub("spec")) > MAX_BYTES {
             return Err(format!("spec: must be smaller than {} KiB", MAX_BYTES >> 10));
         }
-        let limit = spec.opt_int("limit").map(Quantity::of_integer).or(Quantity::parse(spec.text("limit")).ok());
+        let spec = Declaration::of(quota).map_err(|error| format!("spec: {error}"))?;
         let limit =
-            limit.filter(|limit| limit.sign().is_gt()).ok_or("spec.limit: must be a quantity greater than 0")?;
-        let selectors = spec.list("sources").iter().flat_map(|source| source.list("selectors"));
+            spec.limit.filter(|limit| limit.sign().is_gt()).ok_or("spec.limit: must be a quantity greater than 0")?;
+        let selectors = spec.sources.iter().flat_map(|source| &source.selectors);
         let tests: usize =
             selectors.map(|it| 1 + it.list("fieldSelectors").len() + it.list("celExpressions").len()).sum();
-        if !(1..=MAX_SOURCES).contains(&spec.list("sources").len()) || tests > MAX_TESTS {
+        if !(1..=MAX_SOURCES).contains(&spec.sources.len()) || tests > MAX_TESTS {
             return Err(format!(
                 "spec.sources: must have 1 to {MAX_SOURCES} items, with at most {MAX_TESTS} selectors and expressions in all"
             ));
         }
-        let mut problems = Vec::from_iter(each("spec", spec, "namespaceSelectors", labels).err());
-        let (scopes, mut sources) = (each("spec", spec, "scopeSelectors", labels)?, Vec::new());
-        for (index, source) in spec.list("sources").iter().enumerate() {
+        let mut problems = Vec::from_iter(
+            each("spec.namespaceSelectors", spec.namespace_selectors.iter().map(Raw::deref), labels).err(),
+        );
+        let (scopes, mut sources) =
+            (each("spec.scopeSelectors", spec.scope_selectors.iter().map(Raw::deref), labels)?, Vec::new());
+        for (index, source) in spec.sources.iter().enumerate() {
             match Source::read(index, source) {
                 Ok(source) => sources.push(source),
                 Err(problem) => problems.push(problem),
@@ -162,10 +174,10 @@ impl Spec {
 }
 
 impl Source {
-    fn read(index: usize, source: &Value) -> Result<Self, String> {
+    fn read(index: usize, source: &DeclaredSource) -> Result<Self, String> {
         let path = &format!("spec.sources[{index}]");
         let kind = Kind::read(source).map_err(|why| format!("{path}: {why}"))?;
-        let amount = match (source.text("op"), source.text("path"), source.text("cel")) {
+        let amount = match (source.op.as_str(), source.path.as_str(), source.cel.as_str()) {
             ("count", "", "") => Amount::One,
             ("count", ..) => return Err(format!("{path}: path and cel must be empty when op is count")),
             ("" | "add" | "sub", text, "") if !text.is_empty() => {
@@ -177,11 +189,11 @@ impl Source {
             ("" | "add" | "sub", ..) => return Err(format!("{path}: exactly one of path and cel is required")),
             _ => return Err(format!("{path}.op: must be add, sub or count")),
         };
-        let selectors = each(path, source, "selectors", Selector::read)?;
-        let mut tests = (source.list("selectors").iter())
+        let selectors = each(&format!("{path}.selectors"), source.selectors.iter().map(Raw::deref), Selector::read)?;
+        let mut tests = (source.selectors.iter())
             .flat_map(|selector| [selector.strings("fieldSelectors"), selector.strings("celExpressions")].concat());
         let tests_phase = tests.any(|text| text.contains("status.phase"));
-        Ok(Source { index, kind, amount, is_subtracted: source.text("op") == "sub", selectors, tests_phase })
+        Ok(Source { kind, amount, is_subtracted: source.op == "sub", selectors, tests_phase, declared: source.clone() })
     }
 
     /// Returns the signed amount of an object, or `None` if the source does not select it.
@@ -206,12 +218,12 @@ impl Source {
 
 impl Kind {
     /// Reads `kind` and an `apiVersion` of the form `v1`, `GROUP/VERSION`, `GROUP/*` or `GROUP`.
-    fn read(source: &Value) -> Result<Self, String> {
-        let (group, version) = match source.text("apiVersion") {
+    fn read(source: &DeclaredSource) -> Result<Self, String> {
+        let (group, version) = match source.api_version.as_str() {
             "" | "v1" => ("", "v1"),
             other => other.split_once('/').unwrap_or((other, "*")),
         };
-        let name = source.text("kind");
+        let name = source.kind.as_str();
         let is_valid = (group.is_empty() || names::dns1123_subdomain(group).is_empty())
             && (version == "*" || names::dns1123_label(version).is_empty())
             && names::dns1123_label(&name.to_lowercase()).is_empty();
@@ -246,8 +258,8 @@ impl std::fmt::Display for Kind {
 
 impl Selector {
     fn read(path: &str, selector: &Value) -> Result<Self, String> {
-        let parse = |field, parse: fn(&str) -> Result<Condition, String>| {
-            each(path, selector, field, |path, text| {
+        let parse = |field: &str, parse: fn(&str) -> Result<Condition, String>| {
+            each(&format!("{path}.{field}"), selector.list(field).iter(), |path, text| {
                 parse(text.as_str().unwrap_or_default()).map_err(|why| format!("{path}: {why}"))
             })
         };
@@ -286,11 +298,10 @@ pub fn labels(path: &str, selector: &Value) -> Result<Labels, String> {
 }
 
 /// Reads each item of a list, passing its path.
-fn each<T>(
+fn each<'a, T>(
     path: &str,
-    parent: &Value,
-    field: &str,
+    items: impl Iterator<Item = &'a Value>,
     read: impl Fn(&str, &Value) -> Result<T, String>,
 ) -> Result<Vec<T>, String> {
-    parent.list(field).iter().enumerate().map(|(i, item)| read(&format!("{path}.{field}[{i}]"), item)).collect()
+    items.enumerate().map(|(i, item)| read(&format!("{path}[{i}]"), item)).collect()
 }

@@ -1,21 +1,21 @@
 //! Gauges for custom quotas, under Capsule's metric names.
 
-use crate::quota::usage::quantity;
+use crate::api::amounts::number;
+use crate::api::custom_quota::{Declaration, Status, Total};
 use crate::shared::custom_quotas::CustomQuotas;
-use kinds::read::Read;
 use object::Value;
 use runtime::metrics::{Families, Gauge};
 use std::sync::Arc;
 
 /// Reads a gauge's value from a quota.
-type Reader = fn(&Value) -> Option<f64>;
+type Reader = fn(&Declaration, &Total) -> Option<f64>;
 
 const AMOUNTS: [(&str, &str, Reader); 4] = [
-    ("limit", "Limit", limit),
-    ("usage", "Usage", used),
-    ("available", "Remaining amount", |quota| number(quota.sub("status").sub("usage").sub("available"))),
-    ("usage_percentage", "Usage in percent", |quota| {
-        Some(100.0 * used(quota)? / limit(quota).filter(|limit| *limit > 0.0)?)
+    ("limit", "Limit", |spec, _| spec.limit.map(number)),
+    ("usage", "Usage", |_, total| total.used.map(number)),
+    ("available", "Remaining amount", |_, total| total.available.map(number)),
+    ("usage_percentage", "Usage in percent", |spec, total| {
+        Some(100.0 * number(total.used?) / spec.limit.map(number).filter(|limit| *limit > 0.0)?)
     }),
 ];
 
@@ -28,20 +28,25 @@ pub fn collect(out: &mut Families, quotas: &CustomQuotas) {
 fn collect_kind(out: &mut Families, prefix: &str, kind: &str, quotas: &[Arc<Value>]) {
     let mut gauge = Gauge::new(out, &format!("{prefix}_condition"), &format!("Status conditions of each {kind}."));
     quotas.iter().for_each(|quota| gauge.conditions(&labels(quota), quota));
+    let quotas: Vec<_> = quotas.iter().map(|it| (it, Declaration::of(it).unwrap_or_default(), Total::of(it))).collect();
     for (name, subject, read) in AMOUNTS {
         let mut gauge = Gauge::new(out, &format!("{prefix}_resource_{name}"), &format!("{subject} of each {kind}."));
-        for (quota, value) in quotas.iter().filter_map(|quota| Some((quota, read(quota)?))) {
+        for (quota, value) in quotas.iter().filter_map(|(quota, spec, total)| Some((quota, read(spec, total)?))) {
             gauge.sample_f64(&labels(quota), value);
         }
     }
     let help = format!("Usage of each object in the claims of a {kind} that sets emitMetricPerClaimUsage.");
     let mut gauge = Gauge::new(out, &format!("{prefix}_resource_item_usage"), &help);
-    for quota in quotas.iter().filter(|quota| quota.sub("spec").sub("options").flag("emitMetricPerClaimUsage")) {
-        for claim in quota.sub("status").list("claims") {
-            let [name, kind, group] = ["name", "kind", "group"].map(|field| (field, claim.text(field)));
-            let labels =
-                [("custom_quota", quota.name()), ("target_namespace", claim.text("namespace")), name, kind, group];
-            gauge.sample_f64(&labels, number(claim.sub("usage")).unwrap_or_default());
+    for (quota, ..) in quotas.iter().filter(|(_, spec, _)| spec.options.emit_metric_per_claim_usage) {
+        for claim in Status::of(quota).claims {
+            let labels = [
+                ("custom_quota", quota.name()),
+                ("target_namespace", claim.namespace.as_str()),
+                ("name", claim.name.as_str()),
+                ("kind", claim.kind.as_str()),
+                ("group", claim.group.as_str()),
+            ];
+            gauge.sample_f64(&labels, claim.usage.map_or(0.0, number));
         }
     }
 }
@@ -49,16 +54,4 @@ fn collect_kind(out: &mut Families, prefix: &str, kind: &str, quotas: &[Arc<Valu
 fn labels(quota: &Value) -> Vec<(&'static str, &str)> {
     let all = [("custom_quota", quota.name()), ("target_namespace", quota.namespace())];
     all.into_iter().filter(|(_, value)| !value.is_empty()).collect()
-}
-
-fn limit(quota: &Value) -> Option<f64> {
-    number(quota.sub("spec").sub("limit"))
-}
-
-fn used(quota: &Value) -> Option<f64> {
-    number(quota.sub("status").sub("usage").sub("used"))
-}
-
-fn number(value: &Value) -> Option<f64> {
-    quantity(value).map(|it| if it.is_integer() { it.value() as f64 } else { it.milli_value() as f64 / 1000.0 })
 }

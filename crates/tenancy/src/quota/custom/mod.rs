@@ -3,16 +3,18 @@
 pub mod controller;
 pub mod metrics;
 
-use super::usage::{Amounts, Usage};
+use super::usage::Usage;
 use super::{Budget, Source};
-use crate::api::custom_quota::Spec;
+use crate::api::amounts::Amounts;
+use crate::api::custom_quota::{CountedObject, Spec};
+use crate::api::quota::QuotaSpec;
 use crate::shared::Shared;
 use crate::shared::custom_quotas::Compiled;
 use crate::shared::watches::{Detail, View};
 use client::{Client, Error, Resource};
 use kinds::quantity::Quantity;
 use kinds::read::Read;
-use object::{Value, map};
+use object::Value;
 use runtime::runner::compute;
 use std::sync::Arc;
 
@@ -28,7 +30,7 @@ impl Budget {
     /// Returns the budget of a CustomQuota or GlobalCustomQuota.
     pub fn custom(quota: &Arc<Value>, compiled: Arc<Compiled>) -> Self {
         let hard = amounts(Some(compiled.spec.limit));
-        Budget { source: Source::Custom(compiled), owner: quota.clone(), quota: Value::Null, hard }
+        Budget { hard, ..Budget::new(Source::Custom(compiled), quota, QuotaSpec::default()) }
     }
 }
 
@@ -37,7 +39,7 @@ impl Budget {
 pub async fn in_turn<T>(shared: &Shared, quota: &Value, work: impl FnOnce() -> T) -> T {
     let _guard = match quota.namespace() {
         "" => None,
-        namespace => Some(shared.ledger_locks.lock(namespace).await),
+        namespace => Some(shared.quotas.ledger_locks.lock(namespace).await),
     };
     compute(work)
 }
@@ -95,12 +97,24 @@ pub(super) fn count(compiled: &Compiled, usage: &mut Usage, resource: &Resource,
         usage.problems.push(problem.chars().take(MAX_PROBLEM_LENGTH).collect());
     }
     if let Some(amount) = evaluation.amount.filter(|_| usage.claims.len() < MAX_CLAIMS) {
-        let claim = map! {
-            "group" => &*resource.group, "version" => &*resource.version, "kind" => &*resource.kind,
-            "namespace" => object.namespace(), "name" => object.name(), "uid" => object.meta_str("uid"),
-            "usage" => at_least_zero(amount).to_string(),
-        };
-        usage.claims.push(claim.into());
+        let [group, version, kind, namespace, name, uid] = [
+            &*resource.group,
+            &*resource.version,
+            &*resource.kind,
+            object.namespace(),
+            object.name(),
+            object.meta_str("uid"),
+        ]
+        .map(str::to_owned);
+        usage.claims.push(CountedObject {
+            group,
+            version,
+            kind,
+            namespace,
+            name,
+            uid,
+            usage: Some(at_least_zero(amount)),
+        });
     }
     amounts(evaluation.amount)
 }

@@ -1,0 +1,62 @@
+//! Derives a pool's allocation from the objects that were observed. Performs no I/O.
+
+use super::allocation::{Allocation, Grant, State, allocate};
+use super::spec::{Claim, ClaimId, Pool};
+use super::status;
+use crate::api::amounts::Amounts;
+use object::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The objects that one allocation depends on.
+pub struct Snapshot {
+    /// The selected namespaces.
+    pub namespaces: BTreeSet<String>,
+    pub claims: Vec<Arc<Value>>,
+    /// By namespace.
+    pub quotas: BTreeMap<String, Arc<Value>>,
+    /// By namespace. Measured only if claims compete for the pool's first grants.
+    pub prior_usage: BTreeMap<String, Amounts>,
+    /// By terminating namespace. Measured only if it is about to lose a grant.
+    pub remaining_usage: BTreeMap<String, Amounts>,
+}
+
+/// An allocation with its input.
+pub struct Plan {
+    pub claims: Vec<Arc<Value>>,
+    /// The reason for each claim that the pool cannot serve.
+    pub rejected: BTreeMap<ClaimId, String>,
+    /// The ResourceQuotas in namespaces that are not selected.
+    pub obsolete: Vec<Arc<Value>>,
+    pub state: State,
+    pub allocation: Allocation,
+}
+
+impl Plan {
+    /// Returns the namespace of each new grant. A namespace keeps a grant that it uses, even if the claim was already deleted.
+    pub fn gaining(&self) -> impl Iterator<Item = String> {
+        let known: BTreeSet<_> = self.state.grants.iter().map(|grant| &grant.uid).collect();
+        let grants = self.allocation.grants.iter();
+        grants.filter(move |grant| !known.contains(&grant.uid)).map(|grant| grant.id.namespace.clone())
+    }
+}
+
+impl Snapshot {
+    pub fn plan(&self, name: &str, pool: &Pool, grants: &[Grant]) -> Plan {
+        let quotas = self.quotas.iter().map(|(namespace, quota)| (namespace.clone(), status::quota(quota))).collect();
+        let (namespaces, prior_usage) = (self.namespaces.clone(), self.prior_usage.clone());
+        let (grants, remaining_usage) = (grants.to_vec(), self.remaining_usage.clone());
+        let mut state = State { namespaces, claims: Vec::new(), grants, quotas, prior_usage, remaining_usage };
+        let mut rejected = BTreeMap::new();
+        for claim in &self.claims {
+            let is_selected = self.namespaces.contains(claim.namespace());
+            match Claim::read(claim).and_then(|read| pool.accept(name, is_selected, &read).map(|()| read)) {
+                Ok(claim) => state.claims.push(claim),
+                Err(reason) => _ = rejected.insert(ClaimId::of(claim), reason),
+            }
+        }
+        let obsolete =
+            self.quotas.values().filter(|quota| !self.namespaces.contains(quota.namespace())).cloned().collect();
+        Plan { claims: self.claims.clone(), rejected, obsolete, allocation: allocate(pool, &state), state }
+    }
+}
