@@ -70,3 +70,18 @@ fn digests(outputs: &Map) -> impl Iterator<Item = (&str, Value)> {
         (name, format!("{:.32}", sha256(&json::to_vec(&pair))).into())
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_digest_still_matches_its_output() {
+        let parse = |text: &str| object::yaml::parse(text.as_bytes()).unwrap();
+        let stored = parse(include_str!("../helm/fixtures/annotations.yaml"));
+        let tracker = crate::tracker::Tracker::read(stored.get("version").unwrap()).unwrap();
+        let outputs = parse("address: {host: db, port: null}");
+        let digests: Vec<Value> = digests(outputs.as_object().unwrap()).map(|(_, digest)| digest).collect();
+        assert_eq!(tracker.json_annotation(OUTPUTS), Some(digests.into()));
+    }
+}

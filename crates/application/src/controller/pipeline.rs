@@ -10,7 +10,7 @@ use runtime::internal::resync_after;
 use super::Controller;
 use super::clusters::{last_selection, record_selection};
 use super::decision::{Decision, Observed, Rollout, decide};
-use super::releases::VALUES_CHANGED;
+use super::releases::{Pods, VALUES_CHANGED};
 use super::resolve::Declared;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
@@ -95,7 +95,8 @@ impl Controller {
             dispatcher.reset_runs().await?;
         }
 
-        self.prepare_releases(rollout, dispatcher).await?;
+        Box::pin(self.prepare_releases(application, &declared.revision, rollout, restart.is_due(now), dispatcher))
+            .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
         let fresh = self.roll_out(application, declared, rollout, &mut run, dispatcher, status).await?;
         status.drop_conditions(&[VALUES_CHANGED]);
@@ -114,7 +115,9 @@ impl Controller {
         self.report_deselected(application, &deselected, &dispatcher.trackers);
 
         let is_healthy = self.maintain(application, declared, &fresh, dispatcher, status, objects).await;
-        if has_ended || dispatcher.is_complete && is_healthy && !status.has_condition("StateKeep") {
+        let pods = Box::pin(self.assess_releases(application, dispatcher, status)).await;
+        let (is_healthy, are_pods_ready) = (is_healthy && pods != Pods::Failing, pods == Pods::Ready);
+        if has_ended || dispatcher.is_complete && is_healthy && are_pods_ready && !status.has_condition("StateKeep") {
             self.rest(&client::cache::key(application));
         }
         status.phase(app_phase(run.phase, is_healthy));
@@ -125,7 +128,7 @@ impl Controller {
         if dispatcher.is_complete && (has_ended || dispatcher.trackers.history.len() < history) {
             self.collect_revisions(application, &declared.revision, dispatcher).await?;
         }
-        if has_ended && runs_again || helm::has_values_sources(dispatcher) {
+        if has_ended && runs_again || !are_pods_ready || helm::has_values_sources(dispatcher) {
             *objects = None;
         }
         let waits = [
@@ -133,8 +136,9 @@ impl Controller {
             has_new_values.then_some(Duration::ZERO),
             self.workflow_wait(application, &declared.version.plan, &run),
             restart.wait(now).filter(|wait| !wait.is_zero()),
-            // Read-only objects are not watched.
-            (dispatcher.is_complete && !is_healthy).then(|| resync_after(self.backoff(application, 60))),
+            // Read-only objects and Pods are not watched.
+            (dispatcher.is_complete && !(is_healthy && are_pods_ready))
+                .then(|| resync_after(self.backoff(application, 60))),
             (has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()))
                 .then_some(Duration::ZERO),
         ];

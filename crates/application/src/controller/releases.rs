@@ -7,9 +7,13 @@ use object::Value;
 
 use super::Controller;
 use super::decision::Rollout;
+use super::resolve::run_key;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::text;
 use crate::api::status::Status;
 use crate::dispatch::{self, Dispatcher};
-use crate::helm;
+use crate::helm::{self, Start, Terms};
 use crate::version::publish_version;
 use crate::workflow::{Run, RunPhase};
 
@@ -18,6 +22,14 @@ pub(super) const VALUES_CHANGED: &str = "ValuesChanged";
 /// The time between drift in a release and its correction. A user's `helm` command makes many writes, and fails if the
 /// first ones are reverted before the last.
 const DRIFT_DELAY: Duration = Duration::from_secs(2);
+
+/// The state of the Pods of an Application's releases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Pods {
+    Ready,
+    Starting,
+    Failing,
+}
 
 impl Controller {
     /// Requests a run of the workflow if a `valuesFrom` source has changed. Returns whether it did.
@@ -38,24 +50,78 @@ impl Controller {
         true
     }
 
-    /// Makes a run that starts download its charts and read their values again.
+    /// Tells the releases about the version and its run, and handles the requests that Helm has sent meanwhile.
     pub(super) async fn prepare_releases(
         &self,
+        application: &Value,
+        revision: &Revision,
         rollout: Rollout,
+        is_restart: bool,
         dispatcher: &mut Dispatcher<'_>,
     ) -> Result<(), dispatch::Error> {
-        if rollout != Rollout::Start {
-            return Ok(());
+        let (key, is_published) = (dispatcher.writer.owner, !revision.publish_version.is_empty());
+        let is_named = application.annotation(names::ROLLBACK_TO) == Some(&revision.name);
+        let (is_pinned, is_rollback) = (is_named || is_published, is_named || is_published && revision.succeeded);
+        self.fleet.releases.set_terms(key, Some(Terms { guard: self.guard(application), is_pinned, is_rollback }));
+        match rollout {
+            Rollout::Start => {
+                let start = match application.str_at(&["status", "workflow", "appRevision"]) {
+                    _ if is_restart => Start::Restart,
+                    Some(previous) if previous == run_key(revision) => Start::Repetition,
+                    _ if is_pinned => Start::Selection,
+                    _ => Start::Edit,
+                };
+                helm::begin_run(dispatcher, &revision.name, start).await?;
+            }
+            Rollout::Finished | Rollout::Restore => self.fleet.releases.retain_version(key, &revision.name),
+            Rollout::Continue => {}
         }
-        self.fleet.verified.lock().remove(dispatcher.writer.owner);
-        helm::forget_values(dispatcher).await
+        helm::attend(dispatcher, &revision.name).await;
+        Ok(())
+    }
+
+    /// Marks the services of releases with failing Pods as unhealthy.
+    pub(super) async fn assess_releases(
+        &self,
+        application: &Value,
+        dispatcher: &Dispatcher<'_>,
+        status: &mut Status,
+    ) -> Pods {
+        if !dispatcher.trackers.current.as_ref().is_some_and(helm::has_releases) {
+            return Pods::Ready;
+        }
+        let unready = helm::unready_workloads(dispatcher).await;
+        if let Some(Value::Array(services)) = status.fields.get_mut("services") {
+            for service in services.iter_mut().filter(|it| it.get("healthy") == Some(&Value::Bool(true))) {
+                let [name, cluster, namespace] = ["name", "cluster", "namespace"].map(|key| text(service, key));
+                let mut own = unready.iter().filter(|it| {
+                    (it.entry.component.as_str(), it.entry.cluster.as_str()) == (&name, &cluster)
+                        && [application.namespace(), &it.entry.identity.namespace].contains(&namespace.as_str())
+                });
+                let Some(failure) = own.find_map(|it| it.failure.as_deref()) else { continue };
+                service.set_at(&["healthy"], false.into());
+                service.set_at(&["workloadHealthy"], false.into());
+                service.set_at(&["message"], failure.into());
+            }
+        }
+        match unready.iter().any(|it| it.failure.is_some()) {
+            true => Pods::Failing,
+            false if unready.is_empty() => Pods::Ready,
+            false => Pods::Starting,
+        }
     }
 
     /// Notes whether an Application has deployed releases, and reports the warnings about them.
     pub(super) fn report_releases(&self, application: &Value, dispatcher: &Dispatcher<'_>) {
         let key = dispatcher.writer.owner;
+        self.fleet.releases.set_terms(key, None);
+        if dispatcher.is_complete {
+            let version = dispatcher.trackers.current.as_ref().map_or("", |it| it.label(names::APP_REVISION));
+            self.fleet
+                .releases
+                .retain_version(key, if runtime::status::is_deleted(application) { "" } else { version });
+        }
         if dispatcher.is_complete && dispatcher.trackers.current.as_ref().is_some_and(helm::has_releases) {
-            self.fleet.verified.lock().remove(key);
             self.memory.lock().with_releases.insert(key.to_owned());
         } else {
             self.memory.lock().with_releases.remove(key);

@@ -60,8 +60,11 @@ fn outcome(live: &Value) -> Option<Value> {
     Some(map! { "spec" => pick("spec", &["completions", "parallelism"]), "status" => status }.into())
 }
 
-/// Returns the outcome that is assumed for a Job whose TTL expired before outcomes were recorded.
+/// Returns the outcome that is assumed for a workload that was deleted before its outcome could be recorded.
 fn assumed_success(job: &Value) -> Value {
+    if !is_job(job) {
+        return map! { "status" => map! { "phase" => "Succeeded" } }.into();
+    }
     let count = |key| job.at(&["spec", key]).and_then(Value::as_int);
     let parallelism = count("parallelism").unwrap_or(1);
     let status = map! { "succeeded" => count("completions").unwrap_or(parallelism) };
@@ -116,6 +119,16 @@ impl Writer<'_> {
         if let Some(outcome) = outcome(live) {
             self.fleet.journal.note_outcome(self.owner, entry.key(), revision(live), outcome);
         }
+    }
+
+    /// Notes that an absent workload has finished if Helm has created it, because Helm creates it only once for a
+    /// revision. Returns whether it did.
+    pub(super) fn finish_in_release(&self, entry: &Entry, manifest: &Value) -> bool {
+        let has_run = applies_to(manifest) && manifest.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+        if has_run {
+            self.fleet.journal.note_outcome(self.owner, entry.key(), revision(manifest), assumed_success(manifest));
+        }
+        has_run
     }
 
     /// Removes the finalizer from a live object. Returns the updated object if it had the finalizer.

@@ -214,6 +214,9 @@ impl Writer<'_> {
             }
             return Err(Error::Terminating(Box::new(id.clone())).into());
         }
+        if live.is_none() && self.finish_in_release(entry, desired) {
+            return Ok((Applied::Done { written: false }, None));
+        }
         // A waiting step applies its objects again, which is no update.
         let is_applied = live.as_ref().is_some_and(|live| {
             // KubeVela's trackers have no render hash.

@@ -55,6 +55,8 @@ pub struct Service {
     /// The health of the parts that workflow steps wait for.
     awaited: Health,
     pub(crate) basis: Basis,
+    /// Whether it has failed in a way that the step does not retry.
+    pub(crate) is_final: bool,
 }
 
 impl Service {
@@ -71,6 +73,11 @@ impl Service {
     /// A component of which nothing can be known, and why.
     pub fn unknown(component: &Component, placement: &Placement, workload: Option<&Value>, why: &str) -> Self {
         Service { basis: Basis::Unknown, ..Service::unhealthy(component, placement, workload, Health::unknown(why)) }
+    }
+
+    /// Marks a failure as final if `is_final` is set.
+    pub(crate) fn final_if(self, is_final: bool) -> Self {
+        Service { is_final, ..self }
     }
 
     /// Returns a component that could not be rendered or applied.
@@ -104,6 +111,7 @@ impl Service {
             workload: (of("apiVersion"), of("kind")),
             awaited: health.clone(),
             basis: Basis::Observed,
+            is_final: false,
             health,
             told,
             traits,

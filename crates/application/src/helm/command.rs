@@ -1,7 +1,10 @@
 //! The command lines for Helm 3 and Helm 4.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::archive::Chart;
+use super::error::Result;
 use super::request::Options;
 
 /// The name of the chart archive in the working directory.
@@ -9,89 +12,114 @@ pub(super) const ARCHIVE: &str = "chart.tgz";
 /// Helm's default for the time that it waits for a hook or for readiness.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Major {
-    Three,
-    Four,
-}
+/// The major and minor version of the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Version(u32, u32);
 
-impl Major {
+impl Version {
+    /// The first one with `--skip-schema-validation`.
+    const SKIPS_SCHEMAS: Version = Version(3, 16);
+
     /// Reads the output of `helm version --short`.
-    pub fn parse(output: &str) -> Result<Self, String> {
-        match output.trim().split('.').next() {
-            Some("v3") => Ok(Major::Three),
-            Some("v4") => Ok(Major::Four),
-            _ => Err(format!("the helm program reports version {:?}, but must be Helm 3 or 4", output.trim())),
+    pub fn parse(output: &str) -> Result<Self> {
+        let mut numbers = output.trim().trim_start_matches('v').split(['.', '+', '-']).map(|it| it.parse().ok());
+        match (numbers.next().flatten(), numbers.next().flatten()) {
+            (Some(major @ (3 | 4)), Some(minor)) => Ok(Version(major, minor)),
+            _ => Err(format!("the helm program reports version {:?}, but must be Helm 3 or 4", output.trim()).into()),
         }
+    }
+
+    fn choose(self, three: &'static str, four: &'static str) -> &'static str {
+        if self.0 == 3 { three } else { four }
     }
 }
 
 /// An operation of Helm.
-pub(super) enum Command<'a> {
-    Deploy(Deployment<'a>),
+pub(super) enum Command {
+    Deploy(Deployment),
+    Rollback { revision: u64, options: Options },
     Uninstall,
 }
 
 /// An installation or an upgrade.
-pub(super) struct Deployment<'a> {
+pub(super) struct Deployment {
     pub is_upgrade: bool,
-    pub options: &'a Options,
-    pub description: &'a str,
+    pub options: Options,
+    pub description: String,
     pub creates_namespace: bool,
-    pub skips_schema: bool,
-    pub archive: &'a [u8],
+    pub chart: Arc<Chart>,
     /// The encoded values. Helm reads them from its standard input, so that they never reach the disk.
-    pub values: &'a [u8],
+    pub values: Vec<u8>,
 }
 
-impl Command<'_> {
+impl Command {
     pub fn verb(&self) -> &'static str {
         match self {
             Command::Deploy(Deployment { is_upgrade: true, .. }) => "upgrade",
             Command::Deploy(_) => "install",
+            Command::Rollback { .. } => "rollback",
             Command::Uninstall => "uninstall",
         }
     }
 
     /// Returns the arguments for a release.
-    pub fn arguments(&self, major: Major, namespace: &str, name: &str) -> Vec<String> {
+    pub fn arguments(&self, version: Version, namespace: &str, name: &str) -> Result<Vec<String>> {
         let mut all = vec![self.verb().to_owned(), format!("--namespace={namespace}")];
-        match self {
-            Command::Deploy(deployment) => {
-                all.extend(deployment.flags(major));
-                all.extend(["--".to_owned(), name.to_owned(), format!("./{ARCHIVE}")]);
+        let operand = match self {
+            Command::Deploy(it) if it.chart.has_external_schema && version < Version::SKIPS_SCHEMAS => {
+                return Err(
+                    "the chart's values.schema.json refers to other documents, which needs Helm 3.16 or later".into()
+                );
             }
-            Command::Uninstall => all.extend(["--".to_owned(), name.to_owned()]),
-        }
-        all
+            Command::Deploy(deployment) => {
+                all.extend(deployment.flags(version));
+                all.extend(common_flags(&deployment.options, deployment.is_upgrade, version));
+                Some(format!("./{ARCHIVE}"))
+            }
+            Command::Rollback { revision, options } => {
+                all.extend(common_flags(options, true, version));
+                Some(revision.to_string())
+            }
+            Command::Uninstall => None,
+        };
+        all.extend(["--".to_owned(), name.to_owned()].into_iter().chain(operand));
+        Ok(all)
     }
 }
 
-impl Deployment<'_> {
-    fn flags(&self, major: Major) -> Vec<String> {
-        let (options, is_upgrade) = (self.options, self.is_upgrade);
-        let by_version = |three, four| if major == Major::Three { three } else { four };
-        let switches = [
+impl Deployment {
+    fn flags(&self, version: Version) -> Vec<String> {
+        let mut flags = enabled(&[
             (true, "--values=-"),
-            // The tracker merges on the client too. Server-side apply would conflict with the fields that it has healed.
-            (major == Major::Four, "--server-side=false"),
-            (!is_upgrade, "--replace"),
-            (!is_upgrade && self.creates_namespace, "--create-namespace"),
-            (is_upgrade, "--reset-values"),
-            (is_upgrade && options.cleanup_on_fail, "--cleanup-on-fail"),
-            (!options.include_crds, "--skip-crds"),
-            (options.skip_hooks, "--no-hooks"),
-            (options.wait || options.atomic, by_version("--wait", "--wait=legacy")),
-            (options.atomic, by_version("--atomic", "--rollback-on-failure")),
-            (options.force, by_version("--force", "--force-replace")),
-            (self.skips_schema, "--skip-schema-validation"),
-        ];
-        let mut flags: Vec<String> = switches.iter().filter(|it| it.0).map(|it| it.1.to_owned()).collect();
+            (!self.is_upgrade, "--replace"),
+            (!self.is_upgrade && self.creates_namespace, "--create-namespace"),
+            (self.is_upgrade, "--reset-values"),
+            (!self.options.include_crds, "--skip-crds"),
+            (self.options.atomic, version.choose("--atomic", "--rollback-on-failure")),
+            (self.chart.has_external_schema, "--skip-schema-validation"),
+        ]);
         flags.push(format!("--description={}", self.description));
-        flags.push(format!("--timeout={}ms", options.timeout.unwrap_or(DEFAULT_TIMEOUT).as_millis()));
-        flags.extend(is_upgrade.then(|| format!("--history-max={}", options.max_history)));
         flags
     }
+}
+
+/// Returns the flags that an installation, an upgrade and a rollback have in common.
+fn common_flags(options: &Options, has_history: bool, version: Version) -> Vec<String> {
+    let mut flags = enabled(&[
+        // The tracker merges on the client too. Server-side apply would conflict with the fields that it has healed.
+        (version.0 == 4, "--server-side=false"),
+        (has_history && options.cleanup_on_fail, "--cleanup-on-fail"),
+        (options.skip_hooks, "--no-hooks"),
+        (options.wait || options.atomic, version.choose("--wait", "--wait=legacy")),
+        (options.force, version.choose("--force", "--force-replace")),
+    ]);
+    flags.push(format!("--timeout={}ms", options.timeout.unwrap_or(DEFAULT_TIMEOUT).as_millis()));
+    flags.extend(has_history.then(|| format!("--history-max={}", options.max_history)));
+    flags
+}
+
+fn enabled(switches: &[(bool, &str)]) -> Vec<String> {
+    switches.iter().filter(|(is_on, _)| *is_on).map(|(_, flag)| (*flag).to_owned()).collect()
 }
 
 #[cfg(test)]
@@ -99,39 +127,43 @@ mod tests {
     use super::*;
     use crate::helm::request::tests::parse;
 
+    fn options() -> Options {
+        let all = "options: {atomic: true, force: true, skipHooks: true, includeCRDs: false, cleanupOnFail: true, maxHistory: 3, timeout: 1m}";
+        parse(all).unwrap().options
+    }
+
+    fn deploy(is_upgrade: bool, has_external_schema: bool) -> Command {
+        let (chart, description) = (Arc::new(Chart { has_external_schema, ..Chart::default() }), "d".to_owned());
+        let (options, values) = (options(), Vec::new());
+        Command::Deploy(Deployment { is_upgrade, options, description, creates_namespace: true, chart, values })
+    }
+
     #[test]
     fn every_option_reaches_helm() {
-        let options = "options: {atomic: true, force: true, skipHooks: true, includeCRDs: false, cleanupOnFail: true, maxHistory: 3, timeout: 1m}";
-        let options = &parse(options).unwrap().options;
-        let line = |is_upgrade, major| {
-            let (description, creates_namespace, skips_schema) = ("d", true, false);
-            let deployment = Deployment {
-                is_upgrade,
-                options,
-                description,
-                creates_namespace,
-                skips_schema,
-                archive: &[],
-                values: &[],
-            };
-            Command::Deploy(deployment).arguments(major, "team", "web").join(" ")
-        };
+        let line = |command: Command, version| command.arguments(version, "team", "web").unwrap().join(" ");
         assert_eq!(
-            line(false, Major::Three),
-            "install --namespace=team --values=- --replace --create-namespace --skip-crds --no-hooks --wait --atomic --force \
-             --description=d --timeout=60000ms -- web ./chart.tgz"
+            line(deploy(false, false), Version(3, 14)),
+            "install --namespace=team --values=- --replace --create-namespace --skip-crds --atomic --description=d --no-hooks \
+             --wait --force --timeout=60000ms -- web ./chart.tgz"
         );
         assert_eq!(
-            line(true, Major::Four),
-            "upgrade --namespace=team --values=- --server-side=false --reset-values --cleanup-on-fail --skip-crds --no-hooks \
-             --wait=legacy --rollback-on-failure --force-replace --description=d --timeout=60000ms --history-max=3 -- web ./chart.tgz"
+            line(deploy(true, false), Version(4, 0)),
+            "upgrade --namespace=team --values=- --reset-values --skip-crds --rollback-on-failure --description=d \
+             --server-side=false --cleanup-on-fail --no-hooks --wait=legacy --force-replace --timeout=60000ms --history-max=3 \
+             -- web ./chart.tgz"
+        );
+        assert_eq!(
+            line(Command::Rollback { revision: 7, options: options() }, Version(3, 19)),
+            "rollback --namespace=team --cleanup-on-fail --no-hooks --wait --force --timeout=60000ms --history-max=3 -- web 7"
         );
     }
 
     #[test]
-    fn only_known_versions_are_run() {
-        assert_eq!(Major::parse("v3.18.0+gcc58e3f\n"), Ok(Major::Three));
-        assert_eq!(Major::parse("v4.2.0+conda-forge"), Ok(Major::Four));
-        assert!(Major::parse("Client: v2.17.0").is_err());
+    fn only_suitable_versions_are_run() {
+        assert_eq!(Version::parse("v3.18.0+gcc58e3f\n").unwrap(), Version(3, 18));
+        assert_eq!(Version::parse("v4.2+conda-forge").unwrap(), Version(4, 2));
+        assert!(Version::parse("Client: v2.17.0").is_err());
+        let accepts = |version| deploy(false, true).arguments(version, "team", "web").is_ok();
+        assert_eq!([Version(3, 15), Version(3, 16), Version(4, 0)].map(accepts), [false, true, true]);
     }
 }

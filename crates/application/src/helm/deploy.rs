@@ -1,6 +1,7 @@
-//! Executes `helm.#Render`: installs or upgrades a release, and returns its objects.
+//! Executes `helm.#Render`: installs, upgrades or rolls back a release, and returns its objects.
 
-use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
 
 use client::resources::{NAMESPACES, SECRETS};
 use jiff::Timestamp;
@@ -9,49 +10,56 @@ use tokio::sync::Mutex;
 
 use super::archive::Chart;
 use super::command::{Command, Deployment};
-use super::error::Result;
-use super::gatekeeper::Gatekeeper;
-use super::inventory::{Inventory, is_tracked};
-use super::plan::{self, Action, History};
+use super::error::{Error, Result};
+use super::inventory::{Inventory, find, is_active, is_tracked};
+use super::memory::{Change, Terms};
+use super::operation::Operation;
+use super::plan::{self, Action, History, Retry, Running};
+use super::progress::{Expected, Outcome, Progress};
 use super::record::Record;
-use super::request::Request;
+use super::request::{Location, Request};
 use super::settings::{self, Settings};
 use super::tracked::{Release, Target};
-use super::{auth, download, input, process, sha256, values};
+use super::versions::{Deployed, Failure};
+use super::{auth, download, input, sha256, short_digest, values};
+use crate::api::names;
 use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
 use crate::dispatch::write::Writer;
 use crate::merge::three_way::owner_of;
 use crate::render::Context;
+use crate::tracker::Tracker;
+
+/// The longest delay that a repository can request.
+const MAX_DELAY: Duration = Duration::from_secs(3600);
 
 /// Checks the arguments of a call without executing it. In a manager, it also checks that Helm is available.
-pub(crate) fn check(arguments: &Value, component: &str, context: &Context) -> Result<(), String> {
+pub(crate) fn check(arguments: &Value, component: &str, context: &Context) -> Result<()> {
     parse(arguments, component, context, settings::configured().as_ref()).map(drop)
 }
 
-fn parse(
-    arguments: &Value,
-    component: &str,
-    context: &Context,
-    settings: Option<&Settings>,
-) -> Result<Request, String> {
+fn parse(arguments: &Value, component: &str, context: &Context, settings: Option<&Settings>) -> Result<Request> {
     let request = Request::parse(arguments, component, &context.namespace)?;
     if context.namespace != context.app_namespace && context.namespace != request.namespace {
         let (own, placed) = (&request.namespace, &context.namespace);
-        return Err(format!("release.namespace is {own}, but the component is placed in namespace {placed}"));
+        return Err(format!("release.namespace is {own}, but the component is placed in namespace {placed}").into());
     }
     if let Some(settings) = settings {
         settings.locate()?;
         if request.options.timeout.is_some_and(|timeout| timeout > settings.timeout) {
             let limit = object::duration::to_text(settings.timeout);
-            return Err(format!("options.timeout exceeds the manager's limit of {limit} (--helm-timeout)"));
+            return Err(format!("options.timeout exceeds the manager's limit of {limit} (--helm-timeout)").into());
         }
     }
     Ok(request)
 }
 
 /// Brings a release to the state that the arguments declare. Returns its `resources` and `notes`.
+///
+/// # Errors
+///
+/// [`Error::Waiting`] while Helm runs. The Application is reconciled again when the operation needs it.
 pub(crate) async fn deploy(
     arguments: &Value,
     component: &str,
@@ -64,74 +72,299 @@ pub(crate) async fn deploy(
     let cluster = writer.fleet.name_now(&context.cluster);
     let client = writer.fleet.client_as(&cluster, writer.actor)?;
     let target = Target { cluster, namespace: request.namespace.clone(), name: request.name.clone() };
-    let inventory = Inventory { writer, dispatcher, client, target, component: Some(component) };
-    let operation = Operation { inventory, request, settings, app_namespace: &context.app_namespace };
-    let latest = operation.converge().await?;
+    let inventory = Inventory { writer, dispatcher, client, target, component: Some(component), is_adoption: false };
+    let terms = writer.fleet.releases.terms(writer.owner).ok_or("only a workflow can deploy a Helm chart")?;
+    writer.fleet.journal.set_first_deployment(writer.owner, false);
+    let latest = Step { inventory, request, settings, terms, context }.converge().await?;
     let mut resources = latest.objects()?;
     resources.push(latest.manifest());
     Ok(map! { "resources" => resources, "notes" => latest.notes() }.into())
 }
 
-struct Operation<'a, 'b, 'c> {
+/// One attempt of a workflow step to deploy a release.
+struct Step<'a, 'b, 'c> {
     inventory: Inventory<'a, 'b, 'c>,
     request: Request,
     settings: Settings,
-    app_namespace: &'a str,
+    terms: Terms,
+    context: &'a Context,
 }
 
-impl Operation<'_, '_, '_> {
+/// The result of planning.
+struct Plan {
+    action: Action,
+    wanted: Deployed,
+    /// What Helm does, unless the action is to keep the release.
+    work: Option<(Command, Progress)>,
+}
+
+impl Step<'_, '_, '_> {
     /// Returns the deployed revision.
     async fn converge(&self) -> Result<Record> {
-        let Writer { fleet, owner, .. } = self.inventory.writer;
-        let values = self.register().await?;
-        self.inventory.record_provenance(None).await?;
-        let trusted = self.inventory.trusted().await?;
-        // A step that waits for health calls this again and again.
-        let inputs = format!("{:?} {:?} {}", self.inventory.target, self.request, json::to_string(&values));
-        let proof = |latest: &Record| sha256(format!("{inputs} {}", latest.secret.meta_str("uid")).as_bytes());
-        let is_verified = |latest: &Record| {
-            latest.status() == "deployed"
-                && trusted.includes(latest)
-                && fleet.verified.lock().get(owner).is_some_and(|it| it.contains(&proof(latest)))
+        let (Writer { fleet, owner, .. }, target) = (self.inventory.writer, &self.inventory.target);
+        // A rollback needs no values, so an error in loading them may not matter.
+        let values = match self.register().await? {
+            Err(error) if !self.terms.is_pinned => return Err(error),
+            values => values,
         };
-        if let Some(latest) = self.inventory.history().await?.latest.filter(is_verified) {
-            return Ok(latest);
+        self.inventory.record_provenance(None).await?;
+        let wanted = self.wanted(values.as_ref().ok());
+        let is_confined = self.inventory.writer.is_confined();
+        let inputs = short_digest(&format!("{:?} {} {is_confined}", self.request, wanted.values_digest));
+        if let Some(change) = fleet.releases.changes(owner).remove(target) {
+            let is_same_version = change.wanted.version == wanted.version;
+            if is_same_version && change.inputs == inputs {
+                return self.conclude(&change, false).await;
+            }
+            let running = {
+                let progress = change.operation.progress.lock();
+                Running {
+                    action: change.action,
+                    has_written: progress.has_written,
+                    runs_hook: progress.hook.is_some(),
+                    is_outdated: change.inputs != inputs,
+                    is_rolled_back: self.terms.is_rollback && !is_same_version,
+                }
+            };
+            if !running.is_interrupted() {
+                self.attend(&change, false).await?;
+            }
+            fleet.releases.set_change(owner, target, None);
+        }
+        if let Some(failure) = self.failure(&inputs).await.filter(|failure| failure.is_final) {
+            return Err(Error::Failed(failure.message));
+        }
+        if let Some(message) = fleet.releases.delayed(owner, target) {
+            return Err(Error::Waiting(message));
         }
 
-        let _slot = self.settings.slot(self.app_namespace).await?;
-        fleet.journal.set_first_deployment(owner, false);
-        fleet.journal.forget_copies(owner);
+        let history = self.recover().await?;
+        let Plan { action, wanted, work } = self.plan(&history, wanted, values).await?;
+        let Some((command, progress)) = work else { return self.accept(history, wanted).await };
+        self.record_predecessor(&history).await?;
+        let change = Arc::new(Change {
+            is_adoption: action != Action::Install && self.is_adoption(&history).await,
+            operation: Operation::start(&self.inventory, self.settings.clone(), command, progress)?,
+            component: self.inventory.component.unwrap_or_default().to_owned(),
+            before: History { latest: None, ..history },
+            action,
+            inputs,
+            wanted,
+        });
+        fleet.releases.set_change(owner, target, Some(change.clone()));
+        self.conclude(&change, true).await
+    }
+
+    /// Returns the record of this version as far as the component determines it.
+    fn wanted(&self, values: Option<&Value>) -> Deployed {
+        let request = &self.request;
+        let source = |it: &values::Source| format!("{}/{}/{}/{}", it.kind(), it.namespace, it.name, it.key);
+        let sources: Vec<String> = request.sources.iter().map(source).collect();
+        let location = match &request.location {
+            Location::Archive(address) | Location::Registry(address) => address.clone(),
+            Location::Repository { url, chart } => format!("{url} {chart}"),
+        };
+        Deployed {
+            version: self.context.revision.clone(),
+            target: self.inventory.target.clone(),
+            source: short_digest(&format!("{location} {}", request.version)),
+            properties: short_digest(&format!("{} {}", json::to_string(&request.values), sources.join(" "))),
+            values_digest: values.map(|values| short_digest(&json::to_string(values))).unwrap_or_default(),
+            ..Deployed::default()
+        }
+    }
+
+    /// Decides from the record of this version if that is possible, and otherwise from the chart.
+    async fn plan(&self, history: &History, wanted: Deployed, values: Result<Value>) -> Result<Plan> {
+        let (inventory, trusted) = (&self.inventory, self.inventory.trusted().await?);
+        let all = self.records().await;
+        let latest = history.latest.as_ref().filter(|latest| trusted.includes(latest));
+        let recorded = wanted.find(&all).filter(|it| self.terms.is_pinned || it.values_digest == wanted.values_digest);
+        if let Some(recorded) = recorded {
+            let mut action = plan::restore(recorded, latest, None);
+            if action.is_none() && self.terms.is_pinned {
+                let stored = inventory.revision(recorded.revision).await?.filter(|it| trusted.includes(it));
+                action = plan::restore(recorded, latest, stored.as_ref());
+            }
+            if let Some(action) = action {
+                return Ok(Plan { action, wanted: recorded.clone(), work: self.rollback(action, recorded, history)? });
+            }
+        }
+        let values = values?;
+        if let Some(Deployed { revision, version, .. }) = recorded.filter(|it| it.values_digest != wanted.values_digest)
+        {
+            return Err(format!(
+                "failed to restore release {}: Helm no longer has revision {revision}, and the values may have changed since {version}; restart the workflow to deploy the current values",
+                self.request.name
+            )
+            .into());
+        }
         self.request.warnings.iter().for_each(|warning| self.warn(warning));
-        let mut history = self.recover().await?;
-        let chart = self.download().await?;
-        let is_own = history.latest.as_ref().is_some_and(|latest| self.inventory.owns(&latest.secret));
-        let action = match plan::decide(&history, is_own, &chart, &values) {
-            Action::Keep if !history.latest.as_ref().is_some_and(|latest| trusted.includes(latest)) => Action::Upgrade,
+        let chart = self.download(wanted.find_chart(&all)).await?;
+        self.check_consent(history, &chart)?;
+        let has_objects = match &history.latest {
+            Some(latest) if !history.was_deployed() => inventory.has_objects(latest).await?,
+            _ => false,
+        };
+        let is_own = history.latest.as_ref().is_some_and(|latest| inventory.owns(&latest.secret));
+        let action = match plan::decide(history, is_own, has_objects, &chart, &values) {
+            Action::Keep if latest.is_none() => Action::Upgrade,
             action => action,
         };
-        if action != Action::Keep {
-            let outcome = self.run(action, &chart, &values).await;
-            // Helm leaves its revision pending if it is killed.
-            let recovered = self.recover().await;
-            if outcome.is_err() && recovered.as_ref().is_ok_and(|now| now.is_rolled_back_since(&history)) {
-                self.inventory.resume_healing(&history).await?;
-            }
-            history = outcome.and(recovered)?;
+        if action == Action::Upgrade && self.terms.is_rollback {
+            self.warn(&format!("Helm has no revision to restore for {}, so the release is upgraded", wanted.version));
         }
-        let trusted = self.inventory.trusted().await?;
+        let wanted = Deployed { chart_version: chart.version.clone(), chart_digest: chart.digest.clone(), ..wanted };
+        let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
+        Ok(Plan { action, wanted, work })
+    }
+
+    /// Handles the requests of an operation, and returns its outcome if it has ended.
+    async fn attend(&self, change: &Change, is_new: bool) -> Result<Outcome> {
+        let inventory = Inventory { is_adoption: change.is_adoption, ..self.inventory.clone() };
+        change.operation.attend(&inventory, &self.terms.guard, is_new).await;
+        let progress = change.operation.progress.lock();
+        let (verb, name) = (change.action.verb(), &self.request.name);
+        progress.outcome.clone().ok_or_else(|| Error::Waiting(format!("helm {verb} {name} {}", progress.activity())))
+    }
+
+    /// Records the result of an operation once it has ended. It stays in memory until then.
+    async fn conclude(&self, change: &Change, is_new: bool) -> Result<Record> {
+        let (Writer { fleet, owner, .. }, target) = (self.inventory.writer, &self.inventory.target);
+        let outcome = self.attend(change, is_new).await?;
+        let concluded = match outcome {
+            Outcome::Failed(message) => Err(self.fail(change, &fleet.journal.redact(owner, &message)).await?),
+            Outcome::Succeeded => match self.accept(self.inventory.history().await?, change.wanted.clone()).await {
+                Err(error) if error.is_transient() => return Err(error),
+                accepted => accepted,
+            },
+        };
+        fleet.releases.set_change(owner, target, None);
+        concluded
+    }
+
+    /// Records the failure of an operation, and returns the error for its step.
+    async fn fail(&self, change: &Change, message: &str) -> Result<Error> {
+        let (Writer { fleet, owner, .. }, target) = (self.inventory.writer, &self.inventory.target);
+        let (has_written, is_outage) = {
+            let progress = change.operation.progress.lock();
+            (progress.has_written, !progress.outages.is_empty())
+        };
+        // Helm leaves its revision pending if it is killed.
+        match self.recover().await {
+            Ok(now) if now.is_rolled_back_since(&change.before) => {
+                self.inventory.resume_healing(&change.before).await?
+            }
+            Err(error) if error.is_transient() => return Err(error),
+            _ => {}
+        }
+        let attempts = self.failure(&change.inputs).await.map_or(0, |it| it.attempts) + u64::from(has_written);
+        let retry = plan::retry(has_written, is_outage, attempts);
+        let message = match retry {
+            Retry::Never => format!("{message}; to try again, edit the Application or restart its workflow"),
+            Retry::Later | Retry::AsStep => message.to_owned(),
+        };
+        if has_written {
+            let (inputs, is_rollback) = (change.inputs.clone(), matches!(change.action, Action::Rollback(_)));
+            let is_final = retry == Retry::Never;
+            let failure = Failure { inputs, message: message.clone(), attempts, is_final, is_rollback };
+            let mut dispatcher = self.inventory.dispatcher.lock().await;
+            dispatcher.update(Slot::Current, |tracker| failure.store(tracker, target)).await?;
+        }
+        Ok(match retry {
+            Retry::Later => {
+                fleet
+                    .releases
+                    .delay(owner, target, message.clone(), |earlier| Duration::from_secs(5 << earlier.min(3)));
+                Error::Waiting(message)
+            }
+            Retry::AsStep => Error::Rejected(message),
+            Retry::Never => Error::Failed(message),
+        })
+    }
+
+    async fn failure(&self, inputs: &str) -> Option<Failure> {
+        let dispatcher = self.inventory.dispatcher.lock().await;
+        Failure::of(dispatcher.trackers.current.as_ref()?, &self.inventory.target).filter(|it| it.inputs == inputs)
+    }
+
+    /// Records the deployed revision and its objects for this version, and returns it.
+    async fn accept(&self, history: History, wanted: Deployed) -> Result<Record> {
+        let (inventory, trusted) = (&self.inventory, self.inventory.trusted().await?);
         let latest = history.latest.clone().filter(|latest| latest.status() == "deployed" && trusted.includes(latest));
         let latest =
             latest.ok_or_else(|| format!("release {} was changed while it was deployed", self.request.name))?;
-        self.inventory.settle(&history, &latest.objects()?).await?;
-        fleet.verified.lock().entry(owner.to_owned()).or_default().insert(proof(&latest));
+        let entry = inventory.entry(&latest.secret)?;
+        // A step that waits for health comes here again and again.
+        let is_dispatched =
+            find(&inventory.dispatcher.lock().await.trackers.current, &entry).is_some_and(|known| known.raw.is_some());
+        if !is_dispatched {
+            inventory.settle(&history, &latest.objects()?).await?;
+            inventory.adopt_summary().await?;
+        }
+        let deployed = wanted.at(&latest);
+        inventory.dispatcher.lock().await.update(Slot::Root, |root| deployed.store(root)).await?;
+        inventory.writer.fleet.releases.clear_delay(inventory.writer.owner, &inventory.target);
         Ok(latest)
     }
 
-    /// Records the release in the current tracker, and returns its merged values.
-    async fn register(&self) -> Result<Value> {
+    async fn records(&self) -> Vec<Deployed> {
+        self.inventory.dispatcher.lock().await.trackers.root.as_ref().map(Deployed::all).unwrap_or_default()
+    }
+
+    /// Records the deployed revision for the version that an earlier manager deployed it with, so that it can be restored.
+    async fn record_predecessor(&self, history: &History) -> Result<()> {
+        let Some(latest) = history.latest.as_ref().filter(|it| it.status() == "deployed") else { return Ok(()) };
+        let (all, entry, target) =
+            (self.records().await, self.inventory.entry(&latest.secret)?, &self.inventory.target);
+        let mut dispatcher = self.inventory.dispatcher.lock().await;
+        let has_dispatched = |tracker: &&Tracker| find([*tracker], &entry).is_some_and(|it| it.raw.is_some());
+        let tracker = dispatcher.trackers.history.iter().rfind(has_dispatched);
+        let version = tracker.map_or("", |tracker| tracker.label(names::APP_REVISION)).to_owned();
+        if version.is_empty() || all.iter().any(|it| (&it.version, &it.target) == (&version, target)) {
+            return Ok(());
+        }
+        let chart_version = latest.chart("version").to_owned();
+        let deployed = Deployed { version, target: target.clone(), chart_version, ..Deployed::default() }.at(latest);
+        Ok(dispatcher.update(Slot::Root, |root| deployed.store(root)).await?)
+    }
+
+    /// Returns whether another client has installed the release, and no operation of the Application has succeeded yet.
+    async fn is_adoption(&self, history: &History) -> bool {
+        let trackers = &self.inventory.dispatcher.lock().await.trackers;
+        let mut versions = trackers.history.iter().chain(&trackers.current).filter(|it| is_active(it));
+        self.is_foreign(history) || versions.any(|tracker| self.inventory.target.is_being_adopted(tracker))
+    }
+
+    fn is_foreign(&self, history: &History) -> bool {
+        !history.secrets.iter().any(|secret| self.inventory.owns(secret))
+    }
+
+    /// Checks that a `take-over` policy selects a release of another chart, whose objects an upgrade would delete.
+    fn check_consent(&self, history: &History, chart: &Chart) -> Result<()> {
+        let is_other = |latest: &&Record| latest.status() != "uninstalled" && latest.chart("name") != chart.name;
+        let Some(latest) = history.latest.as_ref().filter(is_other).filter(|_| self.is_foreign(history)) else {
+            return Ok(());
+        };
+        let mut secret = latest.manifest();
+        self.inventory.mark(&mut secret);
+        if self.inventory.writer.policies.rights(&secret).take_over {
+            return Ok(());
+        }
+        Err(format!(
+            "release {} exists with chart {}, and is not managed by any application; to replace it with chart {}, select the component in a take-over policy, or else set release.name",
+            self.request.name,
+            latest.chart("name"),
+            chart.name
+        )
+        .into())
+    }
+
+    /// Records the release in the current tracker, and returns the result of loading its values.
+    async fn register(&self) -> Result<Result<Value>> {
         let (Inventory { writer, target, .. }, request) = (&self.inventory, &self.request);
         let hub = writer.fleet.client_as("", writer.actor)?;
-        let loaded = values::load(&hub, &request.sources, self.app_namespace, &request.namespace).await;
+        let loaded = values::load(&hub, &request.sources, &self.context.app_namespace, &request.namespace).await;
         let release = Release {
             target: target.clone(),
             component: self.inventory.component.unwrap_or_default().to_owned(),
@@ -146,9 +379,13 @@ impl Operation<'_, '_, '_> {
             return Err(format!("release {} already belongs to component {}", target.name, other.component).into());
         }
         dispatcher.update(Slot::Current, |tracker| release.store(tracker)).await?;
-        let loaded = loaded?;
-        super::provenance::track_optional_sources(&mut dispatcher, target, &request.sources, &loaded).await?;
         drop(dispatcher);
+        Ok(async { self.merge_values(loaded?).await }.await)
+    }
+
+    async fn merge_values(&self, loaded: values::Loaded) -> Result<Value> {
+        let (Inventory { writer, target, dispatcher, .. }, request) = (&self.inventory, &self.request);
+        super::provenance::track_optional_sources(*dispatcher.lock().await, target, &request.sources, &loaded).await?;
         loaded.require_trust(*writer).await?;
         let mut values = loaded.merged;
         if request.sources.iter().any(|source| source.is_secret) {
@@ -161,6 +398,7 @@ impl Operation<'_, '_, '_> {
     /// Returns the history, after marking an interrupted operation of this Application as failed.
     async fn recover(&self) -> Result<History> {
         let (inventory, name) = (&self.inventory, &self.request.name);
+        inventory.repair_labels().await?;
         let history = inventory.history().await?;
         if let Some(other) = history.secrets.last().and_then(owner_of).filter(|it| it != inventory.writer.owner) {
             return Err(format!("release {name} is managed by other application {other}").into());
@@ -187,17 +425,36 @@ impl Operation<'_, '_, '_> {
         })
     }
 
-    async fn download(&self) -> Result<Chart> {
-        let writer = self.inventory.writer;
+    /// Downloads the chart, which is the `recorded` one if the version has resolved it before.
+    async fn download(&self, recorded: Option<&Deployed>) -> Result<Arc<Chart>> {
+        let Inventory { writer, target, .. } = &self.inventory;
         writer.check_egress()?;
+        if !runtime::internal::release_worker(&format!("namespace/{}", writer.home())) {
+            return Err(Error::Busy);
+        }
         let hub = writer.fleet.client_as("", writer.actor)?;
-        let credentials = auth::load(&hub, &self.request, self.app_namespace).await?;
-        let archive = download::archive(&self.request, &credentials).await?;
-        Ok(runtime::runner::compute(|| Chart::read(archive))?)
+        let credentials = auth::load(&hub, &self.request, &self.context.app_namespace).await?;
+        let version = recorded.map_or(&self.request.version, |recorded| &recorded.chart_version).clone();
+        let digest = recorded.map(|recorded| recorded.chart_digest.as_str()).filter(|digest| !digest.is_empty());
+        let chart = download::chart(&Request { version, ..self.request.clone() }, &credentials, digest).await;
+        if let Err(error @ download::Error::Outage { retry_after: Some(wait), .. }) = &chart {
+            writer.fleet.releases.delay(writer.owner, target, error.to_string(), |_| MAX_DELAY.min(*wait));
+        }
+        Ok(chart?)
     }
 
-    async fn run(&self, action: Action, chart: &Chart, values: &Value) -> Result<()> {
-        let options = &self.request.options;
+    /// Returns what Helm does if the action is a rollback.
+    fn rollback(&self, action: Action, recorded: &Deployed, history: &History) -> Result<Option<(Command, Progress)>> {
+        let Action::Rollback(revision) = action else { return Ok(None) };
+        let mut progress =
+            Progress { expected: Expected::Revision(recorded.fingerprint.clone()), ..Progress::default() };
+        progress.rollback.note_revision(&history.latest.as_ref().map(Record::objects).transpose()?.unwrap_or_default());
+        Ok(Some((Command::Rollback { revision, options: self.request.options.clone() }, progress)))
+    }
+
+    /// Returns what Helm does for an installation or an upgrade.
+    async fn deployment(&self, action: Action, chart: Arc<Chart>, values: Value) -> (Command, Progress) {
+        let options = self.request.options.clone();
         if chart.has_external_schema {
             self.warn(
                 "the values are not validated, because a values.schema.json of the chart refers to other documents",
@@ -217,15 +474,13 @@ impl Operation<'_, '_, '_> {
         let namespace = self.inventory.client.api(&NAMESPACES).get_metadata("", &self.request.namespace).await;
         let command = Command::Deploy(Deployment {
             is_upgrade: action == Action::Upgrade,
-            options,
-            description: &plan::description(chart, values),
+            description: plan::description(&chart, &values),
             creates_namespace: options.create_namespace && namespace.is_err_and(|error| error.is_not_found()),
-            skips_schema: chart.has_external_schema,
-            archive: &chart.archive,
-            values: &input::encode(values),
+            values: input::encode(&values),
+            options,
+            chart,
         });
-        process::run(&self.settings, &command, &Gatekeeper::new(&self.inventory, HashSet::new()).expecting(values))
-            .await
+        (command, Progress { expected: Expected::Values(values), ..Progress::default() })
     }
 
     fn warn(&self, message: &str) {

@@ -1,8 +1,7 @@
 //! The errors of Helm releases.
 
-use crate::{dispatch, egress};
-
-const BUSY: &str = "waiting for other Helm operations to finish";
+use super::download;
+use crate::dispatch;
 
 pub(super) type Result<T, E = Error> = std::result::Result<T, E>;
 
@@ -13,15 +12,39 @@ pub(crate) enum Error {
     Cluster(#[from] client::Error),
     #[error(transparent)]
     Dispatch(#[from] dispatch::Error),
-    #[error("failed to download the chart: {0}")]
-    Download(#[from] egress::Error),
+    #[error(transparent)]
+    Download(#[from] download::Error),
     #[error("failed to run helm: {0}")]
     Process(#[from] std::io::Error),
-    #[error("{BUSY}")]
+    #[error("waiting for other Helm operations to finish")]
     Busy,
+    /// An operation is running, or is delayed after an outage.
+    #[error("{0}")]
+    Waiting(String),
+    /// An operation has failed after it had written, and is not repeated.
+    #[error("{0}")]
+    Failed(String),
     /// The properties, the chart or the state of the release are the cause.
     #[error("{0}")]
     Rejected(String),
+}
+
+impl Error {
+    /// Returns whether a workflow step has to wait, rather than count a failure.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Error::Busy | Error::Waiting(_) | Error::Download(download::Error::Outage { .. }) => true,
+            Error::Cluster(error) => keeper::internal::is_transient(error),
+            Error::Dispatch(error) => error.is_transient(),
+            _ => false,
+        }
+    }
+}
+
+impl From<Error> for String {
+    fn from(error: Error) -> Self {
+        error.to_string()
+    }
 }
 
 impl From<String> for Error {
@@ -34,9 +57,4 @@ impl From<&str> for Error {
     fn from(message: &str) -> Self {
         Error::Rejected(message.to_owned())
     }
-}
-
-/// Returns whether a rendering error only means that the limit on concurrent operations was reached.
-pub(crate) fn is_busy(error: &str) -> bool {
-    error.ends_with(BUSY)
 }

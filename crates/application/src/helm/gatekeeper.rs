@@ -1,52 +1,35 @@
-//! Handles the requests of one Helm operation. Reads are forwarded. An object is recorded before it is written, and the
-//! objects of the release are deleted only when garbage collection has decided so.
+//! Handles the requests of one Helm operation. An object is recorded before it is written, and a deletion that the
+//! guard might hold is left to garbage collection.
 
-use std::collections::HashSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::Response;
+use client::{Client, Response};
 use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{HeaderValue, Method, Request, StatusCode};
+use keeper::internal::prune::Guard;
 use object::{Value, json, map};
 use parking_lot::Mutex;
 
-use super::error::{Error, Result};
-use super::inventory::{Inventory, Role, bears_data, is_run};
+use super::error::Result;
+use super::inventory::{Inventory, Role, is_run};
+use super::progress::{Deletion, Fate, Progress, is_of_secrets, is_watch};
 use super::provenance::Trusted;
 use super::record::{Record, parse_name};
-use super::rollback::{Name, Rollback, name_of};
+use super::rollback::name_of;
 use super::sha256;
 use super::tracked::Target;
 use crate::api::spec::text;
-use crate::tracker::ResourceKey;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 /// The time that the cluster has to begin a response.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Gatekeeper<'a, 'b, 'c> {
-    inventory: &'a Inventory<'a, 'b, 'c>,
-    /// The objects of the release that Helm may delete: those that garbage collection has given up, and those that this
-    /// operation has created, for `atomic` and `cleanupOnFail`.
-    deletable: Mutex<HashSet<ResourceKey>>,
-    /// The kinds and names of the hooks of the new revision.
-    hooks: Mutex<HashSet<Name>>,
-    /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
-    spared: Mutex<HashSet<String>>,
-    rollback: Mutex<Rollback>,
-    progress: Mutex<Progress>,
-    /// The values that Helm was given for an installation or an upgrade.
-    values: Option<&'a Value>,
-}
-
-#[derive(Clone, Copy, Default)]
-struct Progress {
-    /// Whether Helm has stored the revision that it rendered. It reads the history again only to execute an earlier one.
-    has_rendered: bool,
-    /// Whether Helm has seen a revision that is not trusted. It will try to delete the objects that this one lists.
-    has_read_untrusted: bool,
+    pub inventory: &'a Inventory<'a, 'b, 'c>,
+    pub guard: &'a Guard,
+    pub progress: &'a Mutex<Progress>,
 }
 
 /// A create, update or patch.
@@ -59,18 +42,8 @@ struct Write {
     body: Value,
 }
 
-impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
-    pub fn new(inventory: &'a Inventory<'a, 'b, 'c>, deletable: HashSet<ResourceKey>) -> Self {
-        let (hooks, spared, rollback, progress) = Default::default();
-        Gatekeeper { inventory, deletable: Mutex::new(deletable), hooks, spared, rollback, progress, values: None }
-    }
-
-    /// Rejects a new revision that has other values. Helm stores a revision before it runs a hook or applies a template.
-    pub fn expecting(self, values: &'a Value) -> Self {
-        Gatekeeper { values: Some(values), ..self }
-    }
-
-    pub fn target(&self) -> &Target {
+impl Gatekeeper<'_, '_, '_> {
+    fn target(&self) -> &Target {
         &self.inventory.target
     }
 
@@ -81,22 +54,22 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             Method::DELETE => self.delete(request).await,
             method => Err(format!("method {method} is not allowed").into()),
         };
-        outcome.unwrap_or_else(|error| match error {
-            Error::Rejected(message) => rejection(StatusCode::FORBIDDEN, &message),
-            error => rejection(StatusCode::BAD_GATEWAY, &error.to_string()),
+        outcome.unwrap_or_else(|error| {
+            let code = if error.is_transient() { StatusCode::BAD_GATEWAY } else { StatusCode::FORBIDDEN };
+            rejection(code, &error.to_string())
         })
     }
 
     async fn read(&self, request: Request<Bytes>) -> Result<Response> {
         let path = request.uri().path();
-        if self.spared.lock().contains(path) {
+        if self.progress.lock().spared.contains(path) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is left to garbage collection"));
         }
-        let may_be_hidden = self.rollback.lock().hides_name(path.rsplit('/').next().unwrap_or_default());
-        if may_be_hidden && self.find(path).await?.is_some_and(|live| self.rollback.lock().hides(&live)) {
+        let may_be_hidden = self.progress.lock().rollback.hides_name(path.rsplit('/').next().unwrap_or_default());
+        if may_be_hidden && self.find(path).await?.is_some_and(|live| self.progress.lock().rollback.hides(&live)) {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object is not part of the failed revision"));
         }
-        let is_watch = request.uri().query().is_some_and(|query| query.split('&').any(|it| it == "watch=true"));
+        let is_watch = is_watch(request.uri());
         let is_of_release = path.starts_with(&format!("/api/v1/namespaces/{}/secrets", self.target().namespace));
         let is_lookup = !is_watch && may_look_up_secrets(request.uri());
         let response =
@@ -110,11 +83,8 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         let bytes = body.try_collect::<Vec<Bytes>>().await?.concat();
         let body = json::parse(&bytes).unwrap_or_default();
         let secrets = body.get("items").and_then(Value::as_array).unwrap_or(std::slice::from_ref(&body));
-        let writer = self.inventory.writer;
-        let redactor = writer.fleet.journal.redactor(writer.owner);
-        for data in secrets.iter().filter(|it| parse_name(it.name()).is_none()).filter_map(|it| it.get("data")) {
-            redactor.lock().note_values(data);
-        }
+        let data = secrets.iter().filter(|it| parse_name(it.name()).is_none()).filter_map(|it| it.get("data"));
+        self.progress.lock().looked_up.extend(data.cloned());
         Ok(Response::from_parts(head, client::whole(bytes)))
     }
 
@@ -166,9 +136,12 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
         let object = parse_body(trial).await?;
         self.inventory.check_access(&object)?;
         self.inventory.record(std::slice::from_ref(&object)).await?;
+        let role = self.inventory.role(&object);
+        self.progress.lock().has_written |= role != Role::Prerequisite;
+        self.progress.lock().hook = (role == Role::Hook && is_run(&object)).then(|| name_of(&object));
         let response = self.send(write.request(false)?).await?;
         if write.method == Method::POST && response.status().is_success() {
-            self.deletable.lock().insert(self.inventory.entry(&object)?.key());
+            self.progress.lock().deletable.insert(self.inventory.entry(&object)?.key());
         }
         Ok(response)
     }
@@ -186,28 +159,32 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             self.inventory.mark(object);
         }
         if let Some(record) = (role == Role::Record).then(|| Record::read(object.clone())).flatten() {
-            let is_rollback = record.status() == "pending-rollback";
-            if !is_rollback && self.values.is_some_and(|values| !record.has_values(values)) {
-                return Err("Helm did not read the values as they were given, so the release was not changed".into());
+            if let Some(objection) = self.progress.lock().expected.objection(&record) {
+                return Err(objection.into());
             }
             if self.inventory.component.is_some() && !std::mem::replace(&mut self.progress.lock().has_rendered, true) {
                 self.inventory.record_provenance(Some(&record)).await?;
             }
-            self.hooks.lock().extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
-            self.rollback.lock().note_revision(&record.objects()?);
-            self.spared.lock().clear();
+            self.progress
+                .lock()
+                .hooks
+                .extend(record.hooks().iter().map(|hook| (text(hook, "kind"), text(hook, "name"))));
+            let objects = record.objects()?;
+            self.progress.lock().rollback.note_revision(&objects);
+            self.progress.lock().spared.clear();
         }
-        let is_restored = role == Role::Member && self.rollback.lock().reveal(object);
+        let is_restored = role == Role::Member && self.progress.lock().rollback.reveal(object);
         if !matches!(role, Role::Record | Role::Hook) && !is_restored {
             return Ok(());
         }
         let path = format!("{}/{}", write.path, object.name());
         let found = self.find(&path).await.ok().flatten();
-        let Some(live) = found.filter(|live| self.inventory.owns(live) && self.inventory.role(live) == role) else {
-            return Ok(());
-        };
+        let was_spared = self.progress.lock().spared.remove(&path) && role == Role::Hook;
+        let is_leftover = |live: &Value| was_spared || self.inventory.owns(live) && self.inventory.role(live) == role;
+        let Some(live) = found.filter(is_leftover) else { return Ok(()) };
         // Unless its policy says so, Helm does not replace a hook. After an interruption, every retry would fail.
         if is_restored || role == Role::Hook && !is_run(&live) {
+            self.inventory.check_access(&live)?;
             (write.method, write.path) = (Method::PATCH, path);
             write.content_type = HeaderValue::from_static("application/merge-patch+json");
         } else if role == Role::Hook || Record::read(live.clone()).is_none() {
@@ -221,26 +198,41 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
             return Ok(rejection(StatusCode::NOT_FOUND, "the object was not found"));
         };
         let (key, role) = (self.inventory.entry(&live)?.key(), self.inventory.role(&live));
-        let becomes_hook = self.hooks.lock().contains(&name_of(&live));
-        let is_deletable = self.deletable.lock().contains(&key);
-        let is_in_reach = !self.progress.lock().has_read_untrusted
-            || self.inventory.owns(&live)
-            || live.namespace() == self.target().namespace;
-        if is_deletable
-            || is_in_reach && (matches!(role, Role::Record | Role::Hook) || becomes_hook && !bears_data(&live))
-        {
-            self.inventory.check_access(&live)?;
-            let response = self.send(request).await?;
-            if role == Role::Hook && response.status().is_success() {
-                self.inventory.forget_hook(key).await?;
+        let is_collectable = role == Role::Member && self.inventory.is_collectable(&live, self.guard).await?;
+        let deletion = {
+            let progress = self.progress.lock();
+            Deletion {
+                role,
+                is_deletable: progress.deletable.contains(&key),
+                is_in_reach: !progress.has_read_untrusted
+                    || self.inventory.owns(&live)
+                    || live.namespace() == self.target().namespace,
+                becomes_hook: progress.hooks.contains(&name_of(&live)),
+                destroys_data: self.guard.rules.destroys_data(&key.object, &live),
+                is_collectable,
             }
-            return Ok(response);
+        };
+        match deletion.decide() {
+            Fate::Forward => {
+                self.inventory.check_access(&live)?;
+                let response = self.send(request).await?;
+                if role == Role::Hook && response.status().is_success() {
+                    self.inventory.forget_hook(key).await?;
+                }
+                return Ok(response);
+            }
+            Fate::Prune => {
+                self.inventory.stop_healing(&key).await?;
+                self.inventory.delete(&live).await?;
+            }
+            Fate::Spare => {
+                // The object stays in a tracker, so its deletion passes the guard.
+                if role == Role::Member && self.inventory.check_access(&live).is_ok() {
+                    self.inventory.adopt(std::slice::from_ref(&live)).await?;
+                }
+                self.progress.lock().spared.insert(request.uri().path().to_owned());
+            }
         }
-        // Helm receives a success. The object stays in a tracker, so its deletion passes the guard.
-        if role == Role::Member && self.inventory.check_access(&live).is_ok() {
-            self.inventory.adopt(std::slice::from_ref(&live)).await?;
-        }
-        self.spared.lock().insert(request.uri().path().to_owned());
         Ok(respond(StatusCode::OK, &live))
     }
 
@@ -252,15 +244,19 @@ impl<'a, 'b, 'c> Gatekeeper<'a, 'b, 'c> {
     }
 
     async fn send(&self, request: Request<Bytes>) -> Result<Response> {
-        let response = tokio::time::timeout(TIMEOUT, self.inventory.client.forward(request)).await;
-        let mut response = response.map_err(|_| silence())??;
-        let headers = std::mem::take(response.headers_mut());
-        for name in [CONTENT_TYPE, http::header::RETRY_AFTER] {
-            response.headers_mut().extend(headers.get(&name).cloned().map(|value| (name, value)));
-        }
-        *response.version_mut() = http::Version::HTTP_11;
-        Ok(response)
+        forward(&self.inventory.client, request).await
     }
+}
+
+/// Sends a request of Helm to the cluster.
+pub(super) async fn forward(client: &Client, request: Request<Bytes>) -> Result<Response> {
+    let mut response = tokio::time::timeout(TIMEOUT, client.forward(request)).await.map_err(|_| silence())??;
+    let headers = std::mem::take(response.headers_mut());
+    for name in [CONTENT_TYPE, http::header::RETRY_AFTER] {
+        response.headers_mut().extend(headers.get(&name).cloned().map(|value| (name, value)));
+    }
+    *response.version_mut() = http::Version::HTTP_11;
+    Ok(response)
 }
 
 impl Write {
@@ -308,9 +304,7 @@ fn silence() -> client::Error {
 
 /// Returns whether a read can be a template's `lookup` of Secrets. Helm lists its own revisions by label.
 fn may_look_up_secrets(uri: &http::Uri) -> bool {
-    let segments: Vec<&str> = uri.path().split('/').collect();
-    matches!(segments[..], ["", "api", "v1", "secrets"] | ["", "api", "v1", "namespaces", _, "secrets", ..])
-        && !uri.query().is_some_and(|query| query.contains("owner%3Dhelm"))
+    is_of_secrets(uri.path()) && !uri.query().is_some_and(|query| query.contains("owner%3Dhelm"))
 }
 
 async fn parse_body(response: Response) -> Result<Value, client::Error> {

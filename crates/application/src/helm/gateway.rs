@@ -5,7 +5,7 @@ use std::io;
 
 use bytes::Bytes;
 use client::Response;
-use futures_util::future::join;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt, TryStreamExt};
 use http::{Request, StatusCode};
@@ -18,14 +18,14 @@ use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 
-use super::gatekeeper::{Gatekeeper, rejection};
+use super::gatekeeper::rejection;
 use super::sha256;
 
 /// The largest request body, in bytes. An API server accepts less.
 const MAX_BODY: usize = 8 << 20;
 const MAX_CONNECTIONS: usize = 256;
 
-type Exchange = (Request<Bytes>, oneshot::Sender<Response>);
+pub(super) type Exchange = (Request<Bytes>, oneshot::Sender<Response>);
 
 pub(super) struct Gateway {
     listener: TcpListener,
@@ -55,30 +55,26 @@ impl Gateway {
         Ok(Gateway { listener, address })
     }
 
-    /// Passes requests to a gatekeeper until `work` ends. Requests that have begun by then are completed.
-    pub async fn serve<T>(self, gatekeeper: &Gatekeeper<'_, '_, '_>, work: impl Future<Output = T>) -> T {
+    /// Passes requests to `handle` until `work` ends.
+    pub async fn serve<'a, T>(
+        self,
+        handle: impl Fn(Request<Bytes>) -> BoxFuture<'a, Response>,
+        work: impl Future<Output = T>,
+    ) -> T {
         let (sender, mut receiver) = mpsc::channel::<Exchange>(16);
-        let mut server = JoinSet::new();
+        let (mut server, mut handlers) = (JoinSet::new(), FuturesUnordered::new());
         server.spawn(self.accept(sender));
-        let work = async move {
-            let outcome = work.await;
-            server.shutdown().await;
-            outcome
-        };
-        // The handlers run in the task of the reconciliation, which has the trackers and the leader's term.
-        let handle = async {
-            let mut handlers = FuturesUnordered::new();
-            loop {
-                tokio::select! {
-                    Some((request, reply)) = receiver.recv() => {
-                        handlers.push(async move { drop(reply.send(gatekeeper.handle(request).await)) }.boxed());
-                    }
-                    Some(()) = handlers.next() => {}
-                    else => break,
+        let mut work = std::pin::pin!(work);
+        loop {
+            tokio::select! {
+                outcome = &mut work => return outcome,
+                Some((request, reply)) = receiver.recv() => {
+                    let response = handle(request);
+                    handlers.push(async move { drop(reply.send(response.await)) }.boxed());
                 }
+                Some(()) = handlers.next() => {}
             }
-        };
-        join(work, handle).await.0
+        }
     }
 
     async fn accept(self, sender: mpsc::Sender<Exchange>) {

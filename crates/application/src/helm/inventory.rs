@@ -7,24 +7,26 @@ use std::collections::HashSet;
 
 use client::resources::SECRETS;
 use client::{Client, DeleteParams, ListParams, Patch, PatchParams};
-use keeper::internal::prune::Rules;
-use keeper::{Cluster, Identity};
-use object::{Map, Value};
+use keeper::internal::prune::{Guard, Rules};
+use keeper::{Cluster, Identity, Scope};
+use object::{Map, Value, map};
 use tokio::sync::Mutex;
 
 use super::error::Result;
 use super::plan::History;
-use super::record::{Record, parse_name};
+use super::record::{Record, parse_name, secret_name};
 use super::tracked::Target;
 use crate::api::names;
-use crate::dispatch::record::Slot;
+use crate::dispatch::record::{Slot, store};
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, described};
 
 use crate::merge::three_way::{self, Access, Rights, owner_of};
+use crate::policy::Collect;
 use crate::tracker::{Entry, Owner, ResourceKey, Tracker, Trackers};
 
 /// Access to a release with the Application's identity.
+#[derive(Clone)]
 pub(super) struct Inventory<'a, 'b, 'c> {
     pub writer: Writer<'a>,
     pub dispatcher: &'a Mutex<&'b mut Dispatcher<'c>>,
@@ -33,6 +35,8 @@ pub(super) struct Inventory<'a, 'b, 'c> {
     pub target: Target,
     /// The component that deploys the release; `None` while it is uninstalled.
     pub component: Option<&'a str>,
+    /// Whether the release is being adopted. Until that has succeeded, deleting the Application leaves it in place.
+    pub is_adoption: bool,
 }
 
 /// What an object is to its release.
@@ -45,11 +49,6 @@ pub(super) enum Role {
     Hook,
     /// The namespace, or a CRD from the chart's `crds` directory. Helm never deletes these, and others may use them.
     Prerequisite,
-}
-
-/// Returns whether deleting an object may destroy data.
-pub(super) fn bears_data(object: &Value) -> bool {
-    Identity::of(object).is_some_and(|id| Rules::default().bears_data(&id.object()))
 }
 
 /// Returns whether a hook is a run or is meant to be deleted after one. As in Helm, other hooks outlive their release.
@@ -107,8 +106,8 @@ impl Inventory<'_, '_, '_> {
         let identity = Identity::of(object).ok_or("an object has no apiVersion, kind or name")?;
         let skip_gc = match self.role(object) {
             Role::Prerequisite => true,
-            Role::Hook => bears_data(object) || !is_transient(object),
-            Role::Member | Role::Record => false,
+            Role::Hook => Rules::default().destroys_data(&identity.object(), object) || !is_transient(object),
+            Role::Member | Role::Record => self.is_adoption,
         };
         let (cluster, from_trait) = (self.target.cluster.clone(), self.target.marker().into());
         Ok(Entry { identity, cluster, from_trait, skip_gc, ..Entry::default() })
@@ -125,7 +124,9 @@ impl Inventory<'_, '_, '_> {
             let is_versioned = matches!(self.role(object), Role::Member | Role::Record);
             let (known, added) = match find(&trackers.root, &entry) {
                 _ if is_versioned && self.component.is_none() => continue,
-                None if is_versioned => (find(&trackers.current, &entry), &mut current),
+                known if is_versioned && (known.is_none() || is_held(trackers, &entry)) => {
+                    (find(&trackers.current, &entry), &mut current)
+                }
                 known => (known, &mut root),
             };
             if known.is_none_or(|known| is_versioned && known.raw.is_some()) {
@@ -149,13 +150,112 @@ impl Inventory<'_, '_, '_> {
         };
         let restored = self.entry(restored)?;
         let mut dispatcher = self.dispatcher.lock().await;
-        let previous = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !it.is_deleting());
+        let previous = dispatcher.trackers.history.iter().filter(|it| is_active(it));
         let previous = previous.filter(|it| find([*it], &restored).is_some_and(|entry| entry.raw.is_some()));
         let is_member = |entry: &&Entry| {
             entry.cluster == self.target.cluster && entry.raw.as_ref().is_some_and(|raw| self.target.is_member(raw))
         };
         let keys = previous.flat_map(|tracker| &tracker.entries).filter(is_member).map(Entry::key).collect();
         Ok(dispatcher.forget(Slot::Current, &keys).await?)
+    }
+
+    /// Returns whether garbage collection would delete an object that has left the manifest, whatever else has left it.
+    /// A Secret stays while its component has a held object, so that is not known yet.
+    pub async fn is_collectable(&self, live: &Value, guard: &Guard) -> Result<bool> {
+        let (policies, entry) = (self.writer.policies, self.entry(live)?);
+        Ok(self.component.is_some()
+            && !self.is_adoption
+            && !guard.has_limits()
+            && entry.identity.kind.kind != "Secret"
+            && !policies.collect.keep_legacy
+            && !policies.protects(live)
+            && policies.collects(live) == Collect::OnUpdate
+            && self.owns(live)
+            && live.annotation(names::SHARED_BY).is_none()
+            && self.check_access(live).is_ok()
+            && {
+                let trackers = &self.dispatcher.lock().await.trackers;
+                is_tracked(trackers, &entry) && find(&trackers.root, &entry).is_none()
+            }
+            && !self.writer.is_foreign(&entry.identity).await?)
+    }
+
+    /// Removes the manifest of an object from every version, so that none creates it again.
+    pub async fn stop_healing(&self, key: &ResourceKey) -> Result<()> {
+        let withdraw = |tracker: &mut Tracker| self.target.withdraw(tracker, |entry| entry.key() == *key);
+        let mut dispatcher = self.dispatcher.lock().await;
+        let api = dispatcher.api();
+        for tracker in dispatcher.trackers.history.iter_mut().filter(|it| is_active(it)) {
+            let mut changed = tracker.clone();
+            if withdraw(&mut changed) {
+                store(&api, &mut changed).await?;
+                *tracker = changed;
+            }
+        }
+        Ok(dispatcher.update(Slot::Current, withdraw).await?)
+    }
+
+    /// Returns whether any object exists that a revision of the release has written.
+    pub async fn has_objects(&self, latest: &Record) -> Result<bool> {
+        let mut identities: Vec<Identity> = latest.objects()?.iter().filter_map(Identity::of).collect();
+        {
+            let trackers = &self.dispatcher.lock().await.trackers;
+            let entries = trackers.history.iter().chain(&trackers.current).flat_map(|tracker| &tracker.entries);
+            identities.extend(entries.filter(|it| self.target.has_entry(it)).map(|it| it.identity.clone()));
+        }
+        let cluster = self.cluster()?;
+        for mut id in identities {
+            match cluster.scope(&id.kind).await? {
+                None => continue,
+                Some(Scope::Cluster) => id.namespace.clear(),
+                Some(Scope::Namespaced) => {}
+            }
+            if cluster.get(&id).await?.is_some_and(|live| self.role(&live) == Role::Member) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Restores Helm's labels on the revisions whose labels release 0.3.0 has replaced with those of the Application.
+    pub async fn repair_labels(&self) -> Result<()> {
+        let damaged: Vec<String> = {
+            let trackers = &self.dispatcher.lock().await.trackers;
+            let entries = trackers.iter().filter(|it| is_active(it)).flat_map(|tracker| &tracker.entries);
+            let records = entries.filter(|it| it.cluster == self.target.cluster && self.target.is_record(&it.identity));
+            let records = records.filter_map(|entry| Record::read(entry.raw.clone()?));
+            records.filter(|record| !record.has_labels()).map(|record| record.secret.name().to_owned()).collect()
+        };
+        let api = self.client.api(&SECRETS);
+        for name in damaged {
+            let found = api.find(&self.target.namespace, &name).await?.filter(|live| self.owns(live));
+            let Some(record) = found.and_then(Record::read) else { continue };
+            self.stop_healing(&self.entry(&record.secret)?.key()).await?;
+            let patch = Patch::Merge(map! { "metadata" => map! { "labels" => record.labels() } }.into());
+            api.patch(&self.target.namespace, &name, &patch, &PatchParams::default()).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns a revision, if it exists and can be read.
+    pub async fn revision(&self, number: u64) -> Result<Option<Record>> {
+        let name = secret_name(&self.target.name, number);
+        let found = self.client.api(&SECRETS).find(&self.target.namespace, &name).await?;
+        Ok(runtime::runner::compute(|| found.and_then(Record::read)))
+    }
+
+    /// Adopts the ConfigMap that an orphaned Application has left with the release.
+    pub async fn adopt_summary(&self) -> Result<()> {
+        let is_leftover = |live: &Value| {
+            owner_of(live).is_none()
+                && live.annotation("helm.oam.dev/chart").is_some()
+                && live.str_at(&["data", "releaseName"]) == Some(&self.target.name)
+        };
+        let found = self.cluster()?.get(&self.target.summary()).await.or_else(|error| match error.is_forbidden() {
+            true => Ok(None),
+            false => Err(error),
+        })?;
+        self.adopt(found.filter(is_leftover).as_slice()).await
     }
 
     pub async fn forget_hook(&self, key: ResourceKey) -> Result<()> {
@@ -192,14 +292,14 @@ impl Inventory<'_, '_, '_> {
         Ok(patched.map(drop).map_err(|error| dispatch::Error::request(&id, error))?)
     }
 
-    /// Deletes a leftover hook or a corrupt revision.
+    /// Deletes exactly the object that was read.
     pub async fn delete(&self, live: &Value) -> Result<()> {
         let params = DeleteParams { uid: live.meta_str("uid").to_owned(), ..DeleteParams::background() };
         self.cluster()?.delete(&self.entry(live)?.identity, &params).await?;
         Ok(())
     }
 
-    fn cluster(&self) -> Result<std::sync::Arc<dyn Cluster>> {
+    pub fn cluster(&self) -> Result<std::sync::Arc<dyn Cluster>> {
         Ok(self.writer.site(&self.target.cluster)?.cluster)
     }
 
@@ -241,11 +341,13 @@ impl Inventory<'_, '_, '_> {
         let latest = history.latest.as_ref().map_or("", |latest| latest.secret.name());
 
         let mut dispatcher = self.dispatcher.lock().await;
-        let Trackers { current, root, .. } = &dispatcher.trackers;
-        let missing: Vec<Entry> =
-            entries.into_iter().filter(|it| find(current.iter().chain(root), it).is_none()).collect();
+        let trackers @ Trackers { current, root, .. } = &dispatcher.trackers;
+        let is_missing =
+            |it: &Entry| find(current, it).is_none() && (find(root, it).is_none() || is_held(trackers, it));
+        let missing: Vec<Entry> = entries.into_iter().filter(is_missing).collect();
         let update = |tracker: &mut Tracker| {
             tracker.record(missing)
+                | self.target.complete_adoption(tracker)
                 | self.target.retire_members(tracker, &wanted)
                 | self.target.retire_records(tracker, latest, &wanted)
         };
@@ -257,14 +359,23 @@ impl Inventory<'_, '_, '_> {
     }
 }
 
-fn find<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> Option<&'a Entry> {
+pub(super) fn find<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> Option<&'a Entry> {
     let mut entries = trackers.into_iter().flat_map(|tracker| &tracker.entries);
     entries.find(|it| !it.deleted && it.identity.name == entry.identity.name && it.key() == entry.key())
 }
 
 /// Returns whether a tracker that is in effect lists an object.
 pub(super) fn is_tracked(trackers: &Trackers, entry: &Entry) -> bool {
-    find(trackers.iter().filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()), entry).is_some()
+    find(trackers.iter().filter(|it| is_active(it)), entry).is_some()
+}
+
+/// Returns whether the guard holds an object. That ends when the current version lists it again.
+fn is_held(trackers: &Trackers, entry: &Entry) -> bool {
+    trackers.root.as_ref().is_some_and(|root| root.holds().contains_key(&entry.key()))
+}
+
+pub(super) fn is_active(tracker: &Tracker) -> bool {
+    !tracker.is_archived() && !tracker.is_deleting()
 }
 
 /// Prepares a root tracker for an Application that is being deleted and has none.

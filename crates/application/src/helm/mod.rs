@@ -1,10 +1,12 @@
 //! `helmchart` components, which are installed by the `helm` program.
 //!
 //! Helm has no credentials and no network. The manager downloads the chart, and Helm sends its requests to a loopback
-//! [`gateway`], which forwards them with the Application's identity. Each write passes the [`gatekeeper`], which records
-//! the object in a tracker first and leaves deletions to garbage collection.
+//! [`gateway`], which forwards them with the Application's identity. The process runs beside the reconciliations as an
+//! [`operation`]. Each write passes the [`gatekeeper`], which records the object in a tracker first, and leaves the
+//! deletions that the guard might hold to garbage collection.
 //!
-//! Afterwards the objects of the release and its latest Secret are dispatched like any others, so healing needs no Helm.
+//! Afterwards the objects of the release and its latest Secret are dispatched, which labels them, applies the patches of
+//! traits and records their manifests, so healing needs no Helm. The [`versions`] record what a rollback restores.
 
 mod archive;
 mod auth;
@@ -14,10 +16,14 @@ mod download;
 mod error;
 mod gatekeeper;
 mod gateway;
+mod health;
 mod input;
 mod inventory;
+mod memory;
+mod operation;
 mod plan;
 mod process;
+mod progress;
 mod provenance;
 mod record;
 mod request;
@@ -28,21 +34,29 @@ mod tracked;
 mod uninstall;
 mod upkeep;
 mod values;
+mod versions;
 mod workspace;
 
 pub(crate) use deploy::{check, deploy};
 pub(crate) use error::Error;
+pub(crate) use health::unready_workloads;
 pub use input::loses_last_line;
+pub(crate) use memory::{Memory, Terms};
 pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
 pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
 pub(crate) use uninstall::run_delete_hooks;
-pub(crate) use upkeep::{changed_values, create_namespaces, forget_values, has_values_sources};
+pub(crate) use upkeep::{Start, attend, begin_run, changed_values, create_namespaces, has_values_sources};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.
 pub(crate) fn sha256(bytes: &[u8]) -> String {
     ring::digest::digest(&ring::digest::SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// Returns a digest that is short enough to be stored for every release of every version.
+fn short_digest(text: &str) -> String {
+    format!("{:.16}", sha256(text.as_bytes()))
 }
 
 /// Returns whether a JSON or YAML text from a chart or a repository has few enough values to be parsed in the manager.

@@ -1,4 +1,4 @@
-//! Runs the `helm` program with an empty environment and within the limits.
+//! Runs the `helm` program with a minimal environment and within the limits.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -6,14 +6,17 @@ use std::path::PathBuf;
 use std::process::{self, Child, Stdio};
 use std::time::{Duration, SystemTime};
 
+use bytes::Bytes;
+use client::Response;
+use futures_util::future::BoxFuture;
 use object::{Value, json, map};
 use parking_lot::Mutex;
 
-use super::command::{ARCHIVE, Command, Major};
+use super::command::{ARCHIVE, Command, Version};
 use super::error::Result;
-use super::gatekeeper::Gatekeeper;
 use super::gateway::{Address, Gateway};
 use super::settings::Settings;
+use super::tracked::Target;
 use super::workspace::Workspace;
 
 const POLL: Duration = Duration::from_millis(10);
@@ -23,23 +26,27 @@ const MAX_OUTPUT: u64 = 256 << 10;
 /// The longest error message, in characters.
 const MAX_MESSAGE: usize = 2000;
 
-/// The major version of the program, with its path and modification time.
-static VERSION: Mutex<Option<((PathBuf, SystemTime), Major)>> = Mutex::new(None);
+/// The version of the program, with its path and modification time.
+static VERSION: Mutex<Option<((PathBuf, SystemTime), Version)>> = Mutex::new(None);
 
-/// Runs a command for the release of a gatekeeper, which handles Helm's requests.
-pub(super) async fn run(settings: &Settings, command: &Command<'_>, gatekeeper: &Gatekeeper<'_, '_, '_>) -> Result<()> {
+/// Runs a command for a release. `handle` responds to Helm's requests.
+pub(super) async fn run<'a>(
+    settings: &Settings,
+    command: &Command,
+    target: &Target,
+    handle: impl Fn(http::Request<Bytes>) -> BoxFuture<'a, Response>,
+) -> Result<()> {
     let gateway = Gateway::bind().await?;
     let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());
     let helm = Helm { settings, program, workspace, address };
     fs::write(helm.workspace.path().join("kubeconfig"), kubeconfig(&helm.address.url()))?;
     let mut input = Vec::new();
     if let Command::Deploy(deployment) = command {
-        fs::write(helm.workspace.path().join(ARCHIVE), deployment.archive)?;
-        input.extend(deployment.values);
+        fs::write(helm.workspace.path().join(ARCHIVE), &deployment.chart.archive)?;
+        input.extend(&deployment.values);
     }
-    let target = gatekeeper.target();
-    let arguments = command.arguments(helm.major().await?, &target.namespace, &target.name);
-    let outcome = gateway.serve(gatekeeper, helm.execute(&arguments, input)).await?;
+    let arguments = command.arguments(helm.version().await?, &target.namespace, &target.name)?;
+    let outcome = gateway.serve(handle, helm.execute(&arguments, input)).await;
     Ok(outcome.map(drop).map_err(|reason| format!("helm {} {}: {reason}", command.verb(), target.name))?)
 }
 
@@ -50,7 +57,7 @@ struct Helm<'a> {
     address: Address,
 }
 
-/// A process that is killed when the reconciliation is dropped.
+/// A process that is killed when its operation is dropped.
 struct Running(Child);
 
 impl Drop for Running {
@@ -61,20 +68,21 @@ impl Drop for Running {
 }
 
 impl Helm<'_> {
-    async fn major(&self) -> Result<Major> {
+    async fn version(&self) -> Result<Version> {
         let file = (self.program.clone(), self.program.metadata()?.modified()?);
         let known = VERSION.lock().clone();
-        if let Some((_, major)) = known.filter(|(known, _)| *known == file) {
-            return Ok(major);
+        if let Some((_, version)) = known.filter(|(known, _)| *known == file) {
+            return Ok(version);
         }
-        let output = self.execute(&["version".to_owned(), "--short".to_owned()], Vec::new()).await?;
-        let major = Major::parse(&output.map_err(|reason| format!("helm version: {reason}"))?)?;
-        *VERSION.lock() = Some((file, major));
-        Ok(major)
+        let output = self.execute(&["version".to_owned(), "--short".to_owned()], Vec::new()).await;
+        let failed = |reason| format!("helm version: {reason}; --helm-binary must name the program itself");
+        let version = Version::parse(&output.map_err(failed)?)?;
+        *VERSION.lock() = Some((file, version));
+        Ok(version)
     }
 
-    /// Returns the standard output, or the reason why Helm failed.
-    async fn execute(&self, arguments: &[String], input: Vec<u8>) -> io::Result<Result<String, String>> {
+    /// Returns the standard output.
+    async fn execute(&self, arguments: &[String], input: Vec<u8>) -> Result<String> {
         let mut running = Running(self.command()?.args(arguments).spawn()?);
         self.workspace.note_process(running.0.id())?;
         // Helm renders nothing before it has read its input.
@@ -88,19 +96,19 @@ impl Helm<'_> {
                 Some(status) => break status,
                 None if started.elapsed() > self.settings.timeout => {
                     let limit = object::duration::to_text(self.settings.timeout);
-                    return Ok(Err(format!("it did not finish within {limit} (--helm-timeout)")));
+                    return Err(format!("it did not finish within {limit} (--helm-timeout)").into());
                 }
                 None if resident_memory(&running.0).is_some_and(|used| used > self.settings.memory) => {
-                    return Ok(Err(OUT_OF_MEMORY.to_owned()));
+                    return Err(OUT_OF_MEMORY.into());
                 }
                 None => tokio::time::sleep(POLL).await,
             }
         };
         if status.success() {
-            return Ok(Ok(self.output("stdout")?));
+            return Ok(self.output("stdout")?);
         }
         let errors = self.output("stderr")?.replace(&self.address.url(), "");
-        Ok(Err(failure(&errors).unwrap_or_else(|| status.to_string())))
+        Err(failure(&errors).unwrap_or_else(|| status.to_string()).into())
     }
 
     fn command(&self) -> io::Result<process::Command> {
@@ -109,6 +117,8 @@ impl Helm<'_> {
         command
             .current_dir(directory)
             .env_clear()
+            // The program may be a script of a version manager.
+            .envs(std::env::var_os("PATH").map(|path| ("PATH", path)))
             .envs([("HOME", directory), ("TMPDIR", directory), ("KUBECONFIG", &directory.join("kubeconfig"))])
             // The gateway rejects every request that is meant for another host.
             .envs([("HTTP_PROXY", &self.address.origin), ("HTTPS_PROXY", &self.address.origin)])

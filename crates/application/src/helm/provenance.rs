@@ -73,13 +73,10 @@ pub(super) async fn track_optional_sources(
     loaded: &Loaded,
 ) -> Result<()> {
     let writer = dispatcher.writer;
-    let lists = dispatcher.trackers.iter().filter_map(|tracker| {
-        Some((tracker.position(), tracker.json_annotation(OPTIONAL_SOURCES)?.get(&key(target))?.clone()))
-    });
-    let known = lists.max_by_key(|(position, _)| *position).map(|(_, known)| known).unwrap_or_default();
+    let known = optional_sources(&dispatcher.trackers, target);
     let (mut names, mut missing) = (Vec::new(), None);
     for source in sources.iter().filter(|source| source.is_optional) {
-        let name = Value::from(format!("{}/{}/{}/{}", source.kind(), source.namespace, source.name, source.key));
+        let name = source_key(source);
         let is_missing = !loaded.has(source) && !writer.is_confined() && list(&known, &[]).contains(&name);
         if (is_missing || loaded.has(source)) && writer.fleet.guards(&source.namespace).await? {
             names.push(name);
@@ -97,22 +94,30 @@ pub(super) async fn track_optional_sources(
     .into())
 }
 
+/// Returns the list of a release's optional sources that the newest tracker has recorded, or null.
+fn optional_sources(trackers: &Trackers, target: &Target) -> Value {
+    let lists = trackers.iter().filter_map(|tracker| {
+        Some((tracker.position(), tracker.json_annotation(OPTIONAL_SOURCES)?.get(&target.key())?.clone()))
+    });
+    lists.max_by_key(|(position, _)| *position).map(|(_, known)| known).unwrap_or_default()
+}
+
+fn source_key(source: &Source) -> Value {
+    format!("{}/{}/{}/{}", source.kind(), source.namespace, source.name, source.key).into()
+}
+
 /// Sets a release's entry in an annotation. Returns whether it changed.
 fn store(tracker: &mut Tracker, annotation: &str, target: &Target, entry: Value) -> bool {
     let mut all = tracker.json_annotation(annotation).unwrap_or_default();
-    all.set_at(&[&key(target)], entry);
+    all.set_at(&[&target.key()], entry);
     tracker.set_json_annotation(annotation, &all)
-}
-
-fn key(Target { cluster, namespace, name }: &Target) -> String {
-    format!("{cluster}/{namespace}/{name}")
 }
 
 /// Returns the digests that the trackers have for a release, if any of them has a list.
 fn recorded(trackers: &Trackers, target: &Target) -> Option<Vec<String>> {
     let mut trackers: Vec<&Tracker> = trackers.iter().collect();
     trackers.sort_by_key(|tracker| tracker.position());
-    let lists = trackers.iter().filter_map(|tracker| tracker.json_annotation(REVISIONS)?.get(&key(target)).cloned());
+    let lists = trackers.iter().filter_map(|tracker| tracker.json_annotation(REVISIONS)?.get(&target.key()).cloned());
     let lists: Vec<Value> = lists.collect();
     let digests = lists.iter().flat_map(|all| list(all, &[])).filter_map(Value::as_str);
     (!lists.is_empty()).then(|| digests.map(str::to_owned).collect())
@@ -138,6 +143,16 @@ fn deduplicate(digests: &mut Vec<String>) {
 mod tests {
     use super::*;
     use crate::helm::record::tests::record;
+
+    #[test]
+    fn the_stored_optional_sources_are_recognized() {
+        let stored = crate::helm::yaml(include_str!("fixtures/annotations.yaml"));
+        let trackers = Trackers { current: Tracker::read(stored.get("version").unwrap()).ok(), ..Trackers::default() };
+        let [namespace, name, key] = ["team", "values", "values.yaml"].map(str::to_owned);
+        let source = Source { is_secret: false, namespace, name, key, is_optional: true };
+        let target = Target { namespace: "team".into(), name: "web".into(), ..Target::default() };
+        assert_eq!(list(&optional_sources(&trackers, &target), &[]), [source_key(&source)]);
+    }
 
     #[test]
     fn a_digest_covers_what_helm_executes() {

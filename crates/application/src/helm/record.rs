@@ -7,7 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use object::{Map, Value, json, map};
 
 use super::archive::Chart;
-use super::{input, is_parsable, sha256};
+use super::error::Result;
+use super::{input, is_parsable, sha256, short_digest};
 use crate::api::names;
 use crate::api::secret::secret_data;
 use crate::api::spec::{list, text};
@@ -33,6 +34,11 @@ pub(super) fn parse_name(secret: &str) -> Option<(&str, u64)> {
     Some((release, revision.parse().ok()?))
 }
 
+/// Returns the name of the Secret with a revision.
+pub(super) fn secret_name(release: &str, revision: u64) -> String {
+    format!("{PREFIX}{release}.v{revision}")
+}
+
 impl Record {
     /// Decodes a Secret. Returns `None` if it is corrupt.
     pub fn read(secret: Value) -> Option<Self> {
@@ -47,6 +53,32 @@ impl Record {
 
     pub fn status(&self) -> &str {
         self.content.str_at(&["info", "status"]).unwrap_or_default()
+    }
+
+    pub fn number(&self) -> u64 {
+        parse_name(self.secret.name()).map_or(0, |(_, revision)| revision)
+    }
+
+    /// Returns a field of the chart's `Chart.yaml`.
+    pub fn chart(&self, key: &str) -> &str {
+        self.content.str_at(&["chart", "metadata", key]).unwrap_or_default()
+    }
+
+    /// Returns the labels by which Helm finds the revision, as its content requires them.
+    pub fn labels(&self) -> Map {
+        let name = parse_name(self.secret.name()).map_or("", |(release, _)| release);
+        map! { "owner" => "helm", "name" => name, "status" => self.status(), "version" => self.number().to_string() }
+    }
+
+    pub fn has_labels(&self) -> bool {
+        self.labels().iter().all(|(key, value)| self.secret.label(key) == value.as_str())
+    }
+
+    /// Returns a digest of the manifest, hooks, chart and values. A rollback to the revision has the same one.
+    pub fn fingerprint(&self) -> String {
+        let values = self.content.get("config").and_then(Value::as_object).cloned().unwrap_or_default();
+        let (name, version, values) = (self.chart("name"), self.chart("version"), json::to_string(&values.into()));
+        short_digest(&format!("{} {name} {version} {values}", self.digest()))
     }
 
     pub fn description(&self) -> &str {
@@ -87,9 +119,8 @@ impl Record {
 
     /// Returns whether the revision was rendered from a chart and values. Helm stores neither a digest nor subcharts.
     pub fn is_rendered_from(&self, chart: &Chart, values: &Value) -> bool {
-        let metadata = |key| self.content.str_at(&["chart", "metadata", key]).unwrap_or_default();
         let template = |it: &Value| (text(it, "name"), sha256(&STANDARD.decode(text(it, "data")).unwrap_or_default()));
-        (metadata("name"), metadata("version")) == (&chart.name, &chart.version)
+        (self.chart("name"), self.chart("version")) == (&chart.name, &chart.version)
             && chart.templates == list(&self.content, &["chart", "templates"]).iter().map(template).collect()
             && self.has_values(values)
     }
@@ -112,10 +143,10 @@ impl Record {
     }
 
     /// Returns the objects of the release, with the metadata that Helm adds when it applies them.
-    pub fn objects(&self) -> Result<Vec<Value>, String> {
+    pub fn objects(&self) -> Result<Vec<Value>> {
         let manifest = self.content.str_at(&["manifest"]).unwrap_or_default();
         if !is_parsable(manifest.as_bytes()) {
-            return Err("the manifest of the release is too large".to_owned());
+            return Err("the manifest of the release is too large".into());
         }
         let documents = runtime::runner::compute(|| object::yaml::parse_all(manifest.as_bytes()));
         let documents = documents.map_err(|error| format!("the manifest of the release is invalid: {error}"))?;
@@ -149,14 +180,10 @@ impl Record {
     /// Returns the manifest from which the Secret itself is healed.
     pub fn manifest(&self) -> Value {
         let secret = &self.secret;
-        let labels: Map = ["name", "owner", "status", "version"]
-            .into_iter()
-            .filter_map(|key| Some((key, secret.label(key)?)))
-            .collect();
         let metadata = map! {
             "name" => secret.name(),
             "namespace" => secret.namespace(),
-            "labels" => labels,
+            "labels" => self.labels(),
             "annotations" => map! { names::PRODUCER => names::HELM_PRODUCER },
         };
         let (kind, data) = (secret.get("type").cloned(), secret.get("data").cloned());

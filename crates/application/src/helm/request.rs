@@ -157,7 +157,7 @@ fn warnings(root: &Fields<'_>) -> Result<Vec<String>, String> {
     }
     // KubeVela's definition always sets a key.
     if !options.object("cache")?.unknown("key").is_empty() {
-        all.push("options.cache has no effect: each run of the workflow downloads the chart once".to_owned());
+        all.push("options.cache has no effect: the manager caches charts by digest".to_owned());
     }
     Ok(all)
 }

@@ -1,7 +1,7 @@
-//! Lets the rollback of `atomic` restore the objects that the failed revision had dropped. Performs no I/O.
+//! Lets a rollback restore the objects that the revision before it had dropped. Performs no I/O.
 //!
-//! Helm expects those to be gone, and fails if it finds one. They still exist, because only garbage collection deletes
-//! them. So they are hidden until Helm creates them, which becomes a patch.
+//! Helm expects those to be gone, and fails if it finds one. Those that were left to garbage collection may still
+//! exist. So they are hidden until Helm creates them, which becomes a patch.
 
 use std::collections::HashSet;
 
@@ -18,13 +18,13 @@ pub(super) fn name_of(object: &Value) -> Name {
 
 #[derive(Default)]
 pub(super) struct Rollback {
-    /// The objects of the first revision that the operation has created.
+    /// The objects of the revision that a rollback would replace.
     attempted: Option<HashSet<Name>>,
     hidden: HashSet<Name>,
 }
 
 impl Rollback {
-    /// Notes the objects of a new revision. An operation creates a second one only to roll back.
+    /// Notes the objects of a revision. Every one after the first is a rollback.
     pub fn note_revision(&mut self, objects: &[Value]) {
         let names: HashSet<Name> = objects.iter().map(name_of).collect();
         self.hidden = &names - self.attempted.get_or_insert_with(|| names.clone());

@@ -9,10 +9,10 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::error::{Error, Result};
+use super::error::Result;
 
-/// After waiting this long for a slot, a reconciliation reports its status and tries again.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The right to run one Helm process.
+pub(super) type Slot = [OwnedSemaphorePermit; 2];
 
 static SETTINGS: RwLock<Option<Settings>> = RwLock::new(None);
 static SLOTS: OnceLock<Arc<Semaphore>> = OnceLock::new();
@@ -49,7 +49,7 @@ pub(super) fn configured() -> Option<Settings> {
 
 impl Settings {
     /// Returns the absolute path of the program.
-    pub(super) fn locate(&self) -> Result<PathBuf, String> {
+    pub(super) fn locate(&self) -> Result<PathBuf> {
         let candidates: Vec<PathBuf> = match self.program.components().count() {
             1 => std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default())
                 .map(|directory| directory.join(&self.program))
@@ -62,15 +62,13 @@ impl Settings {
                 "helmchart components need the helm program, and the manager cannot find {:?}; install Helm 3 or 4, or set --helm-binary",
                 self.program
             )
+            .into()
         })
     }
 
-    /// Waits, without occupying a worker, until an Application in a namespace may start an operation. One namespace gets
-    /// at most half of the slots, because a hook can keep its slot for minutes.
-    pub(super) async fn slot(&self, namespace: &str) -> Result<[OwnedSemaphorePermit; 2]> {
-        if !runtime::internal::release_worker(&format!("namespace/{namespace}")) {
-            return Err(Error::Busy);
-        }
+    /// Waits until an Application in a namespace may start an operation. One namespace gets at most half of the slots,
+    /// because a hook can keep its slot for minutes. The semaphores are never closed, so there always is a slot.
+    pub(super) async fn slot(&self, namespace: &str) -> Option<Slot> {
         let all = SLOTS.get_or_init(|| Arc::new(Semaphore::new(self.concurrency))).clone();
         let own = {
             let mut known = NAMESPACE_SLOTS.lock();
@@ -80,8 +78,7 @@ impl Settings {
             known.insert(namespace.to_owned(), Arc::downgrade(&own));
             own
         };
-        let both = async { Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?]) };
-        tokio::time::timeout(PATIENCE, both).await.ok().flatten().ok_or(Error::Busy)
+        Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])
     }
 }
 
@@ -96,7 +93,7 @@ mod tests {
     #[test]
     fn a_missing_program_is_reported_with_the_remedy() {
         for program in ["no-such-helm", "/no/such/helm", "/"] {
-            let error = Settings { program: program.into(), ..Settings::default() }.locate().unwrap_err();
+            let error = Settings { program: program.into(), ..Settings::default() }.locate().unwrap_err().to_string();
             assert!(error.contains("need the helm program") && error.contains("--helm-binary"), "{error}");
         }
     }

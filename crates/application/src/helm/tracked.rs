@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use compact_str::CompactString;
-use keeper::Identity;
+use keeper::{Identity, Kind};
 use object::{Value, map};
 
 use super::record::{RELEASE_NAME, RELEASE_NAMESPACE, parse_name};
@@ -18,7 +18,7 @@ pub(super) const RELEASES: &str = "tracker.stanchion.dev/helm-releases";
 const MARKER: &str = "helm/";
 
 /// The identity of a release.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Target {
     /// Empty for the Application's cluster.
     pub cluster: CompactString,
@@ -73,6 +73,48 @@ impl Target {
         Some(Target { cluster: entry.cluster.clone(), namespace: entry.identity.namespace.to_string(), name })
     }
 
+    /// Returns the key of the release in the annotations of trackers.
+    pub fn key(&self) -> String {
+        format!("{}/{}/{}", self.cluster, self.namespace, self.name)
+    }
+
+    /// Returns the ConfigMap that describes the release, which is the workload of a `helmchart` component.
+    pub fn summary(&self) -> Identity {
+        let name = format!("{}-helm-release", self.name).into();
+        Identity { kind: Kind::new("v1", "ConfigMap"), namespace: self.namespace.as_str().into(), name }
+    }
+
+    /// Returns whether an entry is for an object of the manifest or for a revision. The root tracker also has hooks.
+    pub fn has_entry(&self, entry: &Entry) -> bool {
+        entry.cluster == self.cluster
+            && !entry.deleted
+            && (self.is_record(&entry.identity)
+                || entry.from_trait == self.marker()
+                || entry.raw.as_ref().is_some_and(|raw| self.is_member(raw)))
+    }
+
+    /// Stops healing the selected objects of the release, which stay in the tracker. Returns whether there were any.
+    pub fn withdraw(&self, tracker: &mut Tracker, is_selected: impl Fn(&Entry) -> bool) -> bool {
+        let mut is_changed = false;
+        for entry in tracker.entries.iter_mut().filter(|it| it.raw.is_some() && is_selected(it) && self.has_entry(it)) {
+            (entry.raw, entry.component, entry.from_trait) = (None, CompactString::default(), self.marker().into());
+            is_changed = true;
+        }
+        is_changed
+    }
+
+    /// Returns whether a tracker shows an adoption that has not succeeded yet.
+    pub fn is_being_adopted(&self, tracker: &Tracker) -> bool {
+        let is_borrowed = |it: &Entry| it.skip_gc && it.component.is_empty() && self.is_record(&it.identity);
+        tracker.entries.iter().any(|entry| entry.cluster == self.cluster && is_borrowed(entry))
+    }
+
+    /// Subjects the objects of an adopted release to garbage collection. Returns whether that changed the tracker.
+    pub fn complete_adoption(&self, tracker: &mut Tracker) -> bool {
+        let own = tracker.entries.iter_mut().filter(|it| it.component.is_empty() && self.has_entry(it));
+        own.fold(false, |is_changed, entry| std::mem::take(&mut entry.skip_gc) | is_changed)
+    }
+
     pub fn is_record(&self, id: &Identity) -> bool {
         release_of(id) == Some(&self.name) && id.namespace == self.namespace
     }
@@ -95,14 +137,8 @@ impl Target {
     /// Marks the objects that have left the release as deleted, which hands them to garbage collection. Returns whether
     /// there were any.
     pub fn retire_members(&self, tracker: &mut Tracker, wanted: &HashSet<ResourceKey>) -> bool {
-        let marker = self.marker();
-        let is_dropped = |entry: &&Entry| {
-            entry.cluster == self.cluster
-                && !entry.deleted
-                && (entry.from_trait == marker || entry.raw.as_ref().is_some_and(|raw| self.is_member(raw)))
-                && !self.is_record(&entry.identity)
-                && !wanted.contains(&entry.key())
-        };
+        let is_dropped =
+            |it: &&Entry| self.has_entry(it) && !self.is_record(&it.identity) && !wanted.contains(&it.key());
         let dropped: Vec<Entry> = tracker.entries.iter().filter(is_dropped).cloned().collect();
         dropped.iter().fold(false, |is_changed, entry| tracker.record_deletion(entry) | is_changed)
     }
@@ -212,6 +248,26 @@ mod tests {
         let keys: Vec<ResourceKey> = tracker.entries.iter().map(Entry::key).collect();
         let claim = tracker.entries[3].to_object();
         assert!(is_in_wanted_release(&claim, "", &keys) && !is_in_wanted_release(&claim, "", &keys[2..]));
+    }
+
+    #[test]
+    fn withdrawn_objects_are_tracked_but_not_healed() {
+        let mut tracker = fixture();
+        let (target, count) = (Release::all(&tracker).remove(0).target, tracker.entries.len());
+        assert!(target.withdraw(&mut tracker, |_| true) && !target.withdraw(&mut tracker, |_| true));
+        assert!(tracker.entries.len() == count && tracker.entries.iter().all(|it| it.raw.is_none() && !it.deleted));
+    }
+
+    #[test]
+    fn an_adoption_retains_the_release_until_it_is_complete() {
+        let mut tracker = fixture();
+        let target = Release::all(&tracker).remove(0).target;
+        assert!(!target.is_being_adopted(&tracker));
+        tracker.entries.iter_mut().for_each(|entry| entry.skip_gc = true);
+        assert!(target.is_being_adopted(&tracker));
+        assert!(target.complete_adoption(&mut tracker) && !target.is_being_adopted(&tracker));
+        let collected: Vec<_> = tracker.entries.iter().filter(|it| !it.skip_gc).map(|it| &*it.identity.name).collect();
+        assert_eq!(collected, ["sh.helm.release.v1.web.v1", "kept"]);
     }
 
     #[test]

@@ -3,20 +3,23 @@
 //! A release without such hooks needs no Helm: its objects and Secrets are deleted like any others.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Duration;
 
 use client::resources::SECRETS;
-use keeper::internal::prune::Verdict;
+use keeper::internal::prune::{Guard, Verdict};
 use object::Value;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use super::command::Command;
 use super::error::{Error, Result};
-use super::gatekeeper::Gatekeeper;
 use super::inventory::Inventory;
+use super::operation::Operation;
 use super::plan::History;
+use super::progress::{Outcome, Progress};
 use super::record::Record;
+use super::settings;
 use super::tracked::{Release, Target, is_of_helmchart};
-use super::{process, settings};
 use crate::api::spec::{depends, list};
 use crate::dispatch::Dispatcher;
 use crate::gc;
@@ -25,6 +28,8 @@ use crate::tracker::{Entry, ResourceKey};
 
 /// Annotation of an Application: `true` deletes its releases without running their hooks.
 const SKIP_HOOKS: &str = "app.stanchion.dev/skip-delete-hooks";
+/// After waiting this long for a slot, a reconciliation reports its status and tries again.
+const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Uninstalls the releases that have delete hooks and whose Secrets are all to be deleted. Returns whether there were any.
 ///
@@ -36,7 +41,7 @@ pub(crate) async fn run_delete_hooks(
     garbage: &Garbage,
     verdicts: &[Verdict],
     dispatcher: &mut Dispatcher<'_>,
-) -> Result<bool, String> {
+) -> Result<bool> {
     if application.annotation(SKIP_HOOKS) == Some("true") {
         return Ok(false);
     }
@@ -88,21 +93,55 @@ async fn uninstall(target: Target, deletable: HashSet<ResourceKey>, dispatcher: 
     if let Err(reason) = writer.fleet.admit(&target.cluster, writer.actor) {
         return skip(reason);
     }
-    let client = writer.fleet.client_as(&target.cluster, writer.actor)?;
-    let inventory = Inventory { writer, dispatcher: &Mutex::new(dispatcher), client, target, component: None };
+    let memory = &writer.fleet.releases;
+    memory.set_change(writer.owner, &target, None);
+    if let Some(message) = memory.delayed(writer.owner, &target) {
+        return Err(message.into());
+    }
+    let rules = dispatcher.trackers.iter().map(|tracker| tracker.prune_rules()).max_by_key(|it| it.data_kinds.len());
+    let guard = Guard::of(&rules.unwrap_or_default(), &Value::Null);
+    let (client, dispatcher) = (writer.fleet.client_as(&target.cluster, writer.actor)?, &Mutex::new(dispatcher));
+    let inventory = Inventory { writer, dispatcher, client, target, component: None, is_adoption: false };
     match inventory.history().await {
         Err(Error::Cluster(error)) if error.is_forbidden() => return skip(error.to_string()),
         history => {
-            if !has_hooks_to_run(&without_untrusted(&inventory, history?).await?) {
+            let history = without_untrusted(&inventory, history?).await?;
+            let has_objects = match &history.latest {
+                Some(latest) if !history.was_deployed() => inventory.has_objects(latest).await?,
+                _ => true,
+            };
+            if !has_hooks_to_run(&history, has_objects) {
                 return Ok(false);
             }
         }
     }
-    let settings = settings::configured().unwrap_or_default();
-    let _slot = settings.slot(writer.owner.split_once('/').unwrap_or_default().0).await?;
-    writer.fleet.journal.forget_copies(writer.owner);
-    process::run(&settings, &Command::Uninstall, &Gatekeeper::new(&inventory, deletable)).await?;
-    Ok(true)
+    if !runtime::internal::release_worker(&format!("namespace/{}", writer.home())) {
+        return Err(Error::Busy);
+    }
+    let (settings, progress) =
+        (settings::configured().unwrap_or_default(), Progress { deletable, ..Progress::default() });
+    let (operation, began) = (Operation::start(&inventory, settings, Command::Uninstall, progress)?, Instant::now());
+    loop {
+        operation.attend(&inventory, &guard, true).await;
+        let has_started = operation.progress.lock().has_started;
+        match operation.outcome() {
+            None if !has_started && began.elapsed() > PATIENCE => return Err(Error::Busy),
+            None => {}
+            Some(Outcome::Succeeded) => {
+                memory.clear_delay(writer.owner, &inventory.target);
+                return Ok(true);
+            }
+            Some(Outcome::Failed(message)) => {
+                memory.delay(writer.owner, &inventory.target, message.clone(), retry_wait);
+                return Err(message.into());
+            }
+        }
+    }
+}
+
+/// Returns the time until failed delete hooks run again, given the number of earlier failures.
+fn retry_wait(failures: u32) -> Duration {
+    Duration::from_secs(15 * 4_u64.pow(failures.min(4))).min(Duration::from_secs(3600))
 }
 
 /// Returns the history as Helm will see it, which ends with the newest trusted revision.
@@ -125,9 +164,9 @@ async fn without_untrusted(inventory: &Inventory<'_, '_, '_>, mut history: Histo
     Ok(history)
 }
 
-fn has_hooks_to_run(history: &History) -> bool {
-    let Some(latest) = history.latest.as_ref().filter(|it| it.status() != "uninstalled" && history.was_deployed())
-    else {
+/// `has_objects` specifies whether an installation has come far enough to need clean-up.
+fn has_hooks_to_run(history: &History, has_objects: bool) -> bool {
+    let Some(latest) = history.latest.as_ref().filter(|it| it.status() != "uninstalled" && has_objects) else {
         return false;
     };
     let of = |event: &'static str| {
@@ -146,6 +185,14 @@ mod tests {
     use crate::helm::yaml;
 
     #[test]
+    fn failed_hooks_are_repeated_ever_more_rarely() {
+        assert_eq!(
+            [0, 1, 2, 3, 4, u32::MAX].map(|failures| retry_wait(failures).as_secs()),
+            [15, 60, 240, 960, 3600, 3600]
+        );
+    }
+
+    #[test]
     fn helm_runs_only_for_the_delete_hooks_of_an_installed_release() {
         for (status, hook, expected) in [
             ("deployed", "{events: [pre-delete]}", true),
@@ -159,7 +206,7 @@ mod tests {
                 secrets: vec![yaml(&format!("metadata: {{labels: {{status: {status}}}}}"))],
                 latest: Some(record(&format!("{{info: {{status: {status}}}, hooks: [{hook}]}}"))),
             };
-            assert_eq!(has_hooks_to_run(&history), expected, "{status} {hook}");
+            assert_eq!(has_hooks_to_run(&history, history.was_deployed()), expected, "{status} {hook}");
         }
     }
 }

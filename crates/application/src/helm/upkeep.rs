@@ -1,13 +1,17 @@
-//! What releases need after their workflow has ended, besides the healing of their objects.
+//! What releases need outside of their workflow steps, besides the healing of their objects.
 
 use client::resources::NAMESPACES;
 use keeper::Identity;
 use object::{Value, json, map};
+use tokio::sync::Mutex;
 
+use super::inventory::Inventory;
 use super::tracked::Release;
+use super::versions::{Deployed, Failure};
 use super::{sha256, values};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{self, Dispatcher};
+use crate::tracker::Tracker;
 
 fn releases(dispatcher: &Dispatcher<'_>) -> Vec<Release> {
     dispatcher.trackers.current.as_ref().map(Release::all).unwrap_or_default()
@@ -35,14 +39,59 @@ pub(crate) async fn changed_values(dispatcher: &mut Dispatcher<'_>, app_namespac
     None
 }
 
-/// Forgets the sources before a new run. One that fails before it reaches a release must not start again and again.
-pub(crate) async fn forget_values(dispatcher: &mut Dispatcher<'_>) -> Result<(), dispatch::Error> {
-    if !has_values_sources(dispatcher) {
-        return Ok(());
+/// The reason why a workflow runs from its first step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Start {
+    /// The spec was edited, possibly back to that of an earlier version.
+    Edit,
+    /// The user has selected a version by its name.
+    Selection,
+    Restart,
+    /// The clusters or the values have changed, but not the version.
+    Repetition,
+}
+
+/// Prepares the releases of a version for a new run of its workflow.
+pub(crate) async fn begin_run(
+    dispatcher: &mut Dispatcher<'_>,
+    version: &str,
+    start: Start,
+) -> Result<(), dispatch::Error> {
+    dispatcher.writer.fleet.releases.begin_run(dispatcher.writer.owner);
+    let repeats_rollback = dispatcher.trackers.current.as_ref().is_some_and(Failure::has_rollback);
+    let has_records = dispatcher.trackers.root.as_ref().is_some_and(|root| !Deployed::all(root).is_empty());
+    if has_records && (start == Start::Edit || start == Start::Restart && !repeats_rollback) {
+        dispatcher.update(Slot::Root, |root| Deployed::forget(root, version)).await?;
     }
     let mut releases = releases(dispatcher);
+    if releases.is_empty() {
+        return Ok(());
+    }
+    // A run that fails before it reaches a release must not start again and again for the same values.
     releases.iter_mut().for_each(|release| release.sources.clear());
-    dispatcher.update(Slot::Current, |tracker| Release::store_all(tracker, &releases)).await
+    // Healing must not restore the objects of an earlier version before Helm has run its hooks.
+    let is_return = matches!(start, Start::Edit | Start::Selection) && !dispatcher.trackers.history.is_empty();
+    let reset = |tracker: &mut Tracker| {
+        let withdrawn = releases.iter().filter(|it| is_return && it.target.withdraw(tracker, |_| true)).count();
+        Release::store_all(tracker, &releases) | Failure::clear(tracker) | (withdrawn > 0)
+    };
+    dispatcher.update(Slot::Current, reset).await
+}
+
+/// Handles the pending requests of a version's operations, whose steps may be suspended or terminated.
+pub(crate) async fn attend(dispatcher: &mut Dispatcher<'_>, version: &str) {
+    let (writer, dispatcher) = (dispatcher.writer, &Mutex::new(dispatcher));
+    let changes = writer.fleet.releases.changes(writer.owner);
+    let work =
+        changes.iter().filter(|(_, change)| change.wanted.version == version).map(|(target, change)| async move {
+            let terms = writer.fleet.releases.terms(writer.owner)?;
+            let client = writer.fleet.client_as(&target.cluster, writer.actor).ok()?;
+            let (component, is_adoption) = (Some(change.component.as_str()), change.is_adoption);
+            let inventory = Inventory { writer, dispatcher, client, target: target.clone(), component, is_adoption };
+            change.operation.attend(&inventory, &terms.guard, false).await;
+            Some(())
+        });
+    futures_util::future::join_all(work.collect::<Vec<_>>()).await;
 }
 
 /// Creates the missing namespaces of deployed releases with `createNamespace`. Returns whether it created any.

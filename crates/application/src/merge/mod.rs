@@ -5,4 +5,5 @@ mod last_applied;
 mod list_order;
 pub(crate) mod normalize;
 pub(crate) mod placeholders;
+mod repeated;
 pub mod three_way;

@@ -11,6 +11,12 @@ use crate::api::names;
 pub(crate) fn fill(wanted: &mut Cow<'_, Value>, live: Option<&Value>) {
     let Some(live) = live.filter(|_| wanted.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)) else { return };
     match wanted.str_at(&["kind"]).unwrap_or_default() {
+        // Helm's remedy for a removed API is to edit the stored manifest, and a manual operation supersedes a revision.
+        "Secret" if is_intact_revision(live) => {
+            for path in [&["data", "release"][..], &["metadata", "labels", "status"]] {
+                wanted.to_mut().set_at(path, live.at(path).cloned().unwrap_or_default());
+            }
+        }
         "Secret" if is_core(wanted, "Secret") => {
             *wanted = Cow::Owned(normalize::manifest(wanted.as_ref().clone()));
             let data = wanted.to_mut().get_mut("data").and_then(Value::as_object_mut);
@@ -31,6 +37,15 @@ pub(crate) fn fill(wanted: &mut Cow<'_, Value>, live: Option<&Value>) {
         }
         _ => {}
     }
+}
+
+/// Returns whether a Secret holds a compressed revision of Helm that has been deployed.
+fn is_intact_revision(secret: &Value) -> bool {
+    // The header of gzip, encoded twice in base64.
+    const HEADER: &str = "SDRzSU";
+    secret.str_at(&["type"]) == Some("helm.sh/release.v1")
+        && matches!(secret.label("status"), Some("deployed" | "superseded"))
+        && secret.str_at(&["data", "release"]).is_some_and(|data| data.starts_with(HEADER))
 }
 
 fn fill_bundles(wanted: &mut Value, live: &Value) {

@@ -7,7 +7,7 @@ use patch::strategic::{Error as StrategicError, Member, Schema, Shape};
 
 use super::foreign::{self, Owners};
 use super::normalize::{self, BOOKKEEPING, is_core};
-use super::{last_applied, list_order};
+use super::{last_applied, list_order, repeated};
 use crate::api::{field, names};
 
 const KUBECTL_LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -99,7 +99,8 @@ pub(crate) fn merge(live: &Value, modified: &Value) -> Result<(Value, Value), St
     let (Some(mut modified), Some(current)) = (modified.as_object().cloned(), live.as_object()) else {
         return Err("the manifest must be an object".to_owned());
     };
-    let original = original(live).unwrap_or_default();
+    let mut original = original(live).unwrap_or_default();
+    repeated::preserve(&mut original, &mut modified, current);
     foreign::preserve(&original, &mut modified, current, definition.map(PatchSchema::of), &Owners::of(live));
     let Some(schema) = definition.map(Type::of) else {
         let patch = Value::Object(patch::merge::three_way(&original, &modified, current));

@@ -103,8 +103,8 @@ pub struct Fleet {
     pub(crate) limits: OnceLock<super::boundary::Limits>,
     /// What the running reconciliations have observed in the clusters.
     pub(crate) journal: Journal,
-    /// For each Application whose workflow runs: digests of the Helm releases that are known to be up to date.
-    pub(crate) verified: Mutex<HashMap<String, BTreeSet<String>>>,
+    /// The Helm operations that are running.
+    pub(crate) releases: crate::helm::Memory,
     /// The response of `/version` for each cluster, and when it was received.
     pub(super) server_versions: Mutex<BTreeMap<CompactString, (tokio::time::Instant, Value)>>,
 }
@@ -192,7 +192,7 @@ impl Fleet {
             listener: OnceLock::new(),
             limits: OnceLock::new(),
             journal: Journal::default(),
-            verified: Mutex::default(),
+            releases: crate::helm::Memory::default(),
             server_versions: Mutex::default(),
         }
     }
@@ -327,7 +327,7 @@ impl Fleet {
     /// Forgets an application that is gone.
     pub fn forget(&self, owner: &str) {
         let clusters = self.state.lock().placed.remove(owner).unwrap_or_default();
-        self.verified.lock().remove(owner);
+        self.releases.forget(owner);
         self.local.keeper.forget(owner);
         for site in clusters.iter().filter_map(|cluster| self.site(cluster).ok()) {
             site.keeper.forget(owner);

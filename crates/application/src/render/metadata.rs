@@ -30,6 +30,9 @@ const PROPAGATED: [&str; 6] = [
     "app.oam.dev/workflowName",
 ];
 
+/// The labels that Helm stores in the Secret of a revision.
+const REVISION_LABELS: [&str; 6] = ["owner", "name", "status", "version", "createdAt", "modifiedAt"];
+
 /// The part of a component that an object comes from.
 pub(super) enum Origin<'a> {
     Workload,
@@ -79,11 +82,13 @@ pub(super) fn complete(
     let cluster = if is_local || has_own_cluster { "" } else { context.cluster.as_str() };
     let keeps_own =
         matches!(precedence, Precedence::Manifest) || Semantics::among(&context.annotations) == Semantics::V0_2;
+    let is_revision = object.str_at(&["type"]) == Some("helm.sh/release.v1");
     let inherit = |own: &mut Map, inherited: &Map| {
         for (key, value) in inherited.iter().filter(|(key, value)| propagates(key, value, context)) {
             // An object can always opt out of waiting.
             let keeps_own = keeps_own || key == names::WAIT_FOR_HEALTH;
-            if !keeps_own || !own.contains_key(key) {
+            let is_reserved = is_of_release && is_helms(key, is_revision, own.contains_key(key));
+            if !is_reserved && (!keeps_own || !own.contains_key(key)) {
                 own.insert(key, value.clone());
             }
         }
@@ -123,6 +128,15 @@ pub(super) fn complete(
     Ok(object)
 }
 
+/// Returns whether a label or annotation in an object of a release is for Helm alone to set.
+fn is_helms(key: &str, is_revision: bool, is_present: bool) -> bool {
+    key == "app.kubernetes.io/managed-by"
+        || key.starts_with("meta.helm.sh/")
+        || key.starts_with("helm.sh/hook")
+        || key.starts_with("helm.sh/") && is_present
+        || is_revision && REVISION_LABELS.contains(&key)
+}
+
 /// Returns whether a label or annotation of the Application propagates to its objects.
 pub(crate) fn propagates(key: &str, value: &Value, context: &Context) -> bool {
     let is_filtered = ["filter.oam.dev/label-keys", "filter.oam.dev/annotation-keys"]
@@ -134,4 +148,32 @@ pub(crate) fn propagates(key: &str, value: &Value, context: &Context) -> bool {
     // An Application that another one manages has its own manifest in this annotation.
     let skips_record = key == names::LAST_APPLIED && matches!(value.as_str(), Some("-" | "skip"));
     !is_filtered && (!is_internal || skips_record || PROPAGATED.contains(&key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_application_does_not_overwrite_the_metadata_of_helm() {
+        let parse = |text: &str| object::yaml::parse(text.as_bytes()).unwrap();
+        let keys = |text: &str| parse(text).as_object().cloned().unwrap();
+        let context = Context {
+            labels: keys("{owner: payments, app.kubernetes.io/managed-by: flux, helm.sh/chart: platform}"),
+            annotations: keys("{meta.helm.sh/release-name: platform}"),
+            ..Context::default()
+        };
+        let metadata = "{name: a, labels: {owner: helm, app.kubernetes.io/managed-by: Helm, helm.sh/chart: shop}, \
+                        annotations: {meta.helm.sh/release-name: shop, app.oam.dev/owner: helm-provider}}";
+        for (kind, owner) in [("helm.sh/release.v1", "helm"), ("Opaque", "payments")] {
+            let secret = parse(&format!("{{apiVersion: v1, kind: Secret, type: {kind}, metadata: {metadata}}}"));
+            let origin = Origin::Trait { kind: "AuxiliaryWorkload", output: "helm-resource-0", is_local: false };
+            let precedence = Precedence::Application { namespace: "" };
+            let secret = complete(secret, origin, precedence, &Component::default(), &context).unwrap();
+            let labels =
+                ["owner", "app.kubernetes.io/managed-by", "helm.sh/chart"].map(|key| secret.label(key).unwrap());
+            assert_eq!(labels, [owner, "Helm", "shop"]);
+            assert_eq!(secret.annotation("meta.helm.sh/release-name"), Some("shop"));
+        }
+    }
 }

@@ -77,6 +77,15 @@ impl Executor<'_> {
         dispatcher: &mut Dispatcher<'_>,
         now: Timestamp,
     ) {
+        self.attempt_once(step, run, dispatcher, now).await;
+        let finals = self.services.iter_mut().map(|service| std::mem::take(&mut service.is_final));
+        let (is_final, state) = (finals.filter(|is_final| *is_final).count() > 0, run.state(&step.name));
+        if is_final && state.reason == Reason::Execute {
+            run.fail(step, Reason::FailedAfterRetries, &state.message, now);
+        }
+    }
+
+    async fn attempt_once(&mut self, step: &Step, run: &mut Run, dispatcher: &mut Dispatcher<'_>, now: Timestamp) {
         let definition = self.definitions.step(&step.kind).filter(|_| !BUILT_IN_STEPS.contains(&bare(&step.kind)));
         let Some(template) = definition.and_then(|definition| Schematic::of(definition).ok()?.cue().cloned()) else {
             let outcome = self.execute(step, run, dispatcher).await;
@@ -357,7 +366,8 @@ impl Executor<'_> {
             (Err(_), Some(why)) => away(why),
             (Err(error), None) if error.is_transient() => away(error.to_string()),
             (Err(error), None) => {
-                (Service::failed(component, placement, &redacted(error.to_string())), Live::default())
+                let service = Service::failed(component, placement, &redacted(error.to_string()));
+                (service.final_if(error.is_final()), Live::default())
             }
             (Ok(brought), _) => brought,
         }
@@ -409,6 +419,10 @@ impl Executor<'_> {
             waiting.extend(left.iter().map(|name| format!("{name}: wait dependents")));
         }
         errors.dedup();
+        // The step ends only when every Helm operation that it has started has been recorded.
+        if components.iter().any(|component| self.fleet.releases.is_running(writer.owner, &component.name)) {
+            waiting.append(&mut errors);
+        }
         if !errors.is_empty() {
             return Err(errors.join("; ").into());
         }

@@ -72,14 +72,3 @@ impl Download<'_> {
         Ok(self.scope.store(chart))
     }
 }
-
-/// Returns the archive of the chart that a request names.
-pub(super) async fn archive(request: &Request, credentials: &Credentials) -> super::error::Result<Vec<u8>> {
-    Ok(chart(request, credentials, None).await?.archive.clone())
-}
-
-impl From<Error> for super::error::Error {
-    fn from(error: Error) -> Self {
-        error.to_string().into()
-    }
-}

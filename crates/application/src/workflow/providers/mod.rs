@@ -55,8 +55,16 @@ impl Error {
         match self {
             Error::Dispatch(error) => error.is_transient(),
             Error::Component { source, .. } => source.is_transient(),
-            Error::Helm(error) => matches!(error, helm::Error::Busy),
+            Error::Helm(error) => error.is_transient(),
             error => matches!(error, Error::Busy),
+        }
+    }
+
+    /// Returns whether the call has failed after a side effect, so that the step is not retried.
+    pub(super) fn is_final(&self) -> bool {
+        match self {
+            Error::Component { source, .. } => source.is_final(),
+            error => matches!(error, Error::Helm(helm::Error::Failed(_))),
         }
     }
 }

@@ -1,0 +1,132 @@
+//! What the manager remembers about releases between reconciliations. Losing it is like a crash of the manager.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use keeper::internal::prune::Guard;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use super::operation::Operation;
+use super::plan::{Action, History};
+use super::tracked::Target;
+use super::versions::Deployed;
+
+/// The Helm operations and delays of all Applications.
+#[derive(Default)]
+pub(crate) struct Memory(Mutex<HashMap<String, Releases>>);
+
+#[derive(Default)]
+struct Releases {
+    /// Present while a reconciliation runs.
+    terms: Option<Terms>,
+    changes: BTreeMap<Target, Arc<Change>>,
+    delays: BTreeMap<Target, Delay>,
+}
+
+/// What the controller knows about the version that it reconciles.
+#[derive(Clone, Default)]
+pub(crate) struct Terms {
+    pub guard: Guard,
+    /// Whether the version retains the values that it was deployed with.
+    pub is_pinned: bool,
+    /// Whether the user has returned to the version.
+    pub is_rollback: bool,
+}
+
+/// An installation, upgrade or rollback whose result is not recorded yet.
+pub(super) struct Change {
+    pub operation: Operation,
+    pub action: Action,
+    pub component: String,
+    /// The digest of the properties and values for which it was started.
+    pub inputs: String,
+    /// The record for a success, still without Helm's revision.
+    pub wanted: Deployed,
+    pub before: History,
+    pub is_adoption: bool,
+}
+
+/// The time before which a failed attempt is not repeated.
+#[derive(Clone)]
+pub(super) struct Delay {
+    pub until: Instant,
+    pub message: String,
+    /// The number of consecutive failures.
+    pub failures: u32,
+}
+
+impl Memory {
+    fn edit<T>(&self, owner: &str, edit: impl FnOnce(&mut Releases) -> T) -> T {
+        let mut all = self.0.lock();
+        let releases = all.entry(owner.to_owned()).or_default();
+        let result = edit(releases);
+        if releases.terms.is_none() && releases.changes.is_empty() && releases.delays.is_empty() {
+            all.remove(owner);
+        }
+        result
+    }
+
+    /// Sets the terms at the start of a reconciliation, or clears them at its end.
+    pub fn set_terms(&self, owner: &str, terms: Option<Terms>) {
+        self.edit(owner, |releases| releases.terms = terms);
+    }
+
+    /// Kills the operations of an Application, and forgets it.
+    pub fn forget(&self, owner: &str) {
+        self.0.lock().remove(owner);
+    }
+
+    /// Kills the operations that were not started for an ApplicationRevision.
+    pub fn retain_version(&self, owner: &str, version: &str) {
+        self.edit(owner, |releases| releases.changes.retain(|_, change| change.wanted.version == version));
+    }
+
+    /// Returns whether Helm is still running for a component.
+    pub fn is_running(&self, owner: &str, component: &str) -> bool {
+        self.changes(owner).values().any(|it| it.component == component && it.operation.outcome().is_none())
+    }
+
+    /// Forgets the results and delays of earlier runs of the workflow.
+    pub(super) fn begin_run(&self, owner: &str) {
+        self.edit(owner, |releases| {
+            releases.changes.retain(|_, change| change.operation.outcome().is_none());
+            releases.delays.clear();
+        });
+    }
+
+    pub(super) fn terms(&self, owner: &str) -> Option<Terms> {
+        self.edit(owner, |releases| releases.terms.clone())
+    }
+
+    pub(super) fn changes(&self, owner: &str) -> BTreeMap<Target, Arc<Change>> {
+        self.edit(owner, |releases| releases.changes.clone())
+    }
+
+    pub(super) fn set_change(&self, owner: &str, target: &Target, change: Option<Arc<Change>>) {
+        self.edit(owner, |releases| match change {
+            Some(change) => releases.changes.insert(target.clone(), change),
+            None => releases.changes.remove(target),
+        });
+    }
+
+    /// Returns the message of the failure that still delays a release.
+    pub(super) fn delayed(&self, owner: &str, target: &Target) -> Option<String> {
+        let delay = self.edit(owner, |releases| releases.delays.get(target).cloned());
+        delay.filter(|delay| delay.until > Instant::now()).map(|delay| delay.message)
+    }
+
+    /// Delays a release. `wait` receives the number of earlier failures.
+    pub(super) fn delay(&self, owner: &str, target: &Target, message: String, wait: impl FnOnce(u32) -> Duration) {
+        self.edit(owner, |releases| {
+            let earlier = releases.delays.get(target).map_or(0, |delay| delay.failures);
+            let delay = Delay { until: Instant::now() + wait(earlier), message, failures: earlier.saturating_add(1) };
+            releases.delays.insert(target.clone(), delay);
+        });
+    }
+
+    pub(super) fn clear_delay(&self, owner: &str, target: &Target) {
+        self.edit(owner, |releases| releases.delays.remove(target));
+    }
+}
