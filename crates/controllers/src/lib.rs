@@ -1,9 +1,8 @@
-//! The controllers of a Kubernetes control plane that run inside the server: what upstream's `kube-controller-manager`
-//! does, in the same words.
+//! The controllers of a Kubernetes control plane, which run inside the server and behave as `kube-controller-manager`'s.
 //!
-//! A [`Controller`] says in [`Controller::new`] which caches it reads and which of their changes mean work for which
-//! key, and does the work for one key in [`Controller::sync`]. The runner ([`start`]) owns the rest: it opens each cache
-//! once whoever asks, waits until they are filled, and calls workers, with back-off after failures.
+//! In [`Controller::new`], a [`Controller`] declares its caches and the keys that their changes queue. [`start`] opens
+//! each cache once, waits until it has synced, and passes the keys to [`Controller::sync`] through the shared runner. That
+//! backs off after failures, and holds a key until the caches show its writes.
 //!
 //! ```
 //! use apiserver::{Options, Server};
@@ -51,7 +50,6 @@ mod ttl;
 mod volumes;
 mod workloads;
 mod writes;
-mod written;
 
 pub use certificates::{Authority, AuthorityError};
 pub use context::{Context, Settings};

@@ -4,6 +4,7 @@ use client::events::{EventType, Recorder};
 use client::resources::PODS;
 use client::{Api, Client, DeleteParams, Error, Patch, PatchParams, Result};
 use object::{Value, map};
+use runtime::internal::controller::Handle;
 
 /// Makes and deletes pods for their owners, who are told of it by events.
 #[derive(Clone, Debug)]
@@ -36,15 +37,15 @@ impl PodControl {
         result
     }
 
-    /// Deletes a pod of an owner. One that is not there is not an error; then the answer is false.
-    pub async fn delete(&self, owner: &Value, pod: &Value) -> Result<bool> {
-        match self.api.delete(pod.namespace(), pod.name(), &DeleteParams::default()).await {
-            Ok(_) => {
+    /// Deletes a Pod of an owner, unless it is gone.
+    pub async fn delete(&self, owner: &Value, pod: &Value) -> Result<()> {
+        match Handle::new(&self.api, pod.clone()).delete(DeleteParams::default()).await {
+            Ok(true) => {
                 let message = format!("Deleted pod: {}", pod.name());
                 self.recorder.event(owner, EventType::Normal, "SuccessfulDelete", &message);
-                Ok(true)
+                Ok(())
             }
-            Err(error) if error.is_not_found() => Ok(false),
+            Ok(false) => Ok(()),
             Err(error) => {
                 let message = format!("Error deleting: {error}");
                 self.recorder.event(owner, EventType::Warning, "FailedDelete", &message);

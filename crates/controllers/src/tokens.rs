@@ -10,6 +10,7 @@ use client::cache::Selection;
 use client::resources::{SECRETS, SERVICE_ACCOUNTS};
 use client::{Cache, DeleteParams, Error, Result};
 use object::Value;
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -78,11 +79,7 @@ impl Tokens {
     }
 
     async fn delete(&self, secret: &Value) -> Result<()> {
-        let params = DeleteParams::default().with_uid(secret.meta_str("uid"));
-        match self.context.api(&SECRETS).delete(secret.namespace(), secret.name(), &params).await {
-            Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
-            _ => Ok(()),
-        }
+        Handle::new(&self.context.api(&SECRETS), secret.clone()).delete(DeleteParams::default()).await.map(drop)
     }
 
     /// Puts into a Secret what it lacks.
@@ -110,11 +107,7 @@ impl Tokens {
         let name = secret.annotation(ACCOUNT).unwrap_or_default();
         fresh.set_at(&["metadata", "annotations", ACCOUNT], name.into());
         fresh.set_at(&["metadata", "annotations", ACCOUNT_UID], account.into());
-        match api.update(&fresh).await {
-            // What was written meanwhile comes by itself.
-            Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
-            _ => Ok(()),
-        }
+        api.update(&fresh).await.map(drop)
     }
 
     fn sign(&self, secret: &Value, uid: &str) -> Result<String> {

@@ -3,9 +3,10 @@
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use client::resources::JOBS;
-use client::{Cache, DeleteParams, Propagation, Result};
+use client::{Cache, Propagation, Result};
 use jiff::Timestamp;
 use object::Value;
+use runtime::internal::controller::Live;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,22 +30,14 @@ impl Controller for TtlAfterFinished {
         if let Some(wait) = wait(&job, self.context.now()) {
             return Ok((!wait.is_zero()).then_some(wait));
         }
-        // The time may have been changed meanwhile.
-        let api = self.context.api(&JOBS);
-        let Some(fresh) = api.find(job.namespace(), job.name()).await? else { return Ok(None) };
-        if let Some(wait) = wait(&fresh, self.context.now()) {
+        let Some(live) = Live::read(&self.context.api(&JOBS), job.namespace(), job.name()).await? else {
+            return Ok(None);
+        };
+        if let Some(wait) = wait(&live, self.context.now()) {
             return Ok((!wait.is_zero()).then_some(wait));
         }
-        let params = DeleteParams {
-            propagation: Some(Propagation::Foreground),
-            uid: fresh.meta_str("uid").to_owned(),
-            resource_version: fresh.meta_str("resourceVersion").to_owned(),
-            ..DeleteParams::default()
-        };
-        match api.delete(fresh.namespace(), fresh.name(), &params).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(None),
-        }
+        live.delete(Some(Propagation::Foreground)).await?;
+        Ok(None)
     }
 }
 

@@ -124,6 +124,12 @@ pub fn ignore_gone<T>(outcome: Result<T, Error>) -> Result<(), Error> {
     }
 }
 
+/// Returns whether a conditional write failed because its object had been changed or deleted. The event of that change
+/// is still to come.
+pub fn is_outdated(error: &client::Error) -> bool {
+    error.is_conflict() || error.is_not_found() && !error.is_unserved()
+}
+
 /// Returns whether the same request may succeed later without any change by a user.
 pub fn is_transient(error: &client::Error) -> bool {
     let Some(status) = error.status() else { return matches!(error, client::Error::Transport(_)) };

@@ -4,7 +4,7 @@ use crate::conflict::ATTEMPTS;
 use crate::error::{Error, ignore_gone};
 use crate::live::Live;
 use crate::status::is_deleted;
-use client::{Api, Patch, PatchParams};
+use client::{Api, DeleteParams, Patch, PatchParams, WriteParams};
 use object::{Map, Value, map};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -16,6 +16,12 @@ pub struct Handle {
     api: Api,
     seen: Arc<Value>,
     latest: Mutex<Arc<Value>>,
+}
+
+enum Request<'a> {
+    Patch(Patch, &'a PatchParams),
+    /// The object and a subresource.
+    Update(Value, &'a str),
 }
 
 impl Handle {
@@ -101,11 +107,46 @@ impl Handle {
         params: &PatchParams,
         build: &(dyn Fn(&Value) -> Result<Option<Patch>, Error> + Sync),
     ) -> Result<(), Error> {
+        self.retry(&|latest| Ok(build(latest)?.map(|patch| Request::Patch(patch, params)))).await
+    }
+
+    /// Replaces the object, or one of its subresources, with the edited copy that `build` returns, if any.
+    pub async fn update(&self, subresource: &str, build: impl Fn(&Value) -> Option<Value> + Sync) -> Result<(), Error> {
+        self.retry(&|latest| Ok(build(latest).map(|object| Request::Update(object, subresource)))).await
+    }
+
+    /// Deletes the object. Returns `false` if it is gone, or no longer has the version that `params` may name. A decision
+    /// that can lose data needs [`Live::delete`] or such a version.
+    pub async fn delete(&self, params: DeleteParams) -> Result<bool, client::Error> {
+        match self
+            .api
+            .delete(self.seen.namespace(), self.seen.name(), &params.with_uid(self.seen.meta_str("uid")))
+            .await
+        {
+            Ok(_) => Ok(true),
+            Err(error) if error.is_not_found() || error.is_conflict() => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    async fn retry<'a>(
+        &self,
+        build: &(dyn Fn(&Value) -> Result<Option<Request<'a>>, Error> + Sync),
+    ) -> Result<(), Error> {
         for _ in 0..ATTEMPTS {
             let latest = self.latest();
-            let Some(patch) = build(&latest)? else { return Ok(()) };
-            let patch = conditional(patch, latest.meta_str("resourceVersion"));
-            match self.api.patch(latest.namespace(), latest.name(), &patch, params).await {
+            let version = latest.meta_str("resourceVersion");
+            let outcome = match build(&latest)? {
+                None => return Ok(()),
+                Some(Request::Patch(patch, params)) => {
+                    self.api.patch(latest.namespace(), latest.name(), &conditional(patch, version), params).await
+                }
+                Some(Request::Update(mut object, subresource)) => {
+                    object.set_at(&["metadata", "resourceVersion"], version.into());
+                    self.api.update_with(&object, subresource, &WriteParams::default()).await
+                }
+            };
+            match outcome {
                 Ok(written) => {
                     self.remember(written);
                     return Ok(());

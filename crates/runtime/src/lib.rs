@@ -34,7 +34,7 @@ pub mod internal {
     pub mod controller {
         pub use crate::conflict::{WriteError, retry_on_conflict};
         pub use crate::controller::{Controller, is_declared_change, start};
-        pub use crate::error::{Error, ignore_gone, is_transient};
+        pub use crate::error::{Error, ignore_gone, is_outdated, is_transient};
         pub use crate::handle::Handle;
         pub use crate::live::Live;
         pub use crate::record::Record;

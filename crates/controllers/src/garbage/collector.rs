@@ -7,6 +7,7 @@ use crate::context::Context;
 use client::{Api, DeleteParams, Error, Patch, PatchParams, Propagation, Result};
 use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::controller::{Handle, ignore_gone};
 use std::sync::Arc;
 
 /// What there is to do.
@@ -17,9 +18,6 @@ pub(super) enum Task {
     /// Orphans the dependents of an object.
     Orphan(Uid),
 }
-
-/// How often a finalizer is tried to be taken away while others write the object.
-const TRIES: usize = 5;
 
 pub(super) struct Collector {
     pub(super) context: Context,
@@ -228,16 +226,9 @@ impl Served {
     }
 
     async fn remove_finalizer(&self, there: &Coordinates, finalizer: &str) -> Result<()> {
-        let mut outcome = Ok(());
-        for _ in 0..TRIES {
-            let Some(object) = self.get(there).await? else { return Ok(()) };
-            let Some(patch) = verdict::without_finalizer(&object, finalizer) else { return Ok(()) };
-            outcome = gone_is_fine(self.send(there, &Patch::Merge(patch)).await);
-            if !outcome.as_ref().is_err_and(Error::is_conflict) {
-                break;
-            }
-        }
-        outcome
+        let Some(object) = self.get(there).await? else { return Ok(()) };
+        let handle = Handle::new(&self.api, object);
+        Ok(ignore_gone(handle.patch(|latest| verdict::without_finalizer(latest, finalizer)).await)?)
     }
 
     /// Deletes an object as it was judged. If it changed meanwhile but has the same owners, that does not matter.

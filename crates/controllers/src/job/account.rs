@@ -34,12 +34,10 @@ pub fn account<'a>(
     pods: &[Pod<'a>],
     found: &Assessment,
     status: &mut Status,
-    released: &HashSet<String>,
     now: Timestamp,
 ) -> Accounting<'a> {
-    let tracked = |p: &Pod<'_>| p.tracked && !released.contains(p.uid());
     let mut out = Accounting {
-        with_finalizer: pods.iter().filter(|p| tracked(p)).map(Pod::uid).collect(),
+        with_finalizer: pods.iter().filter(|p| p.tracked).map(Pod::uid).collect(),
         finished: found.finished.clone(),
         ..Accounting::default()
     };
@@ -48,7 +46,7 @@ pub fn account<'a>(
     out.changed = status.count_released(&out.with_finalizer);
     let fails = out.finished.as_ref().is_some_and(|c| c.kind != "SuccessCriteriaMet");
     let mut new_indexes = 0;
-    for (at, pod) in pods.iter().enumerate().filter(|(_, p)| tracked(p)) {
+    for (at, pod) in pods.iter().enumerate().filter(|(_, p)| p.tracked) {
         let failed = pod.failed(spec.only_replace_failed);
         let any = deleting || out.finished.is_some() || pod.succeeded();
         let waits = spec.per_index_limit.is_some() && pod.index.is_some_and(|i| found.delayed.get(&i) == Some(&at));

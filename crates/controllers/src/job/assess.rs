@@ -20,8 +20,6 @@ pub struct Input<'a> {
     pub pods: &'a [Pod<'a>],
     /// The status as it was.
     pub status: &'a Status,
-    /// Pods whose finalizer was taken off, though they still show it.
-    pub released: &'a HashSet<String>,
     /// Earlier failures.
     pub backoff: Backoff,
     /// The present time.
@@ -165,14 +163,13 @@ fn index_fails(spec: &Spec<'_>, pod: &Pod<'_>, limit: i64) -> bool {
 
 /// The failed pods that wait for their replacement: of each index the one that failed last.
 fn delayed(input: &Input<'_>, active: &[usize], succeeded: &Indexes, failed: &Indexes) -> HashMap<i64, usize> {
-    let Input { spec, pods, released, .. } = *input;
+    let Input { spec, pods, .. } = *input;
     let running: HashSet<i64> = active.iter().filter_map(|i| pods.get(*i)?.index).collect();
     let mut out: HashMap<i64, usize> = HashMap::new();
     for (at, pod) in pods.iter().enumerate() {
         let Some(index) = pod.index.filter(|i| *i < spec.index_count()) else { continue };
-        let known = !pod.tracked || released.contains(pod.uid());
         let over = running.contains(&index) || succeeded.has(index) || failed.has(index);
-        if known || over || !pod.failed(spec.only_replace_failed) {
+        if !pod.tracked || over || !pod.failed(spec.only_replace_failed) {
             continue;
         }
         let total = |p: &Pod<'_>| {
@@ -194,7 +191,6 @@ fn new_pods<'a>(input: &Input<'a>, uncounted: &[String], ended: impl Fn(&Pod<'a>
     let new = |p: &&Pod<'a>| {
         p.tracked
             && !uncounted.contains(p.uid())
-            && !input.released.contains(p.uid())
             && (!spec.indexed || p.has_index_below(spec.index_count()))
             && ended(p)
     };

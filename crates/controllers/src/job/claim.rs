@@ -3,6 +3,7 @@
 use super::pod::TRACKING;
 use super::{CONTROLLED, Jobs, ORPHANS};
 use crate::pods;
+use crate::workloads::claim::confirm_owner;
 use client::resources::JOBS;
 use client::{Error, Result};
 use kinds::read::Read;
@@ -38,25 +39,12 @@ impl Jobs {
         let mut orphans = self.pods.indexed(ORPHANS, job.namespace());
         orphans.retain(|pod| selector.matches_object(pod) && !pods::is_deleting(pod));
         if !orphans.is_empty() && !pods::is_deleting(job) {
-            self.check_fresh(job).await?;
+            confirm_owner(&self.context.api(&JOBS), job).await?;
             for pod in orphans {
                 mine.extend(self.adopt(job, &pod).await?.map(Arc::new));
             }
         }
         Ok(mine)
-    }
-
-    /// Whether the Job is still there, by the server and not by a cache that may be behind.
-    async fn check_fresh(&self, job: &Value) -> Result<()> {
-        let fresh = self.context.api(&JOBS).get(job.namespace(), job.name()).await?;
-        let what = if fresh.meta_str("uid") != job.meta_str("uid") {
-            "is gone"
-        } else if pods::is_deleting(&fresh) {
-            "has just been deleted"
-        } else {
-            return Ok(());
-        };
-        Err(Error::Content(format!("{}/{} {what}", job.namespace(), job.name())))
     }
 
     async fn adopt(&self, job: &Value, pod: &Value) -> Result<Option<Value>> {

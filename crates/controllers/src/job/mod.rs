@@ -16,7 +16,6 @@ mod template;
 mod tests;
 
 use crate::pod_control::PodControl;
-use crate::written::Written;
 use crate::{Context, Controller, Wiring, pods};
 use backoff::Backoff;
 use client::events::Recorder;
@@ -26,7 +25,7 @@ use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use pod::{Pod, TRACKING};
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,16 +44,8 @@ pub struct Jobs {
     pods: Arc<Cache>,
     control: PodControl,
     recorder: Recorder,
-    written: Arc<Written>,
-    memory: Mutex<HashMap<String, Memory>>,
-}
-
-/// What is remembered of a Job besides what objects tell.
-#[derive(Clone, Debug, Default)]
-struct Memory {
-    backoff: Backoff,
-    /// The uids of pods whose finalizer was taken off, though the cache may show it still.
-    released: HashSet<String>,
+    /// The UID and the recent Pod failures of each Job.
+    backoffs: Mutex<HashMap<String, (String, Backoff)>>,
 }
 
 impl Controller for Jobs {
@@ -75,15 +66,11 @@ impl Controller for Jobs {
         });
         let all = pods.clone();
         wiring.on(&jobs, move |change, queue| job_change(change, queue, &all));
-        let written = Arc::new(Written::default());
-        let (log, all) = (written.clone(), jobs.clone());
-        wiring.on(&pods, move |change, queue| {
-            log.observe(change);
-            pod_change(change, queue, &all);
-        });
+        let all = jobs.clone();
+        wiring.on(&pods, move |change, queue| pod_change(change, queue, &all));
         let (queue, recorder) = (wiring.queue().clone(), context.recorder("job-controller"));
         let control = PodControl::new(context.client(), recorder.clone());
-        Jobs { context, queue, jobs, pods, control, recorder, written, memory: Mutex::default() }
+        Jobs { context, queue, jobs, pods, control, recorder, backoffs: Mutex::default() }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
@@ -93,8 +80,7 @@ impl Controller for Jobs {
         }
         let job = self.jobs.get_key(key).filter(|job| !spec::is_managed_by_other(job));
         let Some(job) = job.filter(|job| !spec::is_finished(job)) else {
-            self.memory.lock().remove(key);
-            self.written.forget(key);
+            self.backoffs.lock().remove(key);
             return Ok(None);
         };
         self.sync_job(key, &job).await.map(|()| None)

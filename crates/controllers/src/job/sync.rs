@@ -43,31 +43,26 @@ impl Jobs {
             self.recorder.event(job, EventType::Warning, "UnknownCompletionMode", message);
             return Ok(());
         }
-        // Looked at before the pods are: what comes meanwhile is only counted later.
-        let shown = self.written.is_shown(key, &self.pods);
         let objects = self.claim(job).await?;
         let mut pods: Vec<Pod<'_>> = objects.iter().map(|pod| Pod::new(pod)).collect();
         let spec = Spec::of(job);
         if spec.indexed {
             pods.sort_by_key(|pod| pod.index);
         }
-        let mut memory = self.memory.lock().get(key).cloned().unwrap_or_default();
-        memory.released.retain(|uid| pods.iter().any(|pod| pod.tracked && pod.uid() == uid));
         let (mut status, now) = (Status::of(job), self.context.now());
         if status.start_time.is_none() && !spec.suspended {
             status.start_time = Some(pods::seconds(now));
         }
-        let backoff = memory.backoff;
-        let found =
-            assess(&Input { spec: &spec, pods: &pods, status: &status, released: &memory.released, backoff, now });
+        let known = self.backoffs.lock().get(key).filter(|(uid, _)| uid == job.meta_str("uid")).map(|(_, it)| *it);
+        let backoff = known.unwrap_or_default();
+        let found = assess(&Input { spec: &spec, pods: &pods, status: &status, backoff, now });
         if let Some(wait) = found.deadline_in {
             self.queue.after(key.to_owned(), wait.try_into().unwrap_or_default());
         }
-        self.memory.lock().entry(key.to_owned()).or_default().released = memory.released;
         let active = found.active.len() as i64;
         let mut work =
             Work { controller: self, key, job: job.clone(), spec: &spec, pods: &pods, found, status, active, now };
-        let (outcome, changed) = work.act(shown).await;
+        let (outcome, changed) = work.act().await;
         work.write(changed).await?;
         outcome
     }
@@ -83,18 +78,18 @@ impl Work<'_> {
     }
 
     /// Makes or deletes pods. Gives how that went, and whether the status has to be written for it.
-    async fn act(&mut self, shown: bool) -> (Result<()>, bool) {
+    async fn act(&mut self) -> (Result<()>, bool) {
         if self.found.finished.is_some() {
             let doomed = self.found.active.clone();
             let before = self.active;
             let outcome = self.delete(&doomed, false).await;
-            if self.active > 0 || before != doomed.len() as i64 || !shown {
-                // There may be pods left, or some that the cache does not show.
+            if self.active > 0 || before != doomed.len() as i64 {
+                // Some Pods may be left.
                 self.found.finished = None;
             }
             return (outcome, false);
         }
-        let manage = shown && !pods::is_deleting(&self.job);
+        let manage = !pods::is_deleting(&self.job);
         let outcome = if manage { self.manage().await } else { Ok(()) };
         let complete = match self.spec.completions {
             None => self.found.succeeded > 0,
@@ -160,10 +155,7 @@ impl Work<'_> {
             let control = &self.controller.control;
             for made in join_all(pods.iter().map(|pod| control.create(&self.job, pod))).await {
                 match made {
-                    Ok(pod) => {
-                        self.controller.written.wrote(self.key, &pod);
-                        self.active += 1;
-                    }
+                    Ok(_) => self.active += 1,
                     // All that is tried later would fail, too.
                     Err(error) if error.is_namespace_terminating() => self.active += 1,
                     Err(error) => {
@@ -190,17 +182,14 @@ impl Work<'_> {
                         Err(error) => return (false, Err(error)),
                     }
                 }
-                let result = control.delete(job, pod.object).await.map(|_| ());
+                let result = control.delete(job, pod.object).await;
                 (pods::is_ready(pod.object), result)
             }
         };
         let outcomes = join_all(doomed.iter().map(|at| delete(*at))).await;
         let mut failure: Option<Error> = None;
-        for (at, (ready, result)) in doomed.iter().zip(outcomes) {
+        for (ready, result) in outcomes {
             if result.is_ok() {
-                if let Some(pod) = self.pods.get(*at) {
-                    self.controller.written.deleted(self.key, pod.object);
-                }
                 self.active -= 1;
                 self.found.terminating += 1;
             }
@@ -216,13 +205,12 @@ impl Work<'_> {
         changed |=
             self.status.active != self.active || self.status.ready != ready || self.status.terminating != terminating;
         (self.status.active, self.status.ready, self.status.terminating) = (self.active, ready, terminating);
-        let released: HashSet<String> =
-            self.controller.memory.lock().get(self.key).map(|m| m.released.clone()).unwrap_or_default();
         let deleting = pods::is_deleting(&self.job);
-        let accounting = account(self.spec, deleting, self.pods, &self.found, &mut self.status, &released, self.now);
+        let accounting = account(self.spec, deleting, self.pods, &self.found, &mut self.status, self.now);
         if changed || accounting.changed {
             self.put_status().await?;
-            self.controller.memory.lock().entry(self.key.to_owned()).or_default().backoff = self.found.backoff;
+            let backoff = (self.job.meta_str("uid").to_owned(), self.found.backoff);
+            self.controller.backoffs.lock().insert(self.key.to_owned(), backoff);
         }
         let mut with_finalizer = accounting.with_finalizer;
         let failure = self.release(&accounting.release, &mut with_finalizer).await;
@@ -248,21 +236,11 @@ impl Work<'_> {
     /// Takes the finalizer off pods. Gives the first failure.
     async fn release(&self, pods: &[usize], with_finalizer: &mut HashSet<&str>) -> Option<Error> {
         let pods: Vec<&Pod<'_>> = pods.iter().filter_map(|at| self.pods.get(*at)).collect();
-        let remember = |uid: &str, released: bool| {
-            let mut memory = self.controller.memory.lock();
-            let known = &mut memory.entry(self.key.to_owned()).or_default().released;
-            if released { known.insert(uid.to_owned()) } else { known.remove(uid) }
-        };
-        pods.iter().for_each(|pod| {
-            remember(pod.uid(), true);
-        });
         let outcomes = join_all(pods.iter().map(|pod| self.controller.control.release(pod.object, TRACKING))).await;
         let mut failure = None;
         for (pod, outcome) in pods.iter().zip(outcomes) {
             if outcome.is_ok() {
                 with_finalizer.remove(pod.uid());
-            } else {
-                remember(pod.uid(), false);
             }
             keep_first(&mut failure, outcome.map(|_| ()));
         }

@@ -10,7 +10,6 @@ use super::status::Status;
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::{Value, json};
-use std::collections::HashSet;
 
 const NOW: &str = "2026-01-01T01:00:00Z";
 
@@ -56,9 +55,9 @@ impl Case {
     fn run<T>(&self, look: impl FnOnce(&Spec<'_>, &[Pod<'_>], Assessment) -> T) -> T {
         let pods: Vec<Pod<'_>> = self.pods.iter().map(Pod::new).collect();
         let (spec, status) = (Spec::of(&self.job), Status::of(&self.job));
-        let (released, now) = (HashSet::new(), NOW.parse().unwrap());
+        let now = NOW.parse().unwrap();
         let backoff = Backoff::default();
-        let found = assess(&Input { spec: &spec, pods: &pods, status: &status, released: &released, backoff, now });
+        let found = assess(&Input { spec: &spec, pods: &pods, status: &status, backoff, now });
         look(&spec, &pods, found)
     }
 
@@ -74,7 +73,7 @@ impl Case {
     fn accounted(&self) -> (String, bool) {
         self.run(|spec, pods, found| {
             let (mut status, now): (_, Timestamp) = (Status::of(&self.job), NOW.parse().unwrap());
-            let done = account(spec, false, pods, &found, &mut status, &HashSet::new(), now);
+            let done = account(spec, false, pods, &found, &mut status, now);
             let mut written = status.put_on(&Value::Null);
             written.remove_at(&["status", "conditions"]);
             let mut with_finalizer = done.with_finalizer.clone();

@@ -6,6 +6,7 @@ use client::resources::NAMESPACES;
 use client::{Api, DeleteParams, ListParams, Resource, Result};
 use futures_util::{StreamExt, stream};
 use object::Value;
+use runtime::internal::controller::Handle;
 use std::collections::{BTreeMap, BTreeSet};
 use store::Range;
 
@@ -117,10 +118,9 @@ pub(super) async fn reread(api: &Api, namespace: &Value) -> Result<Option<Value>
 }
 
 async fn delete(api: Api, namespace: String, name: String, uid: String) -> Result<()> {
-    match api.delete(&namespace, &name, &DeleteParams::background().with_uid(&uid)).await {
-        Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
-        _ => Ok(()),
-    }
+    let metadata = object::map! { "namespace" => namespace, "name" => name, "uid" => uid };
+    let object = Value::from(object::map! { "metadata" => metadata });
+    Handle::new(&api, object).delete(DeleteParams::background()).await.map(drop)
 }
 
 /// How many seconds the pods of a namespace may still take to end (upstream's `estimateGracefulTerminationForPods`).

@@ -11,20 +11,19 @@ use crate::controller::{Controller, Wiring};
 use crate::runner::Running;
 use crate::writes;
 use client::resources::NAMESPACES;
-use client::{Api, Cache, Change, Queue, Result, WriteParams};
+use client::{Api, Cache, Change, Queue, Result};
 use conditions::Content;
 use content::{Kind, Remaining};
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::controller::{Handle, ignore_gone};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The finalizer in a namespace's spec, which stands for its content.
 const FINALIZER: &str = "kubernetes";
-/// How often a write is tried while others write the namespace.
-const TRIES: usize = 5;
 
 /// Empties namespaces; the keys are their names.
 pub struct Namespaces {
@@ -177,24 +176,15 @@ fn needs_pass(change: &Change) -> bool {
     !is_reworded || old.meta_str("uid") != new.meta_str("uid")
 }
 
-/// Updates a subresource of a namespace, and retries on conflicts. `change` returns `None` to leave it unchanged.
+/// Updates a subresource of the current state of a namespace. `change` returns `None` to leave it unchanged.
 async fn write(
     api: &Api,
     namespace: &Value,
     subresource: &str,
-    change: impl Fn(&Value) -> Option<Value>,
+    change: impl Fn(&Value) -> Option<Value> + Sync,
 ) -> Result<()> {
-    let mut outcome = Ok(());
-    for _ in 0..TRIES {
-        let Some(current) = content::reread(api, namespace).await? else { return Ok(()) };
-        let Some(new) = change(&current) else { return Ok(()) };
-        outcome = match api.update_with(&new, subresource, &WriteParams::default()).await {
-            Err(error) if error.is_conflict() => Err(error),
-            Err(error) if !error.is_not_found() => return Err(error),
-            _ => return Ok(()),
-        };
-    }
-    outcome
+    let Some(current) = content::reread(api, namespace).await? else { return Ok(()) };
+    Ok(ignore_gone(Handle::new(api, current).update(subresource, change).await)?)
 }
 
 /// The finalizers in a namespace's spec.

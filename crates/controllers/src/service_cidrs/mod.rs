@@ -6,14 +6,14 @@ mod rules;
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
 use crate::pods::{is_deleting, seconds, time};
-use crate::written::{SOON, Written};
 use client::cache::Selection;
 use client::resources::{IP_ADDRESSES, SERVICE_CIDRS};
 use client::{Cache, Patch, PatchParams, Result};
 use kinds::net::Network;
 use kinds::read::Read;
-use object::{Map, Value, map};
+use object::{Value, map};
 use rules::{is_needed, networks};
+use runtime::internal::controller::{Error, Handle};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,6 @@ pub struct ServiceCidrs {
     context: Context,
     ranges: Arc<Cache>,
     addresses: Arc<Cache>,
-    written: Arc<Written>,
 }
 
 impl Controller for ServiceCidrs {
@@ -43,10 +42,8 @@ impl Controller for ServiceCidrs {
         let ranges = wiring.cache(&SERVICE_CIDRS);
         let given = Selection { label_selector: GIVEN.to_owned(), metadata_only: true, ..Selection::default() };
         let addresses = wiring.cache_of(&IP_ADDRESSES, given);
-        let written = Arc::new(Written::default());
-        let (all, pending) = (ranges.clone(), written.clone());
+        let all = ranges.clone();
         wiring.on(&ranges, move |change, queue| {
-            pending.observe(change);
             queue.add(change.key());
             // A range that comes may set others free that it overlaps.
             if change.old.is_none() {
@@ -64,38 +61,35 @@ impl Controller for ServiceCidrs {
                 going.for_each(|range| queue.add(range.name().to_owned()));
             }
         });
-        ServiceCidrs { context: wiring.context().clone(), ranges, addresses, written }
+        ServiceCidrs { context: wiring.context().clone(), ranges, addresses }
     }
 
     async fn sync(&self, name: &str) -> Result<Option<Duration>> {
-        if !self.written.is_shown(name, &self.ranges) {
-            return Ok(Some(SOON));
-        }
         let Some(range) = self.ranges.get_key(name) else { return Ok(None) };
-        let outcome = if is_deleting(&range) { self.release(&range).await } else { self.protect(&range).await };
+        let range = Handle::new(&self.context.api(&SERVICE_CIDRS), range);
+        let outcome = if is_deleting(range.seen()) { self.release(&range).await } else { self.protect(&range).await };
         match outcome {
-            Err(error) if error.is_not_found() => Ok(None),
-            outcome => outcome,
+            Err(Error::Gone(_)) => Ok(None),
+            outcome => Ok(outcome?),
         }
     }
 }
 
 impl ServiceCidrs {
-    async fn protect(&self, range: &Value) -> Result<Option<Duration>> {
-        if !range.meta_list("finalizers").contains(&FINALIZER) {
-            self.patch(range, map! { "finalizers" => vec![FINALIZER] }).await?;
-        }
+    async fn protect(&self, range: &Handle) -> Result<Option<Duration>, Error> {
+        range.set_finalizer(FINALIZER, true).await?;
         self.set_ready(range, "True", "", READY).await?;
         Ok(None)
     }
 
-    async fn release(&self, range: &Value) -> Result<Option<Duration>> {
+    async fn release(&self, handle: &Handle) -> Result<Option<Duration>, Error> {
+        let range = handle.seen();
         let all: Vec<(String, Vec<Network>)> =
             self.ranges.list().iter().map(|range| (range.name().to_owned(), networks(range))).collect();
         let addresses = self.addresses.list();
         let given = addresses.iter().filter_map(|address| address.name().parse().ok());
         if is_needed(range.name(), &all, given) {
-            self.set_ready(range, "False", "Terminating", IN_USE).await?;
+            self.set_ready(handle, "False", "Terminating", IN_USE).await?;
             return Ok(None);
         }
         let since = time(range.sub("metadata"), "deletionTimestamp");
@@ -105,19 +99,12 @@ impl ServiceCidrs {
         {
             return Ok(Some(left));
         }
-        if range.meta_list("finalizers").contains(&FINALIZER) {
-            self.patch(range, map! { "$deleteFromPrimitiveList/finalizers" => vec![FINALIZER] }).await?;
-        }
-        Ok(None)
-    }
-
-    async fn patch(&self, range: &Value, metadata: Map) -> Result<()> {
-        let patch = Patch::Strategic(map! { "metadata" => metadata }.into());
-        self.context.api(&SERVICE_CIDRS).patch("", range.name(), &patch, &PatchParams::default()).await.map(drop)
+        handle.set_finalizer(FINALIZER, false).await.map(|()| None)
     }
 
     /// Sets the Ready condition, unless the range already has it.
-    async fn set_ready(&self, range: &Value, status: &str, reason: &str, message: &str) -> Result<()> {
+    async fn set_ready(&self, handle: &Handle, status: &str, reason: &str, message: &str) -> Result<(), Error> {
+        let range = handle.seen();
         let conditions = range.sub("status").list("conditions");
         let is_current =
             |c: &&Value| c.text("type") == "Ready" && c.text("status") == status && c.text("message") == message;
@@ -135,8 +122,6 @@ impl ServiceCidrs {
             "status" => map! { "conditions" => vec![condition] },
         });
         let patch = Patch::Apply { object, manager: Self::NAME.to_owned(), force: true };
-        let stored = self.context.api(&SERVICE_CIDRS).patch("", range.name(), &patch, &PatchParams::status()).await?;
-        self.written.wrote(range.name(), &stored);
-        Ok(())
+        handle.write(&PatchParams::status(), &|_| Ok(Some(patch.clone()))).await
     }
 }

@@ -4,13 +4,13 @@ use super::address;
 use super::selected::concerned;
 use super::subsets::{OVER_CAPACITY, comparable, subsets, truncate};
 use super::triggers::{Triggers, annotate};
-use crate::written::{SOON, Written};
 use crate::{Context, Controller, Wiring};
 use client::events::{EventType, Recorder};
 use client::resources::{ENDPOINTS, PODS, SERVICES};
 use client::{Cache, DeleteParams, Result};
 use kinds::read::Read;
 use object::{Map, Value, map};
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +26,6 @@ pub struct EndpointsController {
     pods: Arc<Cache>,
     endpoints: Arc<Cache>,
     triggers: Triggers,
-    written: Arc<Written>,
     recorder: Recorder,
 }
 
@@ -41,28 +40,21 @@ impl Controller for EndpointsController {
         let all = services.clone();
         wiring.on(&pods, move |change, queue| concerned(change, &all).into_iter().for_each(|key| queue.add(key)));
         // Only deleted ones are made again; changed ones stay as they are until the Service or a pod changes.
-        let written = Arc::new(Written::default());
-        let log = written.clone();
-        wiring.on(&endpoints, move |change, queue| {
-            log.observe(change);
+        wiring.on(&endpoints, |change, queue| {
             if change.is_deletion() {
                 queue.add(change.key());
             }
         });
         let recorder = context.recorder("endpoint-controller");
-        EndpointsController { context, services, pods, endpoints, triggers: Triggers::default(), written, recorder }
+        EndpointsController { context, services, pods, endpoints, triggers: Triggers::default(), recorder }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some(service) = self.services.get_key(key) else {
             self.triggers.forget(key);
-            self.written.forget(key);
             return self.remove(key).await;
         };
         let Some(selector) = address::selector(&service) else { return Ok(None) };
-        if !self.written.is_shown(key, &self.endpoints) {
-            return Ok(Some(SOON));
-        }
         let in_namespace = self.pods.in_namespace(service.namespace());
         let pods: Vec<&Value> = in_namespace.iter().map(|p| &**p).filter(|p| address::selects(selector, p)).collect();
         let trigger = self.triggers.newest(&service, pods.iter().copied());
@@ -92,25 +84,14 @@ impl EndpointsController {
     async fn remove(&self, key: &str) -> Result<Option<Duration>> {
         let is_managed = |endpoints: &Arc<Value>| endpoints.label(MANAGED_BY) == Some(MANAGER);
         let Some(endpoints) = self.endpoints.get_key(key).filter(is_managed) else { return Ok(None) };
-        let params = DeleteParams::default().with_uid(endpoints.meta_str("uid"));
-        let api = self.context.api(&ENDPOINTS);
-        match api.delete(endpoints.namespace(), endpoints.name(), &params).await {
-            Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
-            _ => Ok(None),
-        }
+        Handle::new(&self.context.api(&ENDPOINTS), endpoints).delete(DeleteParams::default()).await.map(|_| None)
     }
 
     async fn write(&self, service: &Value, new: &Value, is_update: bool) -> Result<()> {
         let api = self.context.api(&ENDPOINTS);
         let (namespace, name) = (service.namespace(), service.name());
         let result = if is_update { api.update(new).await } else { api.create(namespace, new).await };
-        let error = match result {
-            Ok(written) => {
-                self.written.wrote(&client::cache::key(service), &written);
-                return Ok(());
-            }
-            Err(error) => error,
-        };
+        let Err(error) = result else { return Ok(()) };
         if error.is_namespace_terminating() {
             return Ok(());
         }

@@ -5,7 +5,6 @@ use super::reconcile::{Changes, Frame, Group, reconcile};
 use super::slice::{MANAGED_BY, SERVICE_NAME};
 use super::slices::{Slices, own_key};
 use super::triggers::TRIGGER_TIME;
-use crate::written::SOON;
 use crate::{Context, Controller, Wiring};
 use client::events::{EventType, Recorder};
 use client::resources::{ENDPOINTS, SERVICES};
@@ -45,7 +44,7 @@ impl Controller for Mirroring {
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
-        let Some(existing) = self.slices.of(key) else { return Ok(Some(SOON)) };
+        let existing = self.slices.of(key);
         let endpoints = self.endpoints.get_key(key).filter(|e| is_mirrored(e));
         let service = self.services.get_key(key).filter(|s| s.sub("spec").members("selector").is_empty());
         let (Some(endpoints), Some(_)) = (endpoints, service) else {

@@ -5,7 +5,6 @@ use super::reconcile::{Changes, Frame, reconcile};
 use super::selected::concerned;
 use super::slice::{MANAGED_BY, SERVICE_NAME, desired, labels};
 use super::triggers::{Triggers, annotate};
-use crate::written::{SOON, Written};
 use crate::{Context, Controller, Wiring, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{ENDPOINT_SLICES, NODES, PODS, SERVICES};
@@ -13,6 +12,7 @@ use client::{Cache, Change, DeleteParams, Error, Queue, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::Value;
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,11 +50,10 @@ impl Controller for EndpointSlices {
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
         let Some(service) = self.services.get_key(key) else {
             self.triggers.forget(key);
-            self.slices.written.forget(key);
             return Ok(None);
         };
         let Some(selector) = address::selector(&service) else { return Ok(None) };
-        let Some(existing) = self.slices.of(key) else { return Ok(Some(SOON)) };
+        let existing = self.slices.of(key);
         let in_namespace = self.pods.in_namespace(service.namespace());
         let pods: Vec<&Value> = in_namespace.iter().map(|p| &**p).filter(|p| address::selects(selector, p)).collect();
         let trigger = self.triggers.newest(&service, pods.iter().copied());
@@ -119,7 +118,6 @@ impl Changes {
 pub(super) struct Slices {
     manager: &'static str,
     cache: Arc<Cache>,
-    written: Arc<Written>,
 }
 
 impl Slices {
@@ -130,27 +128,21 @@ impl Slices {
             Some(name) => vec![format!("{}/{name}", slice.namespace())],
             None => Vec::new(),
         });
-        let written = Arc::new(Written::default());
-        let log = written.clone();
         wiring.on(&cache, move |change, queue| {
-            log.observe(change);
             for object in [&change.old, &change.new].into_iter().flatten() {
                 if object.label(MANAGED_BY) == Some(manager) {
                     add_service(object, queue);
                 }
             }
         });
-        Slices { manager, cache, written }
+        Slices { manager, cache }
     }
 
-    /// The slices of a Service; nothing while the cache does not show what was written.
-    pub(super) fn of(&self, key: &str) -> Option<Vec<Arc<Value>>> {
-        if !self.written.is_shown(key, &self.cache) {
-            return None;
-        }
+    /// Returns the slices of a Service.
+    pub(super) fn of(&self, key: &str) -> Vec<Arc<Value>> {
         let mut slices = self.cache.indexed(BY_SERVICE, key);
         slices.retain(|s| s.label(MANAGED_BY) == Some(self.manager) && !pods::is_deleting(s));
-        Some(slices)
+        slices
     }
 
     /// Makes the changes.
@@ -161,26 +153,23 @@ impl Slices {
         changes: Changes,
         trigger: Option<Timestamp>,
     ) -> Result<()> {
-        let (api, key) = (context.api(&ENDPOINT_SLICES), client::cache::key(owner));
+        let api = context.api(&ENDPOINT_SLICES);
         // While the owner goes away, its slices do too.
         let create = if pods::is_deleting(owner) { Vec::new() } else { changes.create };
         for mut slice in create {
             annotate(&mut slice, trigger);
             match api.create(owner.namespace(), &slice).await {
-                Ok(created) => self.written.wrote(&key, &created),
+                Ok(_) => {}
                 Err(error) if error.is_namespace_terminating() => return Ok(()),
                 Err(error) => return Err(error),
             }
         }
         for mut slice in changes.update {
             annotate(&mut slice, trigger);
-            self.written.wrote(&key, &api.update(&slice).await?);
+            api.update(&slice).await?;
         }
         for slice in changes.delete {
-            match api.delete(slice.namespace(), slice.name(), &DeleteParams::default()).await {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => self.written.deleted(&key, &slice),
-            }
+            Handle::new(&api, slice).delete(DeleteParams::default()).await?;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use crate::{Context, Controller, Wiring, pods};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, STORAGE_CLASSES};
-use client::{Cache, DeleteParams, Result};
+use client::{Cache, Result};
 use kinds::read::Read;
 use object::{Value, map};
 use std::sync::Arc;
@@ -113,9 +113,6 @@ impl Provisioner {
         if !over || pods::is_deleting(&volume) {
             return Ok(());
         }
-        match self.context.api(&PERSISTENT_VOLUMES).delete("", name, &DeleteParams::default()).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
-        }
+        crate::volumes::delete_volume(&self.context.api(&PERSISTENT_VOLUMES), &volume).await
     }
 }

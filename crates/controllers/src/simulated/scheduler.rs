@@ -9,6 +9,7 @@ use client::{Api, Cache, Result};
 use kinds::read::Read;
 use object::{Value, go, map};
 use parking_lot::Mutex;
+use runtime::internal::controller::is_outdated;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -176,7 +177,7 @@ impl Scheduler {
                 Ok(None)
             }
             // Bound by somebody else, or gone.
-            Err(error) if error.is_conflict() || error.is_not_found() => Ok(None),
+            Err(error) if is_outdated(&error) => Ok(None),
             Err(error) => Err(error),
         }
     }

@@ -1,6 +1,7 @@
 //! `persistentvolume-binder-controller`: binds claims to volumes.
 
 use super::binding::{claim_bound, claim_status, volume_bound, volume_phase, volume_unbound};
+use super::delete_volume;
 use super::matching::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, PROVISIONED_BY, SELECTED_NODE, class, find, has_class, is_for, mismatch,
     mode_differs,
@@ -9,7 +10,7 @@ use super::plugins::{self, Deletion};
 use crate::{Context, Controller, Wiring, pods};
 use client::events::{EventType, Recorder};
 use client::resources::{PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, PODS, STORAGE_CLASSES};
-use client::{Api, Cache, DeleteParams, Error, Queue, Result};
+use client::{Api, Cache, Error, Queue, Result};
 use kinds::read::Read;
 use object::{Value, go};
 use std::sync::Arc;
@@ -340,11 +341,7 @@ impl Binder {
             "Delete" => match plugins::deletion(&volume) {
                 Deletion::ByOthers => None,
                 Deletion::Now => {
-                    let deleted = self.volumes_api().delete("", volume.name(), &DeleteParams::default()).await;
-                    return match deleted {
-                        Err(error) if !error.is_not_found() => Err(error),
-                        _ => Ok(None),
-                    };
+                    return delete_volume(&self.volumes_api(), &volume).await.map(|()| None);
                 }
                 Deletion::Impossible(why) => Some(("VolumeFailedDelete", why)),
             },

@@ -28,3 +28,10 @@ pub(crate) fn claims_of_pod(pod: &Value) -> Vec<String> {
     });
     names.map(|name| format!("{}/{name}", pod.namespace())).collect()
 }
+
+/// Deletes a released PersistentVolume, unless it has changed: a user may just have set its policy to `Retain`.
+pub(crate) async fn delete_volume(api: &client::Api, volume: &Value) -> client::Result<()> {
+    let resource_version = volume.meta_str("resourceVersion").to_owned();
+    let params = client::DeleteParams { resource_version, ..client::DeleteParams::default() };
+    runtime::internal::controller::Handle::new(api, volume.clone()).delete(params).await.map(drop)
+}

@@ -1,28 +1,23 @@
-//! Doing many things of a kind, a few at first: what fails for one fails for all.
+//! Slow start, for requests that are likely to fail together.
 
 use client::Result;
 use futures_util::future::join_all;
 
-/// The most that is done side by side.
+/// The size of the largest batch.
 const MOST: usize = 500;
 
-/// Does `count` things, in batches of 1, 2, 4, ...; the batch in which something fails is the last. Gives how many things
-/// were done, and the first failure.
-pub(crate) async fn slow_start<F>(count: usize, mut act: impl FnMut(usize) -> F) -> (usize, Result<()>)
+/// Runs `count` actions in batches of 1, 2, 4 and so on. Stops after the batch with the first error, and returns that.
+pub(crate) async fn slow_start<F>(count: usize, mut act: impl FnMut(usize) -> F) -> Result<()>
 where
     F: Future<Output = Result<()>>,
 {
-    let (mut next, mut done, mut size) = (0, 0, 1.min(count));
+    let (mut next, mut size) = (0, 1.min(count));
     while size > 0 {
-        let outcomes = join_all((next..next + size).map(&mut act)).await;
+        join_all((next..next + size).map(&mut act)).await.into_iter().collect::<Result<()>>()?;
         next += size;
-        done += outcomes.iter().filter(|o| o.is_ok()).count();
-        if let Some(error) = outcomes.into_iter().find_map(Result::err) {
-            return (done, Err(error));
-        }
         size = (2 * size).min(MOST).min(count - next);
     }
-    (done, Ok(()))
+    Ok(())
 }
 
 #[cfg(test)]
@@ -34,13 +29,13 @@ mod tests {
     #[tokio::test]
     async fn batches_grow_until_something_fails() {
         let tried = RefCell::new(Vec::new());
-        let (done, outcome) = slow_start(10, |i| {
+        let outcome = slow_start(10, |i| {
             tried.borrow_mut().push(i);
             async move { if i == 4 { Err(Error::Content("no".to_owned())) } else { Ok(()) } }
         })
         .await;
-        assert_eq!((done, outcome.is_err()), (6, true));
+        assert!(outcome.is_err());
         assert_eq!(tried.into_inner(), [0, 1, 2, 3, 4, 5, 6]);
-        assert_eq!(slow_start(0, |_| async { Ok(()) }).await.0, 0);
+        assert!(slow_start(0, |_| async { Err(Error::Content("no".to_owned())) }).await.is_ok());
     }
 }

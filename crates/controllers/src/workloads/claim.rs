@@ -1,8 +1,9 @@
 //! Whose objects are whose: owners adopt orphans that their selector matches and release what it no longer matches.
 
 use super::meta;
-use client::{Api, Error, Patch, PatchParams, Resource, Result};
+use client::{Api, Patch, PatchParams, Result};
 use object::{Value, map};
+use runtime::internal::controller::{self, Handle};
 use std::sync::Arc;
 use tokio::sync::OnceCell;
 
@@ -31,6 +32,13 @@ fn claim(owner: &Value, object: &Value, matches: bool) -> Claim {
     }
     let free = matches && !going && !meta::is_deleting(object) && object.namespace() == owner.namespace();
     if free { Claim::Orphan } else { Claim::Foreign }
+}
+
+/// Fails unless the server still has an owner, and it is not being deleted. Call this before it adopts anything.
+pub(crate) async fn confirm_owner(api: &Api, owner: &Value) -> Result<()> {
+    let handle = Handle::new(api, owner.clone());
+    let reference = handle.confirm().await?.owner_reference();
+    Ok(reference.map(drop).ok_or_else(|| controller::Error::Gone(handle.describe()))?)
 }
 
 /// Adopts and releases objects for one owner.
@@ -76,7 +84,7 @@ impl<'a> Claimer<'a> {
 
     /// Makes the owner the object's; says whether the object is still there.
     pub(crate) async fn adopt(&self, object: &Value) -> Result<bool> {
-        self.fresh.get_or_try_init(|| self.check_fresh()).await?;
+        self.fresh.get_or_try_init(|| confirm_owner(&self.owners, self.owner)).await?;
         let metadata = map! {
             "uid" => meta::uid(object),
             "ownerReferences" => vec![meta::controlled_by(self.owner, self.owners.resource())],
@@ -101,22 +109,6 @@ impl<'a> Claimer<'a> {
     async fn patch(&self, object: &Value, patch: Value) -> Result<Value> {
         let params = PatchParams::default();
         self.objects.patch(object.namespace(), object.name(), &Patch::Strategic(patch), &params).await
-    }
-
-    /// Whether the owner is still there, by the server and not by a cache that may be behind.
-    async fn check_fresh(&self) -> Result<()> {
-        let (owner, Resource { kind, .. }) = (self.owner, self.owners.resource());
-        let (namespace, name) = (owner.namespace(), owner.name());
-        let fresh = self.owners.get(namespace, name).await?;
-        let complaint = if meta::uid(&fresh) != meta::uid(owner) {
-            let (got, wanted) = (meta::uid(&fresh), meta::uid(owner));
-            format!("original {kind} {namespace}/{name} is gone: got uid {got}, wanted {wanted}")
-        } else if meta::is_deleting(&fresh) {
-            format!("{namespace}/{name} has just been deleted at {}", fresh.meta_str("deletionTimestamp"))
-        } else {
-            return Ok(());
-        };
-        Err(Error::Content(format!("can't adopt {kind} {namespace}/{name} ({}): {complaint}", meta::uid(owner))))
     }
 }
 

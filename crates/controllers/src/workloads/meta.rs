@@ -106,6 +106,15 @@ pub(crate) fn set_count(members: &mut Map, key: &str, count: i64) {
     }
 }
 
+/// Returns a copy of an object with another status, unless it has that status.
+pub(crate) fn with_status(object: &Value, new: &Value) -> Option<Value> {
+    (status(object) != new).then(|| {
+        let mut object = object.clone();
+        object.set_at(&["status"], new.clone());
+        object
+    })
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;

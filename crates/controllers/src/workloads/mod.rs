@@ -3,11 +3,10 @@
 //! Rules are functions of objects and the time; what fetches and writes is thin and beside them.
 
 mod batches;
-mod claim;
+pub(crate) mod claim;
 pub(crate) mod conditions;
 pub(crate) mod daemonset;
 pub(crate) mod deployment;
-mod expectations;
 mod hash;
 mod meta;
 mod owned;

@@ -1,9 +1,8 @@
 //! Which owners an object in a cache is for.
 
-use super::expectations::Expectations;
 use super::meta;
 use crate::{Wiring, controller_of};
-use client::{Cache, Change, Resource};
+use client::{Cache, Resource};
 use kinds::read::Read;
 use object::Value;
 use object::selector::Labels;
@@ -57,23 +56,18 @@ pub(crate) fn candidates(cache: &Cache, owner: &Value) -> Vec<Arc<Value>> {
     found
 }
 
-/// Every change of an object means work for its controller, before and after; that of an orphan for every owner whose
-/// selector matches it. Pods that come and go are told to the expectations, where there are some.
+/// Queues the old and the new controller of each changed object. An orphan queues every owner whose selector matches it.
 pub(crate) fn watch(
     wiring: &mut Wiring,
     objects: &Arc<Cache>,
     owners: &Arc<Cache>,
     resource: &Resource,
     read_selector: ReadSelector,
-    expectations: Option<Arc<Expectations>>,
 ) {
     index(objects);
     let kin = Kin { owners: owners.clone(), resource: resource.clone(), read_selector };
     wiring.on(objects, move |change, queue| {
         let (old, new) = (change.old.as_deref(), change.new.as_deref());
-        if let Some(expectations) = &expectations {
-            kin.tell(change, expectations);
-        }
         let before = old.and_then(|o| kin.controller(o));
         let after = new.and_then(|o| kin.controller(o));
         if let Some(key) = &before {
@@ -120,16 +114,6 @@ impl Kin {
         let matches =
             |owner: &Arc<Value>| (self.read_selector)(owner).is_some_and(|s| !s.is_empty() && s.matches_object(orphan));
         owners.into_iter().filter(matches).map(|owner| client::cache::key(&owner)).collect()
-    }
-
-    fn tell(&self, change: &Change, expectations: &Expectations) {
-        let object = change.object();
-        let Some(key) = self.controller(object) else { return };
-        if change.is_deletion() || meta::is_deleting(object) {
-            expectations.deleted(&key, &change.key());
-        } else if change.old.is_none() {
-            expectations.created(&key);
-        }
     }
 }
 

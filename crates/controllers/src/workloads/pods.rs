@@ -60,25 +60,11 @@ pub(crate) async fn create(control: &PodControl, owner: &Value, resource: &Resou
     control.create(owner, &pod).await.map(|_| ())
 }
 
-/// Deletes pods of an owner, side by side; `missed` is told the keys of those whose deletion nobody will see. Gives the
-/// first failure.
-pub(crate) async fn delete(
-    control: &PodControl,
-    owner: &Value,
-    pods: &[Arc<Value>],
-    missed: impl Fn(&str),
-) -> Result<()> {
+/// Deletes Pods of an owner concurrently, and returns the first error.
+pub(crate) async fn delete(control: &PodControl, owner: &Value, pods: &[Arc<Value>]) -> Result<()> {
     let outcomes = join_all(pods.iter().map(|pod| control.delete(owner, pod))).await;
-    let mut failure = None;
-    for (pod, outcome) in pods.iter().zip(outcomes) {
-        if !matches!(outcome, Ok(true)) {
-            missed(&client::cache::key(pod));
-        }
-        if let Err(error) = outcome {
-            failure.get_or_insert(Error::Content(format!("unable to delete pods: {error}")));
-        }
-    }
-    failure.map_or(Ok(()), Err)
+    let failure = outcomes.into_iter().find_map(Result::err);
+    failure.map_or(Ok(()), |error| Err(Error::Content(format!("unable to delete pods: {error}"))))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::{hash, meta};
 use client::{Api, Resource, Result};
 use kinds::read::Read;
 use object::{Map, Value, map};
+use runtime::internal::controller::Handle;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
@@ -105,20 +106,16 @@ pub(crate) async fn create(api: &Api, owner: &Value, mut revision: Value, mut co
     }
 }
 
-/// Gives a revision another number.
+/// Changes the number of a revision, and returns the stored revision.
 pub(crate) async fn renumber(api: &Api, revision: &Value, new: i64) -> Result<Arc<Value>> {
-    let mut revision = revision.clone();
-    for _ in 0..5 {
-        if number(&revision) == new {
-            break;
-        }
+    let handle = Handle::new(api, revision.clone());
+    let build = |latest: &Value| {
+        let mut revision = (number(latest) != new).then(|| latest.clone())?;
         revision.set_at(&["revision"], new.into());
-        match api.update(&revision).await {
-            Err(error) if error.is_conflict() => revision = api.get(revision.namespace(), revision.name()).await?,
-            outcome => return outcome.map(Arc::new),
-        }
-    }
-    Ok(Arc::new(revision))
+        Some(revision)
+    };
+    handle.update("", build).await?;
+    Ok(handle.latest())
 }
 
 #[cfg(test)]

@@ -3,5 +3,6 @@
 #![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
 
 mod policy_status;
+mod rules;
 mod service_cidrs;
 mod simulated;

@@ -17,6 +17,7 @@ mod tests;
 use super::node_health::Health;
 use super::{BY_NODE, KubeletMode, enqueue_pods, index_by_node, is_simulated};
 use crate::{Context, Controller, Wiring, pods};
+use ::runtime::internal::controller::{Handle, is_outdated};
 use addresses::Addresses;
 use client::cache::Selection;
 use client::events::{EventType, Recorder, reference};
@@ -179,7 +180,7 @@ impl Kubelet {
             Some(Write::Remove) => return self.remove(pod).await.map(|()| None),
             Some(Write::Status(status)) => match self.write_status(pod, status).await {
                 // The change that caused the conflict triggers another reconciliation.
-                Err(error) if error.is_conflict() || error.is_not_found() => return Ok(None),
+                Err(error) if is_outdated(&error) => return Ok(None),
                 outcome => outcome?,
             },
         }
@@ -212,12 +213,8 @@ impl Kubelet {
         if pod.sub("metadata").opt_int("deletionGracePeriodSeconds") == Some(0) {
             return Ok(());
         }
-        let params =
-            DeleteParams { grace_seconds: Some(0), uid: pod.meta_str("uid").to_owned(), ..DeleteParams::default() };
-        match self.api.delete(pod.namespace(), pod.name(), &params).await {
-            Err(error) if !error.is_not_found() && !error.is_conflict() => Err(error),
-            _ => Ok(()),
-        }
+        let params = DeleteParams { grace_seconds: Some(0), ..DeleteParams::default() };
+        Handle::new(&self.api, pod.clone()).delete(params).await.map(drop)
     }
 }
 

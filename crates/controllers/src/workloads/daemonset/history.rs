@@ -7,6 +7,7 @@ use client::{DeleteParams, Error, Result};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, map};
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 
 /// The revision of the present template, and the others.
@@ -117,10 +118,7 @@ impl DaemonSets {
 
     async fn delete_revision(&self, revision: &Value) -> Result<()> {
         let api = self.context.api(&CONTROLLER_REVISIONS);
-        match api.delete(revision.namespace(), revision.name(), &DeleteParams::default()).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
-        }
+        Handle::new(&api, revision.clone()).delete(DeleteParams::default()).await.map(drop)
     }
 }
 

@@ -9,7 +9,6 @@ mod status;
 
 use super::batches::slow_start;
 use super::claim::Claimer;
-use super::expectations::Expectations;
 use super::{meta, owned, pods, revisions};
 use crate::pod_control::PodControl;
 use crate::{Context, Controller, Wiring};
@@ -23,6 +22,7 @@ use object::Value;
 use object::selector::Labels;
 use placement::Placement;
 use rollout::ByNode;
+use runtime::internal::controller::Handle;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,7 +42,6 @@ pub(crate) struct DaemonSets {
     nodes: Arc<Cache>,
     revisions: Arc<Cache>,
     control: PodControl,
-    expectations: Arc<Expectations>,
     failed: Backoff,
 }
 
@@ -54,10 +53,9 @@ impl Controller for DaemonSets {
         let pods = wiring.cache(&PODS);
         let nodes = wiring.cache(&NODES);
         let revisions = wiring.cache(&CONTROLLER_REVISIONS);
-        let expectations: Arc<Expectations> = Arc::default();
         wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &DAEMON_SETS, owned::selector, Some(expectations.clone()));
-        owned::watch(wiring, &revisions, &sets, &DAEMON_SETS, owned::selector, None);
+        owned::watch(wiring, &pods, &sets, &DAEMON_SETS, owned::selector);
+        owned::watch(wiring, &revisions, &sets, &DAEMON_SETS, owned::selector);
         pods.index(TARGET, |pod| placement::target(pod).map(str::to_owned).into_iter().collect());
         let (all, placed) = (sets.clone(), pods.clone());
         wiring.on(&nodes, move |change, queue| {
@@ -75,14 +73,11 @@ impl Controller for DaemonSets {
         let recorder = context.recorder("daemonset-controller");
         let control = PodControl::new(context.client(), recorder.clone());
         let failed = Backoff::default();
-        DaemonSets { context, recorder, sets, pods, nodes, revisions, control, expectations, failed }
+        DaemonSets { context, recorder, sets, pods, nodes, revisions, control, failed }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
-        let Some(set) = self.sets.get_key(key) else {
-            self.expectations.forget(key);
-            return Ok(None);
-        };
+        let Some(set) = self.sets.get_key(key) else { return Ok(None) };
         if owned::selects_all(&set) {
             let message = "This daemon set is selecting all pods. A non-empty selector is required.";
             self.recorder.event(&set, EventType::Warning, "SelectingAll", message);
@@ -90,7 +85,7 @@ impl Controller for DaemonSets {
         }
         let Some(selector) = owned::selector(&set).filter(|_| !meta::is_deleting(&set)) else { return Ok(None) };
         let history = self.history(&set, &selector).await?;
-        let look = Look { controller: self, key, set: &set, selector: &selector, history: &history };
+        let look = Look { controller: self, set: &set, selector: &selector, history: &history };
         look.run().await
     }
 }
@@ -129,7 +124,6 @@ fn by_node(pods: &[Arc<Value>]) -> ByNode {
 /// One look at one DaemonSet.
 struct Look<'l> {
     controller: &'l DaemonSets,
-    key: &'l str,
     set: &'l Value,
     selector: &'l Labels,
     history: &'l History,
@@ -140,14 +134,14 @@ impl Look<'_> {
         let nodes = self.controller.nodes.list();
         let placement = Placement::new(self.set);
         let fits: Fits = nodes.iter().map(|n| (n.name(), placement.on(n))).collect();
-        let in_step = self.controller.expectations.satisfied(self.key, self.set.meta_str("uid"));
         let pods = self.controller.pods_of(self.set, self.selector).await?;
         let by_node = by_node(&pods);
-        let worked = if in_step { self.work(&nodes, &fits, &pods, &by_node).await } else { Ok(None) };
+        let worked = self.work(&nodes, &fits, &pods, &by_node).await;
         let now = self.controller.context.now();
         let counted = nodes.iter().map(|n| (n.name(), fits.get(n.name()).is_some_and(|fit| fit.should_run)));
         let status = status::status(self.set, counted, &by_node, self.history.hash(), now);
-        let written = status::write(&self.controller.context.api(&DAEMON_SETS), self.set, status, in_step).await;
+        let written =
+            status::write(&Handle::new(&self.controller.context.api(&DAEMON_SETS), self.set.clone()), status).await;
         let again = worked?;
         written?;
         let pods = by_node.values().flatten().map(|pod| &**pod);
@@ -230,12 +224,11 @@ impl Look<'_> {
         if create_on.is_empty() && delete.is_empty() {
             return Ok(());
         }
-        let (control, expectations) = (&self.controller.control, &self.controller.expectations);
+        let control = &self.controller.control;
         let create_on = create_on.get(..BURST).unwrap_or(create_on);
         let delete = delete.get(..BURST).unwrap_or(delete);
-        expectations.expect(self.key, create_on.len(), delete.iter().map(|pod| client::cache::key(pod)));
         let template = self.template();
-        let (created, outcome) = slow_start(create_on.len(), |i| {
+        let outcome = slow_start(create_on.len(), |i| {
             let mut template = template.clone();
             let node = create_on.get(i).map(String::as_str).unwrap_or_default();
             let affinity = placement::bind(template.sub("spec").sub("affinity"), node);
@@ -243,8 +236,7 @@ impl Look<'_> {
             async move { pods::create(control, self.set, &DAEMON_SETS, &template).await }
         })
         .await;
-        expectations.less_creations(self.key, create_on.len() - created);
-        let deleted = pods::delete(control, self.set, delete, |pod| expectations.deleted(self.key, pod)).await;
+        let deleted = pods::delete(control, self.set, delete).await;
         outcome.or_else(|error| if error.is_namespace_terminating() { Ok(()) } else { Err(error) })?;
         deleted
     }

@@ -3,10 +3,10 @@
 use super::super::{meta, pods};
 use super::on_node;
 use super::rollout::ByNode;
-use client::{Api, Result};
+use client::Result;
 use jiff::Timestamp;
-use kinds::read::Read;
 use object::{Map, Value};
+use runtime::internal::controller::{Handle, ignore_gone};
 
 /// The status of a DaemonSet: `nodes` are the cluster's, each with whether it is to have a pod.
 pub(super) fn status<'n>(
@@ -47,26 +47,11 @@ pub(super) fn status<'n>(
     status
 }
 
-/// Writes a status, if it says something new; with the generation if the DaemonSet was worked on.
-pub(super) async fn write(api: &Api, set: &Value, mut status: Map, worked: bool) -> Result<()> {
-    let old = meta::status(set);
-    let generation = meta::generation(set);
-    let observed = old.int("observedGeneration");
-    if observed >= generation && old.as_object() == Some(&status) {
-        return Ok(());
-    }
-    meta::set_count(&mut status, "observedGeneration", if worked { generation } else { observed });
-    let mut set = set.clone();
-    set.set_at(&["status"], status.clone().into());
-    if api.update_status(&set).await.is_ok() {
-        return Ok(());
-    }
-    let mut fresh = api.get(set.namespace(), set.name()).await?;
-    if meta::status(&fresh).as_object() == Some(&status) {
-        return Ok(());
-    }
-    fresh.set_at(&["status"], status.into());
-    api.update_status(&fresh).await.map(|_| ())
+/// Writes the status of the generation that the handle saw, if it differs.
+pub(super) async fn write(set: &Handle, mut status: Map) -> Result<()> {
+    meta::set_count(&mut status, "observedGeneration", meta::generation(set.seen()));
+    let status = Value::from(status);
+    Ok(ignore_gone(set.update("status", |latest| meta::with_status(latest, &status)).await)?)
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ impl Controller for Deployments {
         let sets = wiring.cache(&REPLICA_SETS);
         let pods = wiring.cache(&PODS);
         wiring.on_own(&deployments);
-        owned::watch(wiring, &sets, &deployments, &DEPLOYMENTS, owned::selector, None);
+        owned::watch(wiring, &sets, &deployments, &DEPLOYMENTS, owned::selector);
         owned::index(&pods);
         // A Deployment that recreates its pods waits until the last old one is gone.
         let (all, owners) = (deployments.clone(), sets.clone());

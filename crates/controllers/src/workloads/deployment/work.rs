@@ -10,6 +10,7 @@ use client::{DeleteParams, Error, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::{Map, Value};
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -256,10 +257,7 @@ impl<'c> Work<'c> {
     async fn clean_up(&self, found: &Found) -> Result<()> {
         let api = self.controller.context.api(&REPLICA_SETS);
         for set in rolling::outdated(&self.deployment, &found.old) {
-            match api.delete(set.namespace(), set.name(), &DeleteParams::default()).await {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
-            }
+            Handle::new(&api, Value::clone(&set)).delete(DeleteParams::default()).await?;
         }
         Ok(())
     }

@@ -4,7 +4,6 @@ mod status;
 
 use super::batches::slow_start;
 use super::claim::Claimer;
-use super::expectations::Expectations;
 use super::owned::{self, ReadSelector};
 use super::{meta, pods, ranking};
 use crate::pod_control::PodControl;
@@ -15,6 +14,7 @@ use kinds::read::Read;
 use object::Value;
 use object::internal::version::gate_enabled;
 use object::selector::Labels;
+use runtime::internal::controller::Handle;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,29 +67,23 @@ struct Sets {
     sets: Arc<Cache>,
     pods: Arc<Cache>,
     control: PodControl,
-    expectations: Arc<Expectations>,
 }
 
 impl Sets {
     fn new(wiring: &mut Wiring, resource: Resource, component: &str, read_selector: ReadSelector) -> Self {
         let sets = wiring.cache(&resource);
         let pods = wiring.cache(&PODS);
-        let expectations: Arc<Expectations> = Arc::default();
         wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &resource, read_selector, Some(expectations.clone()));
+        owned::watch(wiring, &pods, &sets, &resource, read_selector);
         owned::index(&sets);
         let context = wiring.context().clone();
         let control = PodControl::new(context.client(), context.recorder(component));
-        Sets { context, resource, read_selector, sets, pods, control, expectations }
+        Sets { context, resource, read_selector, sets, pods, control }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
-        let Some(set) = self.sets.get_key(key) else {
-            self.expectations.forget(key);
-            return Ok(None);
-        };
+        let Some(set) = self.sets.get_key(key) else { return Ok(None) };
         let Some(selector) = (self.read_selector)(&set) else { return Ok(None) };
-        let in_step = self.expectations.satisfied(key, meta::uid(&set));
         let mut active = owned::candidates(&self.pods, &set);
         let is_terminating = |pod: &Value| {
             crate::pods::is_terminating(pod)
@@ -100,7 +94,7 @@ impl Sets {
         active.retain(|pod| pods::is_active(pod));
         let claimer = Claimer::new(&set, self.context.api(&self.resource), self.context.api(&PODS));
         let active = claimer.claim(active, |pod| selector.matches_object(pod)).await?;
-        let managed = if in_step && !meta::is_deleting(&set) { self.manage(key, &set, &active).await } else { Ok(()) };
+        let managed = if meta::is_deleting(&set) { Ok(()) } else { self.manage(&set, &active).await };
         let now = self.context.now();
         let mut status = status::status(&set, &active, managed.as_ref().err(), now);
         if self.resource == REPLICA_SETS && gate_enabled("DeploymentReplicaSetTerminatingReplicas") {
@@ -108,42 +102,34 @@ impl Sets {
         } else {
             status.remove_at(&["terminatingReplicas"]);
         }
-        status::write(&self.context.api(&self.resource), &set, status).await?;
+        status::write(&Handle::new(&self.context.api(&self.resource), set.clone()), status).await?;
         managed?;
         let min_ready_seconds = meta::min_ready_seconds(&set);
-        let mut again = pods::next_available(active.iter().map(|pod| &**pod), min_ready_seconds, now);
-        if in_step && active.len().abs_diff(usize::try_from(meta::replicas(&set)).unwrap_or_default()) > BURST {
-            again = Some(Duration::ZERO);
-        }
-        Ok(again)
+        Ok(pods::next_available(active.iter().map(|pod| &**pod), min_ready_seconds, now))
     }
 
     /// Creates or deletes pods until there are as many as wanted.
-    async fn manage(&self, key: &str, set: &Value, active: &[Arc<Value>]) -> Result<()> {
+    async fn manage(&self, set: &Value, active: &[Arc<Value>]) -> Result<()> {
         let wanted = usize::try_from(meta::replicas(set)).unwrap_or_default();
         if active.len() < wanted {
-            return self.create(key, set, (wanted - active.len()).min(BURST)).await;
+            return self.create(set, (wanted - active.len()).min(BURST)).await;
         }
         if active.len() > wanted {
-            return self.delete(key, set, active, (active.len() - wanted).min(BURST)).await;
+            return self.delete(set, active, (active.len() - wanted).min(BURST)).await;
         }
         Ok(())
     }
 
-    async fn create(&self, key: &str, set: &Value, count: usize) -> Result<()> {
-        self.expectations.expect(key, count, []);
+    async fn create(&self, set: &Value, count: usize) -> Result<()> {
         let template = meta::template(set);
-        let (created, outcome) =
-            slow_start(count, |_| pods::create(&self.control, set, &self.resource, template)).await;
-        self.expectations.less_creations(key, count - created);
-        // In a namespace that goes away every further creation fails, too; there is nothing to be done about it.
+        let outcome = slow_start(count, |_| pods::create(&self.control, set, &self.resource, template)).await;
+        // No retry can succeed in a terminating namespace.
         outcome.or_else(|error| if error.is_namespace_terminating() { Ok(()) } else { Err(error) })
     }
 
-    async fn delete(&self, key: &str, set: &Value, active: &[Arc<Value>], count: usize) -> Result<()> {
+    async fn delete(&self, set: &Value, active: &[Arc<Value>], count: usize) -> Result<()> {
         let doomed = ranking::to_delete(active, &self.related(set), count, self.context.now());
-        self.expectations.expect(key, 0, doomed.iter().map(|pod| client::cache::key(pod)));
-        pods::delete(&self.control, set, &doomed, |pod| self.expectations.deleted(key, pod)).await
+        pods::delete(&self.control, set, &doomed).await
     }
 
     /// The pods of all sets with the same controller: those of one Deployment.

@@ -2,11 +2,12 @@
 
 use super::super::conditions;
 use super::super::{meta, pods};
-use client::{Api, Error, Result};
+use client::{Error, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, map};
+use runtime::internal::controller::{Handle, ignore_gone};
 use std::sync::Arc;
 
 const FAILURE: &str = "ReplicaFailure";
@@ -37,26 +38,12 @@ pub(super) fn status(set: &Value, active: &[Arc<Value>], failure: Option<&Error>
     status
 }
 
-/// Writes a status, if it says something new. A set that was written meanwhile is tried once more.
-pub(super) async fn write(api: &Api, set: &Value, mut status: Value) -> Result<()> {
-    if meta::status(set).int("observedGeneration") == meta::generation(set) && *meta::status(set) == status {
-        return Ok(());
-    }
+/// Writes the status of the generation that the handle saw, if it differs.
+pub(super) async fn write(set: &Handle, mut status: Value) -> Result<()> {
     if let Some(members) = status.as_object_mut() {
-        meta::set_count(members, "observedGeneration", meta::generation(set));
+        meta::set_count(members, "observedGeneration", meta::generation(set.seen()));
     }
-    let with_status = |mut set: Value| {
-        set.set_at(&["status"], status.clone());
-        set
-    };
-    if api.update_status(&with_status(set.clone())).await.is_ok() {
-        return Ok(());
-    }
-    let fresh = api.get(set.namespace(), set.name()).await?;
-    if *meta::status(&fresh) == status {
-        return Ok(());
-    }
-    api.update_status(&with_status(fresh)).await.map(|_| ())
+    Ok(ignore_gone(set.update("status", |latest| meta::with_status(latest, &status)).await)?)
 }
 
 #[cfg(test)]

@@ -2,9 +2,10 @@
 
 use super::{StatefulSets, identity, retention};
 use client::events::EventType;
-use client::resources::PERSISTENT_VOLUME_CLAIMS;
+use client::resources::{PERSISTENT_VOLUME_CLAIMS, STATEFUL_SETS};
 use client::{Error, Result};
 use object::Value;
+use runtime::internal::controller::{self, Handle};
 use std::sync::Arc;
 
 impl StatefulSets {
@@ -72,7 +73,18 @@ impl StatefulSets {
         self.claims_of(set, pod).iter().all(|claim| retention::is_right(claim, set, pod))
     }
 
-    /// Makes the claims of a pod owned as the set's policy wants.
+    /// Fails unless the server still has this generation of the set. An owner reference that follows an outdated
+    /// retention policy would let the garbage collector delete a claim.
+    async fn confirm_policy(&self, set: &Value) -> Result<()> {
+        let handle = Handle::new(&self.context.api(&STATEFUL_SETS), set.clone());
+        let live = handle.confirm().await?;
+        if super::meta::generation(&live) != super::meta::generation(set) {
+            return Err(controller::Error::Stale(handle.describe()).into());
+        }
+        Ok(())
+    }
+
+    /// Sets the owners of a Pod's claims according to the set's retention policy.
     pub(super) async fn correct_claims(&self, set: &Value, pod: &Value) -> Result<()> {
         for claim in self.claims_of(set, pod) {
             if retention::has_other_controller(&claim, set, pod) {
@@ -86,6 +98,7 @@ impl StatefulSets {
             if retention::is_right(&claim, set, pod) {
                 continue;
             }
+            self.confirm_policy(set).await?;
             let mut changed = (*claim).clone();
             retention::set_owners(&mut changed, set, pod);
             self.context.api(&PERSISTENT_VOLUME_CLAIMS).update(&changed).await.map_err(|error| {

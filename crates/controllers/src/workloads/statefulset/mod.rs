@@ -16,6 +16,7 @@ use client::{Cache, DeleteParams, Result};
 use kinds::read::Read;
 use object::Value;
 use object::selector::Labels;
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 use std::time::Duration;
 use update::Update;
@@ -39,7 +40,7 @@ impl Controller for StatefulSets {
         let claims = wiring.cache(&PERSISTENT_VOLUME_CLAIMS);
         let revisions = wiring.cache(&CONTROLLER_REVISIONS);
         wiring.on_own(&sets);
-        owned::watch(wiring, &pods, &sets, &STATEFUL_SETS, owned::selector, None);
+        owned::watch(wiring, &pods, &sets, &STATEFUL_SETS, owned::selector);
         owned::index(&revisions);
         // A pod waits until the claim that goes with a former one of its name is gone.
         wiring.on(&claims, |change, queue| {
@@ -65,7 +66,7 @@ impl Controller for StatefulSets {
         let (current, update, collisions) = self.current_and_update(&set, &revisions).await?;
         let work = Update::new(self, &set, &current, &update, collisions);
         let (status, outcome) = work.run(&pods).await;
-        let written = status::write(&self.context.api(&STATEFUL_SETS), &set, status).await;
+        let written = status::write(&Handle::new(&self.context.api(&STATEFUL_SETS), set.clone()), status).await;
         let mut live: Vec<&str> = pods.iter().map(|pod| identity::revision(pod)).collect();
         live.extend([current.name(), update.name()]);
         let cleaned = self.clean_up(&set, &revisions, &live).await;
@@ -116,10 +117,7 @@ impl StatefulSets {
     async fn clean_up(&self, set: &Value, revisions: &[Arc<Value>], live: &[&str]) -> Result<()> {
         let api = self.context.api(&CONTROLLER_REVISIONS);
         for revision in order::outdated(set, revisions, live) {
-            match api.delete(revision.namespace(), revision.name(), &DeleteParams::default()).await {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
-            }
+            Handle::new(&api, Value::clone(&revision)).delete(DeleteParams::default()).await?;
         }
         Ok(())
     }

@@ -2,12 +2,12 @@
 
 use super::super::{meta, pods};
 use super::identity;
-use client::{Api, Result};
+use client::Result;
 use jiff::Timestamp;
 use kinds::read::Read;
 use object::internal::version::Behavior;
 use object::{Map, Value, map};
-use std::borrow::Cow;
+use runtime::internal::controller::{Handle, ignore_gone};
 use std::sync::Arc;
 
 /// The names of the two revisions of a set, and how often the name of a revision was taken.
@@ -77,20 +77,11 @@ fn differs(set: &Value, status: &Map) -> bool {
             .any(|key| status.get(key).and_then(Value::as_str).unwrap_or_default() != old.text(key))
 }
 
-/// Writes a status, if it says something new.
-pub(super) async fn write(api: &Api, set: &Value, mut status: Map) -> Result<()> {
-    complete(set, &mut status);
-    let (mut set, mut retries) = (Cow::Borrowed(set), 0);
-    // A conflict often means only that the cache lacks this controller's previous write.
-    while differs(&set, &status) {
-        set.to_mut().set_at(&["status"], status.clone().into());
-        match api.update_status(&set).await {
-            Err(error) if error.is_conflict() && retries < 5 => retries += 1,
-            outcome => return outcome.map(|_| ()),
-        }
-        set = Cow::Owned(api.get(set.namespace(), set.name()).await?);
-    }
-    Ok(())
+/// Writes a status, if it differs.
+pub(super) async fn write(set: &Handle, mut status: Map) -> Result<()> {
+    complete(set.seen(), &mut status);
+    let build = |latest: &Value| meta::with_status(latest, &status.clone().into()).filter(|_| differs(latest, &status));
+    Ok(ignore_gone(set.update("status", build).await)?)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use client::{DeleteParams, Error, Result};
 use jiff::Timestamp;
 use object::internal::version::gate_enabled;
 use object::{Map, Value};
+use runtime::internal::controller::Handle;
 use std::sync::Arc;
 
 /// The most pods that are made in one look.
@@ -129,7 +130,7 @@ impl<'s> Update<'s> {
                 }
             }
         };
-        slow_start(there.len() + new.len().min(BURST), act).await.1?;
+        slow_start(there.len() + new.len().min(BURST), act).await?;
         if new.len() > BURST {
             return Ok(false);
         }
@@ -193,45 +194,47 @@ impl<'s> Update<'s> {
         outcome.map(|_| ())
     }
 
-    /// Gives a pod its identity, its storage and its claims their owners.
-    async fn correct(&self, mut pod: Value) -> Result<()> {
+    /// Corrects a Pod's identity and storage, and the owners of its claims.
+    async fn correct(&self, pod: Value) -> Result<()> {
         let set = &self.updated;
-        let mut outcome = Ok(());
-        for _ in 0..5 {
-            let Some(ordinal) = identity::ordinal(&pod) else { return Ok(()) };
-            let mut right = true;
+        let Some(ordinal) = identity::ordinal(&pod) else { return Ok(()) };
+        let corrected = |pod: &Value| {
+            let mut pod = pod.clone();
             if !identity::has_identity(set, &pod) {
                 identity::set_identity(set, &mut pod, ordinal);
-                right = false;
             }
             if !identity::has_storage(set, &pod) {
                 identity::set_storage(set, &mut pod, ordinal);
-                self.controller.create_claims(set, &pod).await.inspect_err(|e| self.tell("update", &pod, Some(e)))?;
-                right = false;
             }
-            if !self.controller.claims_are_right(set, &pod) {
-                self.controller.correct_claims(set, &pod).await.inspect_err(|e| self.tell("update", &pod, Some(e)))?;
-                right = false;
-            }
-            if right {
-                return Ok(());
-            }
-            let api = self.controller.context.api(&PODS);
-            outcome = api.update(&pod).await.map(|_| ());
-            match &outcome {
-                Err(error) if error.is_conflict() => pod = api.get(pod.namespace(), pod.name()).await?,
-                _ => break,
-            }
+            pod
+        };
+        let (has_storage, has_claims) = (identity::has_storage(set, &pod), self.controller.claims_are_right(set, &pod));
+        if has_storage && has_claims && identity::has_identity(set, &pod) {
+            return Ok(());
         }
+        let handle = Handle::new(&self.controller.context.api(&PODS), pod);
+        let pod = corrected(handle.seen());
+        let write = async {
+            if !has_storage {
+                self.controller.create_claims(set, &pod).await?;
+            }
+            if !has_claims {
+                self.controller.correct_claims(set, &pod).await?;
+            }
+            Ok(handle.update("", |latest| Some(corrected(latest))).await?)
+        };
+        let outcome: Result<()> = write.await;
         self.tell("update", &pod, outcome.as_ref().err());
         outcome
     }
 
     async fn delete(&self, pod: &Value) -> Result<()> {
-        let api = self.controller.context.api(&PODS);
-        let outcome = api.delete(pod.namespace(), pod.name(), &DeleteParams::default()).await;
-        self.tell("delete", pod, outcome.as_ref().err());
-        outcome.map(|_| ())
+        let outcome =
+            Handle::new(&self.controller.context.api(&PODS), pod.clone()).delete(DeleteParams::default()).await;
+        if !matches!(outcome, Ok(false)) {
+            self.tell("delete", pod, outcome.as_ref().err());
+        }
+        outcome.map(drop)
     }
 
     /// Tells what was done with a pod.
