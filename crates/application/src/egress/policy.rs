@@ -23,6 +23,8 @@ pub struct Rule {
 #[derive(Clone, Debug)]
 enum Target {
     Nothing,
+    /// Every address that is loopback or not restricted.
+    Personal,
     Name(String),
     Network(IpNet),
 }
@@ -31,6 +33,12 @@ impl Policy {
     /// Returns a policy with these rules.
     pub const fn new(rules: Vec<Rule>) -> Self {
         Policy(rules)
+    }
+
+    /// Returns the policy for a command that users run on their own machines. It also allows loopback addresses.
+    #[doc(hidden)]
+    pub fn personal() -> Self {
+        Policy(vec![Rule { target: Target::Personal, port: None }])
     }
 
     /// Returns whether a connection to `address`, which `host` resolved to, is allowed. A loopback or link-local
@@ -45,6 +53,7 @@ impl Policy {
         (self.0.is_empty() && is_open)
             || self.targets(address.port()).any(|target| match target {
                 Target::Nothing => false,
+                Target::Personal => is_open || ip.is_loopback(),
                 Target::Name(pattern) => {
                     (is_open || ip.is_loopback() && pattern == "localhost") && matches(pattern, host)
                 }
@@ -56,7 +65,10 @@ impl Policy {
     pub(super) fn may_resolve(&self, host: &str, port: u16) -> bool {
         self.0.is_empty()
             || host.parse::<IpAddr>().is_ok()
-            || self.targets(port).any(|target| matches!(target, Target::Name(pattern) if matches(pattern, host)))
+            || self.targets(port).any(|target| match target {
+                Target::Name(pattern) => matches(pattern, host),
+                target => matches!(target, Target::Personal),
+            })
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -157,6 +169,12 @@ mod tests {
             let verdict = policy.may_resolve(host, address.port()) && policy.allows(host, address);
             assert_eq!(verdict, allowed, "{rules} {host} {address}");
         }
+    }
+
+    #[test]
+    fn a_personal_policy_adds_only_loopback() {
+        let allows = |address: &str| Policy::personal().allows("a.example", address.parse().unwrap());
+        assert_eq!(["192.0.2.1:80", "127.0.0.1:80", "169.254.1.1:80"].map(allows), [true, true, false]);
     }
 
     #[test]

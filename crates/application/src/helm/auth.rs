@@ -43,7 +43,13 @@ pub(super) async fn load(client: &Client, request: &Request, app_namespace: &str
     }
     let secret = client.api(&SECRETS).find(namespace, name).await?;
     let secret = secret.ok_or_else(|| failed(format!("not found: it MUST exist in {allowed}")))?;
-    Ok(read(&secret, &request.location).map_err(failed)?)
+    of(&secret, request)
+}
+
+/// Returns the credentials that a Secret has for a request.
+pub(super) fn of(secret: &Value, request: &Request) -> Result<Credentials> {
+    let failed = |reason| format!("auth secret \"{}/{}\" {reason}", secret.namespace(), secret.name());
+    Ok(read(secret, &request.location).map_err(failed)?)
 }
 
 fn read(secret: &Value, location: &Location) -> Result<Credentials, String> {

@@ -37,8 +37,18 @@ impl Version {
 /// An operation of Helm.
 pub(super) enum Command {
     Deploy(Deployment),
-    Rollback { revision: u64, options: Options },
+    Rollback {
+        revision: u64,
+        options: Options,
+    },
     Uninstall,
+    /// Prints the revision that a deployment would store, as JSON.
+    DryRun(Deployment),
+    /// Prints the manifest for a version of Kubernetes, without a cluster.
+    Template {
+        deployment: Deployment,
+        kubernetes: String,
+    },
 }
 
 /// An installation or an upgrade.
@@ -55,10 +65,20 @@ pub(super) struct Deployment {
 impl Command {
     pub fn verb(&self) -> &'static str {
         match self {
-            Command::Deploy(Deployment { is_upgrade: true, .. }) => "upgrade",
-            Command::Deploy(_) => "install",
+            Command::Deploy(it) | Command::DryRun(it) if it.is_upgrade => "upgrade",
+            Command::Deploy(_) | Command::DryRun(_) => "install",
+            Command::Template { .. } => "template",
             Command::Rollback { .. } => "rollback",
             Command::Uninstall => "uninstall",
+        }
+    }
+
+    pub fn deployment(&self) -> Option<&Deployment> {
+        match self {
+            Command::Deploy(deployment) | Command::DryRun(deployment) | Command::Template { deployment, .. } => {
+                Some(deployment)
+            }
+            Command::Rollback { .. } | Command::Uninstall => None,
         }
     }
 
@@ -66,12 +86,26 @@ impl Command {
     pub fn arguments(&self, version: Version, namespace: &str, name: &str) -> Result<Vec<String>> {
         let mut all = vec![self.verb().to_owned(), format!("--namespace={namespace}")];
         let operand = match self {
-            Command::Deploy(it) if it.chart.has_external_schema && version < Version::SKIPS_SCHEMAS => {
+            _ if self.deployment().is_some_and(|it| it.chart.has_external_schema)
+                && version < Version::SKIPS_SCHEMAS =>
+            {
                 return Err(
                     "the chart's values.schema.json refers to other documents, which needs Helm 3.16 or later".into()
                 );
             }
-            Command::Deploy(deployment) => {
+            Command::Template { deployment, kubernetes } => {
+                let skips_schema = deployment.chart.has_external_schema;
+                all.extend(enabled(&[
+                    (true, "--values=-"),
+                    (true, "--no-hooks"),
+                    (skips_schema, "--skip-schema-validation"),
+                ]));
+                all.push(format!("--kube-version={kubernetes}"));
+                Some(format!("./{ARCHIVE}"))
+            }
+            Command::Deploy(deployment) | Command::DryRun(deployment) => {
+                let is_dry_run = matches!(self, Command::DryRun(_));
+                all.extend(enabled(&[(is_dry_run, "--dry-run=server"), (is_dry_run, "--output=json")]));
                 all.extend(deployment.flags(version));
                 all.extend(common_flags(&deployment.options, deployment.is_upgrade, version));
                 Some(format!("./{ARCHIVE}"))

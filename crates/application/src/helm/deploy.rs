@@ -39,7 +39,12 @@ pub(crate) fn check(arguments: &Value, component: &str, context: &Context) -> Re
     parse(arguments, component, context, settings::configured().as_ref()).map(drop)
 }
 
-fn parse(arguments: &Value, component: &str, context: &Context, settings: Option<&Settings>) -> Result<Request> {
+pub(super) fn parse(
+    arguments: &Value,
+    component: &str,
+    context: &Context,
+    settings: Option<&Settings>,
+) -> Result<Request> {
     let request = Request::parse(arguments, component, &context.namespace)?;
     if context.namespace != context.app_namespace && context.namespace != request.namespace {
         let (own, placed) = (&request.namespace, &context.namespace);
@@ -81,6 +86,24 @@ pub(crate) async fn deploy(
     Ok(map! { "resources" => resources, "notes" => latest.notes() }.into())
 }
 
+/// Returns the record of a version as far as the component determines it.
+pub(super) fn wanted(request: &Request, version: &str, target: &Target, values: Option<&Value>) -> Deployed {
+    let source = |it: &values::Source| format!("{}/{}/{}/{}", it.kind(), it.namespace, it.name, it.key);
+    let sources: Vec<String> = request.sources.iter().map(source).collect();
+    let location = match &request.location {
+        Location::Archive(address) | Location::Registry(address) => address.clone(),
+        Location::Repository { url, chart } => format!("{url} {chart}"),
+    };
+    Deployed {
+        version: version.to_owned(),
+        target: target.clone(),
+        source: short_digest(&format!("{location} {}", request.version)),
+        properties: short_digest(&format!("{} {}", json::to_string(&request.values), sources.join(" "))),
+        values_digest: values.map(|values| short_digest(&json::to_string(values))).unwrap_or_default(),
+        ..Deployed::default()
+    }
+}
+
 /// One attempt of a workflow step to deploy a release.
 struct Step<'a, 'b, 'c> {
     inventory: Inventory<'a, 'b, 'c>,
@@ -108,7 +131,7 @@ impl Step<'_, '_, '_> {
             values => values,
         };
         self.inventory.record_provenance(None).await?;
-        let wanted = self.wanted(values.as_ref().ok());
+        let wanted = wanted(&self.request, &self.context.revision, target, values.as_ref().ok());
         let is_confined = self.inventory.writer.is_confined();
         let inputs = short_digest(&format!("{:?} {} {is_confined}", self.request, wanted.values_digest));
         if let Some(change) = fleet.releases.changes(owner).remove(target) {
@@ -153,25 +176,6 @@ impl Step<'_, '_, '_> {
         });
         fleet.releases.set_change(owner, target, Some(change.clone()));
         self.conclude(&change, true).await
-    }
-
-    /// Returns the record of this version as far as the component determines it.
-    fn wanted(&self, values: Option<&Value>) -> Deployed {
-        let request = &self.request;
-        let source = |it: &values::Source| format!("{}/{}/{}/{}", it.kind(), it.namespace, it.name, it.key);
-        let sources: Vec<String> = request.sources.iter().map(source).collect();
-        let location = match &request.location {
-            Location::Archive(address) | Location::Registry(address) => address.clone(),
-            Location::Repository { url, chart } => format!("{url} {chart}"),
-        };
-        Deployed {
-            version: self.context.revision.clone(),
-            target: self.inventory.target.clone(),
-            source: short_digest(&format!("{location} {}", request.version)),
-            properties: short_digest(&format!("{} {}", json::to_string(&request.values), sources.join(" "))),
-            values_digest: values.map(|values| short_digest(&json::to_string(values))).unwrap_or_default(),
-            ..Deployed::default()
-        }
     }
 
     /// Decides from the record of this version if that is possible, and otherwise from the chart.

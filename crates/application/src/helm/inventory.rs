@@ -304,24 +304,7 @@ impl Inventory<'_, '_, '_> {
     }
 
     pub async fn history(&self) -> Result<History> {
-        let (api, Target { namespace, name, .. }) = (self.client.api(&SECRETS), &self.target);
-        let label_selector = format!("owner=helm,name={name}");
-        let params = ListParams { label_selector, metadata_only: true, ..ListParams::default() };
-        let mut secrets = api.list(namespace, &params).await?.items;
-        secrets.retain(|secret| parse_name(secret.name()).is_some_and(|(release, _)| release == name));
-        secrets.sort_by_key(|secret| parse_name(secret.name()).map(|(_, revision)| revision));
-        for secret in &mut secrets {
-            secret.set_at(&["apiVersion"], "v1".into());
-            secret.set_at(&["kind"], "Secret".into());
-        }
-        let mut latest = None;
-        for secret in secrets.iter().rev() {
-            if latest.is_none() {
-                let found = api.find(namespace, secret.name()).await?;
-                latest = runtime::runner::compute(|| found.and_then(Record::read));
-            }
-        }
-        Ok(History { secrets, latest })
+        history(&self.client, &self.target).await
     }
 
     /// Makes the current version list exactly the Secrets and the `manifests` of a deployed release.
@@ -357,6 +340,28 @@ impl Inventory<'_, '_, '_> {
         }
         Ok(())
     }
+}
+
+/// Reads the stored state of a release.
+pub(super) async fn history(client: &Client, target: &Target) -> Result<History> {
+    let (api, Target { namespace, name, .. }) = (client.api(&SECRETS), target);
+    let label_selector = format!("owner=helm,name={name}");
+    let params = ListParams { label_selector, metadata_only: true, ..ListParams::default() };
+    let mut secrets = api.list(namespace, &params).await?.items;
+    secrets.retain(|secret| parse_name(secret.name()).is_some_and(|(release, _)| release == name));
+    secrets.sort_by_key(|secret| parse_name(secret.name()).map(|(_, revision)| revision));
+    for secret in &mut secrets {
+        secret.set_at(&["apiVersion"], "v1".into());
+        secret.set_at(&["kind"], "Secret".into());
+    }
+    let mut latest = None;
+    for secret in secrets.iter().rev() {
+        if latest.is_none() {
+            let found = api.find(namespace, secret.name()).await?;
+            latest = runtime::runner::compute(|| found.and_then(Record::read));
+        }
+    }
+    Ok(History { secrets, latest })
 }
 
 pub(super) fn find<'a>(trackers: impl IntoIterator<Item = &'a Tracker>, entry: &Entry) -> Option<&'a Entry> {

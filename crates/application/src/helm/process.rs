@@ -21,8 +21,10 @@ use super::workspace::Workspace;
 
 const POLL: Duration = Duration::from_millis(10);
 const OUT_OF_MEMORY: &str = "it ran out of memory (--helm-memory-limit)";
-/// The part of Helm's output that is read, in bytes.
-const MAX_OUTPUT: u64 = 256 << 10;
+/// The largest file that Helm can write, including its output, in bytes.
+const MAX_FILE: u64 = 64 << 20;
+/// The part of Helm's errors that is read, in bytes.
+const MAX_ERRORS: u64 = 256 << 10;
 /// The longest error message, in characters.
 const MAX_MESSAGE: usize = 2000;
 
@@ -36,18 +38,28 @@ pub(super) async fn run<'a>(
     target: &Target,
     handle: impl Fn(http::Request<Bytes>) -> BoxFuture<'a, Response>,
 ) -> Result<()> {
+    output(settings, command, target, handle).await.map(drop)
+}
+
+/// Like [`run`], and returns the standard output.
+pub(super) async fn output<'a>(
+    settings: &Settings,
+    command: &Command,
+    target: &Target,
+    handle: impl Fn(http::Request<Bytes>) -> BoxFuture<'a, Response>,
+) -> Result<String> {
     let gateway = Gateway::bind().await?;
     let (program, workspace, address) = (settings.locate()?, Workspace::create()?, gateway.address.clone());
     let helm = Helm { settings, program, workspace, address };
     fs::write(helm.workspace.path().join("kubeconfig"), kubeconfig(&helm.address.url()))?;
     let mut input = Vec::new();
-    if let Command::Deploy(deployment) = command {
+    if let Some(deployment) = command.deployment() {
         fs::write(helm.workspace.path().join(ARCHIVE), &deployment.chart.archive)?;
         input.extend(&deployment.values);
     }
     let arguments = command.arguments(helm.version().await?, &target.namespace, &target.name)?;
     let outcome = gateway.serve(handle, helm.execute(&arguments, input)).await;
-    Ok(outcome.map(drop).map_err(|reason| format!("helm {} {}: {reason}", command.verb(), target.name))?)
+    Ok(outcome.map_err(|reason| format!("helm {} {}: {reason}", command.verb(), target.name))?)
 }
 
 struct Helm<'a> {
@@ -105,9 +117,9 @@ impl Helm<'_> {
             }
         };
         if status.success() {
-            return Ok(self.output("stdout")?);
+            return Ok(self.output("stdout", MAX_FILE)?);
         }
-        let errors = self.output("stderr")?.replace(&self.address.url(), "");
+        let errors = self.output("stderr", MAX_ERRORS)?.replace(&self.address.url(), "");
         Err(failure(&errors).unwrap_or_else(|| status.to_string()).into())
     }
 
@@ -130,9 +142,9 @@ impl Helm<'_> {
         Ok(command)
     }
 
-    fn output(&self, name: &str) -> io::Result<String> {
+    fn output(&self, name: &str, limit: u64) -> io::Result<String> {
         let mut bytes = Vec::new();
-        File::open(self.workspace.path().join(name))?.take(MAX_OUTPUT).read_to_end(&mut bytes)?;
+        File::open(self.workspace.path().join(name))?.take(limit).read_to_end(&mut bytes)?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
@@ -150,7 +162,7 @@ fn limit(child: &Child, settings: &Settings) -> io::Result<()> {
     let seconds = settings.timeout.as_secs().max(1);
     let limits = [
         (Resource::As, settings.memory.saturating_add(RESERVED)),
-        (Resource::Fsize, 64 << 20),
+        (Resource::Fsize, MAX_FILE),
         (Resource::Cpu, seconds),
         (Resource::Core, 0),
     ];

@@ -8,6 +8,7 @@ use object::{Map, Value, json, map};
 
 use super::archive::Chart;
 use super::error::Result;
+use super::tracked::Target;
 use super::{input, is_parsable, sha256, short_digest};
 use crate::api::names;
 use crate::api::secret::secret_data;
@@ -49,6 +50,15 @@ impl Record {
         }
         let content = is_parsable(&bytes).then(|| json::parse(&bytes).ok())??;
         content.str_at(&["info", "status"]).is_some().then_some(Record { secret, content })
+    }
+
+    /// Returns a revision that Helm has only rendered.
+    pub fn unstored(target: &Target, content: Value) -> Self {
+        let metadata = map! { "name" => secret_name(&target.name, 0), "namespace" => target.namespace.as_str() };
+        Record {
+            secret: map! { "metadata" => metadata, "type" => "helm.sh/release.v1", "data" => Map::new() }.into(),
+            content,
+        }
     }
 
     pub fn status(&self) -> &str {

@@ -56,6 +56,16 @@ impl Loaded {
 
 /// Returns the merged values of sources, which must be in the namespace of the Application or of the release.
 pub(super) async fn load(client: &Client, sources: &[Source], application: &str, release: &str) -> Result<Loaded> {
+    load_among(&[], Some(client), sources, [application, release]).await
+}
+
+/// Like [`load`], where `files` take precedence over the objects in the cluster, if there is one.
+pub(super) async fn load_among(
+    files: &[Value],
+    client: Option<&Client>,
+    sources: &[Source],
+    [application, release]: [&str; 2],
+) -> Result<Loaded> {
     let (mut merged, mut objects) = (Value::from(Map::new()), Vec::new());
     for source in sources {
         let Source { namespace, name, .. } = source;
@@ -66,11 +76,19 @@ pub(super) async fn load(client: &Client, sources: &[Source], application: &str,
             ))
             .into());
         }
-        let object = client.api(&source.resource()).find(namespace, name).await?;
+        let object = match (among(files, source.kind(), namespace, name), client) {
+            (None, Some(client)) => client.api(&source.resource()).find(namespace, name).await?,
+            (file, _) => file.cloned(),
+        };
         merge(&mut merged, source.values(object.as_ref()).map_err(failed)?.into());
         objects.extend(object.filter(|it| it.at(&["data", &source.key]).is_some()).map(|it| (source.clone(), it)));
     }
     Ok(Loaded { merged, objects })
+}
+
+/// Returns the object of a kind and name.
+pub(super) fn among<'a>(files: &'a [Value], kind: &str, namespace: &str, name: &str) -> Option<&'a Value> {
+    files.iter().find(|it| (it.str_at(&["kind"]), it.namespace(), it.name()) == (Some(kind), namespace, name))
 }
 
 /// Merges maps recursively. Any other value replaces the earlier one; so does null, which unsets a default of the chart.

@@ -10,14 +10,15 @@ pub use super::change::Action;
 use super::change::{Change, Effect};
 use super::clusters::{Clusters, entry_of};
 use super::dry_run::check_structure;
-use super::forecast::Forecast;
-use super::{Error, history, namespaced, resources, rollback};
+use super::forecast::{self, Forecast};
+use super::{Error, charts, history, namespaced, resources, rollback};
 use crate::api::kinds::APPLICATIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::Component;
 use crate::dispatch::write::{MANAGER, Writer};
 use crate::dispatch::{located, named};
+use crate::helm::{Installation, Previewer};
 use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change as Write};
 use crate::multicluster::Fleet;
@@ -181,22 +182,29 @@ pub(super) async fn forecast(
         .map_err(|error| Error::Rejected(error.into()))?;
     warnings.extend(unseal_referred(client, application, &mut version).await?);
     let assumed = clusters.directory(live.as_ref().unwrap_or(application));
-    let preview = version.validate().and_then(|()| {
-        let directory: &dyn Directory = if clusters.denial.is_some() { &assumed } else { fleet };
-        version.preview(&version.context(&revision), directory)
-    });
-    let Preview { objects, omissions } = preview.map_err(Error::Rejected)?;
+    version.validate().map_err(Error::Rejected)?;
+    let directory: &(dyn Directory + Sync) = if clusters.denial.is_some() { &assumed } else { fleet };
+    let owner = &client::cache::key(application);
+    let succeeded: Vec<&Value> = revisions.iter().filter(|it| it.succeeded).map(Revision::application).collect();
+    let root = trackers.root.as_ref().filter(|_| !namespaced::are_inferred(&trackers));
+    let installation = Installation { fleet, owner, root, is_pinned: pinned.is_some(), succeeded: &succeeded };
+    let (previewer, context) = (Previewer { files, installation: Some(installation) }, version.context(&revision));
+    let preview = Box::pin(version.preview_with_charts(&context, directory, &previewer)).await;
+    let (Preview { objects, omissions }, releases) = preview.map_err(|error| Error::Rejected(error.into()))?;
     warnings.extend(
         omissions.iter().map(|omission| format!("not compared: {}", omission.message)).chain(assumed.warning()),
     );
     let is_uncertain = !omissions.is_empty() || assumed.warning().is_some();
     let mut forecast = Forecast { warnings, is_uncertain, ..Forecast::default() };
     let policies = Policies::read(&version.application).map_err(Error::Rejected)?;
-    let writer =
-        Writer { fleet, owner: &client::cache::key(application), policies: &policies, orphans: false, actor: None };
+    let writer = Writer { fleet, owner, policies: &policies, orphans: false, actor: None };
     let desired = desired_entries(client, writer, &version, objects, &trackers).await;
-    for entry in desired.values() {
+    let deployed = trackers.kept(false);
+    for (key, entry) in &desired {
         forecast.changes.extend(match clusters.read(entry).await {
+            Ok(live) if charts::is_written_by_helm(entry) => {
+                charts::change(entry, deployed.get(key).and_then(|(_, known)| known.raw.as_ref()), live)
+            }
             Ok(live) => predict(writer, entry, live, Stage::Update).await,
             Err(why) => Some(Change::unknown(entry, why)),
         });
@@ -207,8 +215,12 @@ pub(super) async fn forecast(
     let mut next = application.clone();
     pinned.iter().for_each(|pinned| next.set_at(&["spec"], pinned.spec()));
     let renderer = Renderer { client, catalogue: &catalogue, fleet, actor: None };
-    let staying = desired.into_values().chain(undecided).collect();
+    let revisions =
+        deployed.into_values().map(|(_, entry)| entry).filter(|it| !it.deleted && releases.has_revision(it));
+    let staying = desired.into_values().chain(undecided).chain(revisions.cloned()).collect();
+    forecast.add_releases(&releases, clusters, &forecast::guard(&trackers, &next), &policies).await;
     forecast.add_garbage(&renderer, (clusters, writer), trackers, staying, (&next, &revision)).await?;
+    forecast.add_claims();
     Ok(forecast)
 }
 

@@ -6,7 +6,9 @@ use super::Error;
 use crate::api::kinds;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
+use crate::helm::Previewer;
 use crate::merge::normalize::{is_core, without_bookkeeping};
+use crate::render::Context;
 use crate::version::Version;
 use crate::version::preview::AnyCluster;
 pub use crate::version::preview::{Omission, Preview};
@@ -19,6 +21,19 @@ pub use crate::version::preview::{Omission, Preview};
 /// The reason for which admission would reject the Application.
 pub async fn render(application: &Value, files: &[Value]) -> Result<Preview, Error> {
     render_with(&Catalogue::offline(files), application).await
+}
+
+/// Like [`render`], but downloads and renders Helm charts. Their ConfigMaps and Secrets must be among `files`.
+///
+/// # Errors
+///
+/// As for [`render`]. A chart that cannot be rendered is an omission.
+#[doc(hidden)]
+pub async fn render_with_charts(application: &Value, files: &[Value]) -> Result<Preview, Error> {
+    let version = resolve(&Catalogue::offline(files), application).await?;
+    let (context, previewer) = (first_context(&version), Previewer { files, installation: None });
+    let preview = version.preview_with_charts(&context, &AnyCluster, &previewer).await;
+    Ok(presented(&version, preview.map_err(|error| Error::Rejected(error.into()))?.0))
 }
 
 pub(super) async fn render_with(catalogue: &Catalogue, application: &Value) -> Result<Preview, Error> {
@@ -41,12 +56,19 @@ pub(super) async fn resolve(catalogue: &Catalogue, application: &Value) -> Resul
 
 /// Renders a version as the first one of its Application.
 pub(super) fn preview(version: &Version) -> Result<Preview, Error> {
-    let context = version.context(&format!("{}-v1", version.application.name()));
-    let mut preview = version.preview(&context, &AnyCluster).map_err(Error::Rejected)?;
+    Ok(presented(version, version.preview(&first_context(version), &AnyCluster).map_err(Error::Rejected)?))
+}
+
+fn first_context(version: &Version) -> Context {
+    version.context(&format!("{}-v1", version.application.name()))
+}
+
+/// Removes the manager's bookkeeping from a preview, and adds the warnings about its version.
+fn presented(version: &Version, mut preview: Preview) -> Preview {
     preview.objects = preview.objects.into_iter().map(without_bookkeeping).collect();
     let warnings = [version.placement_warnings(), version.warnings.clone()].concat();
     preview.omissions.extend(warnings.into_iter().map(|message| Omission { component: None, message }));
-    Ok(preview)
+    preview
 }
 
 /// Rejects the unknown fields and wrong types in a spec that the API server would reject before admission.

@@ -6,7 +6,7 @@ use object::{Value, map};
 
 use super::change::{Action, Change, Effect};
 use super::clusters::{Clusters, Unreadable};
-use super::{Error, diff, history, namespaced};
+use super::{Error, charts, diff, history, namespaced};
 use crate::api::revision::Revision;
 use crate::dispatch::located;
 use crate::dispatch::write::Writer;
@@ -19,12 +19,17 @@ use crate::version::removal::Renderer;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Forecast {
     pub changes: Vec<Change>,
-    /// A sentence for each object of a deployed version that its next version would move or hold.
+    /// A sentence for each operation of Helm, and for each object that the next version would move or hold.
     pub outlook: Vec<String>,
     /// The limits of the comparison.
     pub warnings: Vec<String>,
     /// Whether a new version has parts that cannot be compared in advance.
     pub is_uncertain: bool,
+}
+
+/// Returns the guard of the Application `next`, with the rules that the manager has recorded.
+pub(super) fn guard(trackers: &Trackers, next: &Value) -> Guard {
+    Guard::of(&trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default(), next)
 }
 
 impl Forecast {
@@ -73,7 +78,7 @@ impl Forecast {
         (next, revision): (&Value, &str),
     ) -> Result<(), Error> {
         let is_inferred = namespaced::are_inferred(&trackers);
-        let guard = Guard::of(&trackers.current.as_ref().map(Tracker::prune_rules).unwrap_or_default(), next);
+        let guard = guard(&trackers, next);
         let successor = Tracker { entries: desired, metadata: map! { "name" => "next" }.into(), ..Tracker::default() };
         trackers.history.extend(trackers.current.replace(successor));
         let found = Garbage::find(writer, &trackers, Occasion::Succeeded).await;
@@ -93,7 +98,18 @@ impl Forecast {
                     (_, Verdict::Hold(reason)) => Some(Change::bare(entry, Effect::Hold(reason))),
                     _ => Some(Change::unknown(entry, why.clone().into())),
                 },
-                (Found::Present(_), Verdict::Hold(reason)) => Some(Change::bare(entry, Effect::Hold(reason))),
+                (Found::Present(live), Verdict::Hold(reason)) => {
+                    let claims = charts::lost_claims(entry, live, None);
+                    let warn = |claim| {
+                        format!(
+                            "{} would be deleted too if you approve the deletion of {}",
+                            located(claim),
+                            located(entry)
+                        )
+                    };
+                    self.warnings.extend(claims.iter().map(warn));
+                    Some(Change::bare(entry, Effect::Hold(reason)))
+                }
                 (Found::Present(_), Verdict::Release) => Some(Change::bare(entry, Effect::Action(Action::Orphan))),
                 (Found::Present(live), Verdict::Delete) => Change::new(entry, Action::Delete, Some(live.clone()), None),
             });

@@ -3,6 +3,7 @@
 pub mod adopt;
 pub(crate) mod applications;
 mod change;
+mod charts;
 mod clusters;
 mod compare;
 pub mod delete;

@@ -1,21 +1,23 @@
 //! Rendering a whole version without running its workflow.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
-
 use object::Value;
+use parking_lot::Mutex;
 
 use super::Version;
+use crate::api::error::Error;
 use crate::api::spec::{Component, bare, text};
 use crate::api::suggestion::did_you_mean;
 use crate::cue_template::registry::{Function, Io};
 use crate::cue_template::{Call, meter};
-use crate::helm;
+use crate::helm::{self, Charts, Previewer};
 use crate::policy::placement::{self, Directory, Placement};
-use crate::render::{Context, Definitions, Environment, needs_live, object_of_step, render_in};
+use crate::render::{Context, Definitions, Environment, Interruption, needs_live, object_of_step, render_in};
+use crate::tracker::Entry;
 use crate::workflow::Step;
 use crate::workflow::builtin::{self, StepAction};
 use crate::workflow::execute::is_skipped_by_deploy;
+
+const MAX_ROUNDS: usize = 4;
 
 /// The objects that a workflow would apply.
 #[derive(Clone, Debug, Default)]
@@ -64,10 +66,33 @@ impl Preview {
 impl Version {
     /// Renders every step, regardless of its `if`.
     pub fn preview(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
-        meter::scope(|| self.preview_steps(context, directory))
+        meter::scope(|| self.preview_steps(context, directory, &mut Charts::default()))
     }
 
-    fn preview_steps(&self, context: &Context, directory: &dyn Directory) -> Result<Preview, String> {
+    /// Like [`Version::preview`], with the objects of Helm charts.
+    pub(crate) async fn preview_with_charts(
+        &self,
+        context: &Context,
+        directory: &(dyn Directory + Sync),
+        previewer: &Previewer<'_>,
+    ) -> Result<(Preview, Charts), Error> {
+        let mut charts = Charts::default();
+        // A further round is needed for each chart whose arguments depend on another.
+        for _ in 0..MAX_ROUNDS {
+            let preview = meter::scope(|| self.preview_steps(context, directory, &mut charts))?;
+            if !previewer.render(&mut charts).await {
+                return Ok((preview, charts));
+            }
+        }
+        Ok((meter::scope(|| self.preview_steps(context, directory, &mut charts))?, charts))
+    }
+
+    fn preview_steps(
+        &self,
+        context: &Context,
+        directory: &dyn Directory,
+        charts: &mut Charts,
+    ) -> Result<Preview, String> {
         let mut preview = Preview { objects: self.policy_outputs(context)?, omissions: Vec::new() };
         for step in self.plan.all() {
             let Step { name, properties, .. } = step;
@@ -88,7 +113,7 @@ impl Version {
                         continue;
                     };
                     let component = Component { inputs: step.inputs.clone(), ..component.clone() };
-                    self.preview_component(&component, &target, false, context, &mut preview)?;
+                    self.preview_component(&component, &target, false, context, charts, &mut preview)?;
                 }
                 _ if has_parameters(&step.inputs) => {
                     preview.omit(None, format!("step {name} takes inputs from other steps"))
@@ -99,7 +124,7 @@ impl Version {
                     components.retain(|component| !is_skipped_by_deploy(component, properties, &self.definitions));
                     for target in placement::placements(&policies, directory)? {
                         for component in &components {
-                            self.preview_component(component, &target, true, context, &mut preview)?;
+                            self.preview_component(component, &target, true, context, charts, &mut preview)?;
                         }
                     }
                 }
@@ -122,6 +147,7 @@ impl Version {
         target: &Placement,
         is_deploy: bool,
         context: &Context,
+        charts: &mut Charts,
         preview: &mut Preview,
     ) -> Result<(), String> {
         let name = component.name.as_str();
@@ -140,24 +166,48 @@ impl Version {
         if !target.namespace.is_empty() {
             context.namespace.clone_from(&target.namespace);
         }
-        // Rendering ends at the first valid call, because none is executed.
-        let (has_call, has_chart) = (AtomicBool::new(false), AtomicBool::new(false));
+        // Rendering stops at each valid call, and continues only with the result of a chart.
+        let last = Mutex::new(None);
         let check = |call: &Call| {
             if matches!(call.function, Function::Io(Io::Helm)) {
                 helm::check(&call.arguments, name, &context)?;
-                has_chart.store(true, Relaxed);
             }
-            has_call.store(true, Relaxed);
+            *last.lock() = Some(call.clone());
             Ok::<_, String>(())
         };
-        let environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
-        match render_in(component, &self.definitions, &context, None, &environment).map_err(String::from) {
-            Err(_) if has_chart.load(Relaxed) => {
-                preview.omit(Some(name), format!("component {name} is a Helm chart, which only the workflow renders"));
-            }
-            Err(message) if has_call.load(Relaxed) => preview.omit(Some(name), message),
-            rendered => preview.objects.extend(rendered?),
-        }
+        let mut environment = Environment::offline(&self.application).at(target).deployed(is_deploy).checking(&check);
+        let mut has_chart = false;
+        let omission = loop {
+            let (call, message) = match render_in(component, &self.definitions, &context, None, &environment) {
+                Ok(objects) => {
+                    let is_revision = |object: &Value| Entry::of(object).is_some_and(|it| helm::is_revision(&it));
+                    preview.objects.extend(objects.into_iter().filter(|object| !has_chart || !is_revision(object)));
+                    return Ok(());
+                }
+                Err(Interruption::Failed(message)) if has_chart => {
+                    break format!("component {name} will fail: {message}");
+                }
+                Err(interruption) => {
+                    let message = String::from(interruption);
+                    let Some(call) = last.lock().take() else { return Err(message) };
+                    (call, message)
+                }
+            };
+            let result = match call.function {
+                Function::Io(Io::Helm) => match charts.result(&call.arguments, name, &context) {
+                    Some(Ok(result)) => result.clone(),
+                    Some(Err(error)) => {
+                        break format!("component {name} is a Helm chart that was not rendered: {error}");
+                    }
+                    None => break format!("component {name} is a Helm chart, which only the workflow renders"),
+                },
+                Function::Io(Io::ClusterVersion) if has_chart => Value::Null,
+                _ => break message,
+            };
+            environment.answer(call, result);
+            has_chart = true;
+        };
+        preview.omit(Some(name), omission);
         Ok(())
     }
 }

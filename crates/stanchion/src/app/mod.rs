@@ -14,6 +14,7 @@ mod wait;
 
 use crate::cluster::{ClusterArgs, Failure};
 use crate::terminal::{Document, Output, Wait, note};
+use application::egress;
 use application::internal::Semantics;
 use application::internal::operations::{RollbackRequest, Seen};
 use application::multicluster::names::NAMESPACE;
@@ -56,6 +57,9 @@ enum Command {
         /// Do not validate the rendered objects and the names of properties
         #[arg(long)]
         skip_check: bool,
+        /// Do not download and render Helm charts
+        #[arg(long)]
+        skip_charts: bool,
         /// Output format [default: yaml]
         #[arg(short, long, value_enum, value_name = "FORMAT")]
         output: Option<Output>,
@@ -334,6 +338,7 @@ enum Shown {
 /// Runs the command.
 pub fn run(args: Args) -> Result<ExitCode, Failure> {
     args.application_semantics.into_iter().for_each(Semantics::make_default);
+    egress::set_policy(egress::Policy::personal());
     let signals_differences = matches!(args.command, Command::Cluster(Action::Diff { exit_code: true, .. }));
     match tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(execute(args)) {
         Err(error) if signals_differences => {
@@ -350,9 +355,9 @@ async fn execute(args: Args) -> Result<ExitCode, Failure> {
         Command::Definitions { name, form } => {
             return definitions::show(name.as_deref(), form.output).map(|()| ExitCode::SUCCESS);
         }
-        Command::DryRun { file, show_secrets, skip_check, output } => {
+        Command::DryRun { file, show_secrets, skip_check, skip_charts, output } => {
             let namespace = args.cluster.namespace.as_deref().unwrap_or("default");
-            let rendered = preview::render(&file, namespace, skip_check).await?;
+            let rendered = preview::render(&file, namespace, skip_check, skip_charts).await?;
             preview::print_objects(rendered, show_secrets, output);
             return Ok(ExitCode::SUCCESS);
         }

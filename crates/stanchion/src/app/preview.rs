@@ -29,25 +29,33 @@ fn about(application: &Value, error: impl Display) -> String {
 }
 
 /// Returns the objects that the Applications in the files render.
-pub async fn render(paths: &[PathBuf], namespace: &str, skip_check: bool) -> Result<Vec<Value>, Failure> {
+pub async fn render(
+    paths: &[PathBuf],
+    namespace: &str,
+    skip_check: bool,
+    skip_charts: bool,
+) -> Result<Vec<Value>, Failure> {
     let (applications, files): (Vec<_>, Vec<_>) =
         read(paths, None, namespace)?.into_iter().partition(ops::is_application);
-    let mut reviewed = Vec::new();
+    let (mut reviewed, mut objects) = (Vec::new(), Vec::new());
     for application in &applications {
         let review = Review::offline(application, &files).await;
-        match review.preview {
-            Ok(ref preview) => preview.omissions.iter().for_each(|it| note!("warning: not rendered: {}", it.message)),
+        let preview = match &review.preview {
+            Ok(preview) if skip_charts || preview.omissions.is_empty() => preview.clone(),
+            Ok(_) => dry_run::render_with_charts(application, &files).await.map_err(|it| about(application, it))?,
             Err(error) => {
                 validation::warn_of_unknown(application, &review.unknown);
                 return Err(about(application, error).into());
             }
-        }
+        };
+        preview.omissions.iter().for_each(|it| note!("warning: not rendered: {}", it.message));
+        objects.extend(preview.objects);
         reviewed.push((application, review));
     }
     if !skip_check {
         validation::offline(&reviewed, &files, namespace)?;
     }
-    Ok(reviewed.into_iter().flat_map(|(_, review)| review.preview).flat_map(|preview| preview.objects).collect())
+    Ok(objects)
 }
 
 /// Prints rendered objects.

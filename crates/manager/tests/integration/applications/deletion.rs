@@ -372,6 +372,40 @@ async fn a_copy_in_another_namespace_does_not_make_a_deselected_object_moved() {
 }
 
 #[tokio::test]
+async fn secrets_stay_with_the_data_in_a_deselected_cluster() {
+    let hub = Hub::new(&["us"], Rules::default()).await;
+    let storage = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}";
+    let secret = |name: &str| format!("{{apiVersion: v1, kind: Secret, metadata: {{name: {name}-key}}}}");
+    let set = |name: &str, policy: &str| {
+        format!(
+            "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: {name}}}, spec: {{replicas: 0, selector: {{matchLabels: {{a: b}}}},
+              template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: c, image: i}}]}}}},
+              volumeClaimTemplates: [{{metadata: {{name: data}}, {storage}}}], persistentVolumeClaimRetentionPolicy: {{whenDeleted: {policy}}}}}}}"
+        )
+    };
+    let claim = format!("{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: a}}, {storage}}}");
+    let version = |text: &str| {
+        let banner = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: d}}, data: {{text: {text}}}}}");
+        let parts = [("a", claim.clone()), ("b", set("b", "Delete")), ("c", set("c", "Retain")), ("d", banner)];
+        let components = parts.map(|(name, object)| objects(name, &format!("{}, {object}", secret(name))));
+        with(&components, &format!("policies: [{PROD}]"))
+    };
+    hub.deploy("{}", &version("old")).await;
+    hub.label("us", "typo").await;
+    hub.has_event("ClusterDeselected").await;
+    hub.deploy("{}", &version("new")).await;
+    let held = "held us/default/a NotRemovedByEdit; held us/default/a-key NeededByData; held us/default/b NotRemovedByEdit; \
+                held us/default/b-key NeededByData; held us/default/c-key NotRemovedByEdit";
+    hub.expect(&format!("us/default/a; {held}")).await;
+
+    let held = hub.held().await;
+    hub.decide(&[held["us/default/a"].0.clone()], &[held["us/default/b"].0.clone()]).await;
+    hub.expect("; held us/default/c-key NotRemovedByEdit").await;
+    let left = hub.clusters["us"].api(&SECRETS).list("default", &ListParams::default()).await.unwrap().items;
+    assert_eq!(left.iter().map(Value::name).collect::<Vec<_>>(), ["b-key", "c-key"]);
+}
+
+#[tokio::test]
 async fn a_namespace_stays_while_it_holds_wanted_objects() {
     let hub = Hub::new(&[], Rules::default()).await;
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: home}}";

@@ -1,0 +1,133 @@
+//! The parts of a forecast that concern Helm releases and the claims of StatefulSets.
+
+use keeper::internal::prune::{Guard, Reason, has_claims};
+use keeper::{Identity, Kind};
+use object::Value;
+
+use super::change::{Action, Change, Effect};
+use super::clusters::Clusters;
+use super::forecast::Forecast;
+use crate::api::names;
+use crate::api::spec::list;
+use crate::helm::Charts;
+use crate::merge::{normalize, three_way};
+use crate::policy::Policies;
+use crate::tracker::Entry;
+
+/// The most replicas whose claims are named for one StatefulSet.
+const MAX_REPLICAS: usize = 1000;
+
+/// Returns whether Helm writes an object.
+pub(super) fn is_written_by_helm(entry: &Entry) -> bool {
+    entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER))
+}
+
+/// Returns what Helm would change. Like Helm, it compares the new manifest with the `recorded` one if there is one.
+pub(super) fn change(entry: &Entry, recorded: Option<&Value>, live: Option<Value>) -> Option<Change> {
+    // The label has the position in the chart, which changes for all later objects when one is added.
+    let unnumbered = |mut manifest: Value| {
+        manifest.remove_at(&["metadata", "labels", names::TRAIT_RESOURCE]);
+        manifest
+    };
+    let wanted = unnumbered(normalize::manifest(entry.raw.clone()?));
+    let (before, after) = match (live, recorded) {
+        (None, _) => return Change::new(entry, Action::Create, None, Some(wanted)),
+        (Some(_), Some(recorded)) => (unnumbered(recorded.clone()), wanted),
+        (Some(live), None) => match three_way::merge(&live, &wanted) {
+            Ok((_, merged)) => (normalize::stored(live), normalize::stored(merged)),
+            Err(why) => return Some(Change::unknown(entry, why.into())),
+        },
+    };
+    Change::new(entry, Action::Update, Some(before), Some(after))
+}
+
+impl Forecast {
+    /// Adds Helm's operations, and the objects that an adoption would drop.
+    pub(super) async fn add_releases(
+        &mut self,
+        charts: &Charts,
+        clusters: Clusters<'_>,
+        guard: &Guard,
+        policies: &Policies,
+    ) {
+        for rendered in charts.rendered() {
+            self.outlook.extend(rendered.operation.clone());
+            self.warnings.extend(rendered.doubts.iter().cloned());
+            self.is_uncertain |= !rendered.doubts.is_empty();
+            for entry in &rendered.dropped {
+                let is_data = |live: &Value| guard.rules.destroys_data(&entry.identity.object(), live);
+                self.changes.extend(match clusters.read(entry).await {
+                    Ok(None) => None,
+                    Ok(Some(_)) if policies.protects(&entry.to_object()) => {
+                        Some(Change::bare(entry, Effect::Action(Action::Orphan)))
+                    }
+                    Ok(Some(live)) if guard.rules.is_enabled && is_data(&live) => {
+                        Some(Change::bare(entry, Effect::Hold(Reason::NotRemovedByEdit)))
+                    }
+                    Ok(live) => Change::new(entry, Action::Delete, live, None),
+                    Err(why) => Some(Change::unknown(entry, why)),
+                });
+            }
+        }
+    }
+
+    /// Adds the claims that Kubernetes would delete because of the changes of StatefulSets.
+    pub(super) fn add_claims(&mut self) {
+        let claims = self.changes.iter().flat_map(|change| {
+            let after = change.after.as_ref().filter(|_| change.effect == Effect::Action(Action::Update));
+            change.before.iter().flat_map(move |before| lost_claims(&change.entry, before, after))
+        });
+        let claims: Vec<Change> = claims.map(|claim| Change::bare(&claim, Effect::Action(Action::Delete))).collect();
+        self.changes.extend(claims);
+    }
+}
+
+/// Returns the claims that go when a StatefulSet changes to the state `after`, or without one is deleted.
+pub(super) fn lost_claims(entry: &Entry, before: &Value, after: Option<&Value>) -> Vec<Entry> {
+    let event = if after.is_some() { "whenScaled" } else { "whenDeleted" };
+    let policy = after.unwrap_or(before).str_at(&["spec", "persistentVolumeClaimRetentionPolicy", event]);
+    if policy != Some("Delete") || !has_claims(&entry.identity.object(), before) {
+        return Vec::new();
+    }
+    let ordinals = |set: &Value| {
+        let number = |path: &[&str]| set.at(path).and_then(Value::as_int);
+        let start = number(&["spec", "ordinals", "start"]).unwrap_or(0);
+        start..start.saturating_add(number(&["spec", "replicas"]).unwrap_or(1))
+    };
+    let remaining = after.map_or(0..0, ordinals);
+    let lost = ordinals(before).take(MAX_REPLICAS).filter(|ordinal| !remaining.contains(ordinal));
+    let claim = |template: &Value, ordinal: i64| {
+        let name = format!("{}-{}-{ordinal}", template.name(), entry.identity.name).into();
+        let identity = Identity { kind: Kind::new("v1", "PersistentVolumeClaim"), name, ..entry.identity.clone() };
+        Entry { identity, cluster: entry.cluster.clone(), component: entry.component.clone(), ..Entry::default() }
+    };
+    let (templates, claim) = (list(before, &["spec", "volumeClaimTemplates"]), &claim);
+    lost.flat_map(|ordinal| templates.iter().map(move |template| claim(template, ordinal))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_statefulset_loses_claims_as_its_policy_specifies() {
+        let set = |policy: &str, replicas: i64| {
+            let text = format!(
+                "{{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: db}}, spec: {{replicas: {replicas},
+                  volumeClaimTemplates: [{{metadata: {{name: data}}}}], persistentVolumeClaimRetentionPolicy: {{{policy}: Delete}}}}}}"
+            );
+            object::yaml::parse(text.as_bytes()).unwrap()
+        };
+        for (policy, replicas, expected) in [
+            ("whenDeleted", None, &["data-db-0", "data-db-1"][..]),
+            ("whenDeleted", Some(1), &[]),
+            ("whenScaled", None, &[]),
+            ("whenScaled", Some(1), &["data-db-1"]),
+            ("whenScaled", Some(3), &[]),
+        ] {
+            let (before, after) = (set(policy, 2), replicas.map(|replicas| set(policy, replicas)));
+            let lost = lost_claims(&Entry::of(&before).unwrap(), &before, after.as_ref());
+            assert_eq!(lost.iter().map(|it| it.identity.name.as_str()).collect::<Vec<_>>(), expected, "{policy}");
+        }
+    }
+}
