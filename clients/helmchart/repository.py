@@ -20,10 +20,10 @@ TEMPLATES = {
 }
 
 
-def archive(name: str, version: str, *objects: Json) -> bytes:
+def archive(name: str, version: str, *objects: Json, templates: dict[str, str] = TEMPLATES) -> bytes:
     """Returns a packaged chart that contains some objects in addition to the common templates."""
     files = {"Chart.yaml": json.dumps({"apiVersion": "v2", "name": name, "version": version}), "values.yaml": "color: white\n"}
-    files |= {f"templates/{file}.yaml": f"# {file}\n{text}\n" for file, text in TEMPLATES.items()}
+    files |= {f"templates/{file}.yaml": f"# {file}\n{text}\n" for file, text in templates.items()}
     files |= {f"templates/fixed-{i}.yaml": f"# fixed\n{json.dumps(obj)}\n" for i, obj in enumerate(objects)}
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
@@ -44,6 +44,8 @@ class Repository(http.server.ThreadingHTTPServer):
         self.files: dict[str, bytes] = {}
         self.entries: dict[str, dict[str, Json]] = {}
         self.redirects: dict[str, str] = {}
+        # The paths that respond with 503.
+        self.unavailable: set[str] = set()
         self.requests: list[str] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -66,7 +68,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.server.requests.append(self.path)
         content, location = self.server.files.get(self.path, b""), self.server.redirects.get(self.path)
-        self.send_response(302 if location else 200 if content else 404)
+        self.send_response(503 if self.path in self.server.unavailable else 302 if location else 200 if content else 404)
         if location:
             self.send_header("Location", location)
         self.send_header("Content-Length", str(len(content)))

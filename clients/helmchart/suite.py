@@ -16,13 +16,15 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../ten
 import boundaries
 import confidentiality
 import crashes
+import operations
 import provenance
 import releases
 from cluster import Cluster, eventually, free_port
 from fixture import Environment
 from repository import Repository
 
-MODULES = {"embedded": [releases, boundaries, provenance], "webhooks": [releases, boundaries, provenance], "crashes": [crashes], "confidentiality": [confidentiality]}
+COMMON = [releases, operations, boundaries, provenance]
+MODULES = {"embedded": COMMON, "webhooks": COMMON, "crashes": [crashes], "confidentiality": [confidentiality]}
 
 
 def main(mode: str = "", *patterns: str) -> int:

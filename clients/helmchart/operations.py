@@ -1,0 +1,146 @@
+"""A release as one unit: rollbacks, retries, operations that hang, and taking over the releases of others."""
+
+import base64
+import gzip
+import json
+import subprocess
+
+from cluster import MERGE, Json, eventually, new, path, pod, stanchion
+from fixture import Environment, Release, helm, hook
+from releases import CLAIM, WEB, is_intact
+from repository import archive
+
+INVALID = new("ConfigMap", "invalid", data={"not a key": ""})
+TAKE_OVER = {"name": "adopt", "type": "take-over", "properties": {"rules": [{"selector": {"componentNames": ["shop"]}}]}}
+
+
+def as_hook(obj: Json, event: str) -> Json:
+    return obj | {"metadata": obj["metadata"] | {"annotations": {"helm.sh/hook": event}}}
+
+
+def run(release: Release, verb: str, *flags: str) -> None:
+    """Runs a command of `stanchion app` for the Application."""
+    command = [stanchion(), "app", verb, "app", *flags, f"--namespace={release.namespace}", f"--kubeconfig={release.cluster.kubeconfig('admin')}"]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def phase(release: Release) -> str:
+    return str(release.application()["status"]["status"])
+
+
+def step(release: Release) -> Json:
+    return dict(release.application()["status"]["workflow"]["steps"][0])
+
+
+def test_a_rollback_restores_the_revision_without_the_repository(e: Environment) -> None:
+    hooks = hook("pre-upgrade"), hook("pre-rollback")
+    release = Release(e.cluster, "restore", e.allowed.publish("restore", "1.0.0", CLAIM, *hooks) | {"version": "1.x"})
+    e.cluster.apply(new("ConfigMap", "restore/values", data={"values.yaml": "color: red"}))
+    manifest = release.manifest()
+    manifest["metadata"]["labels"] = {"owner": "payments"}
+    manifest["spec"]["components"][0]["properties"]["valuesFrom"] = [{"kind": "ConfigMap", "name": "values"}]
+    e.cluster.apply(manifest)
+    release.wait()
+    password, claim = release.password(), release.get("PersistentVolumeClaim", "data")["metadata"]["uid"]
+    e.allowed.publish("restore", "1.1.0", *hooks)
+    e.cluster.apply(new("ConfigMap", "restore/values", data={"values.yaml": "color: green"}))
+    release.deploy(values={"unused": 1})
+    assert release.settings() == {"chart": "restore", "version": "1.1.0", "color": "green"}
+    del e.allowed.files["/restore-1.0.0.tgz"]
+    assert e.cluster.delete("ConfigMap", "restore/pre-upgrade").ok
+    run(release, "rollback", "--wait")
+    assert (release.settings(), release.password()) == ({"chart": "restore", "version": "1.0.0", "color": "red"}, password)
+    assert release.names() & {"pre-upgrade", "pre-rollback"} == {"pre-rollback"}
+    assert release.helm("history")[-1]["description"] == "Rollback to 1"
+    assert release.get("PersistentVolumeClaim", "data")["metadata"]["uid"] == claim
+    eventually(lambda: any(it["type"] == "DeletionHeld" for it in release.application()["status"]["conditions"]), False)
+
+
+def test_a_failed_installation_is_upgraded_on_request_and_keeps_its_hooks(e: Environment) -> None:
+    key = as_hook(new("Secret", "key", stringData={"key": "{{ randAlphaNum 16 }}"}), "pre-install")
+    claim = as_hook(CLAIM, "pre-install,pre-upgrade")
+    release = Release(e.cluster, "once", e.allowed.publish("once", "1.0.0", key, claim, as_hook(INVALID, "post-install")))
+    release.deploy("restart its workflow")
+    assert (phase(release), release.history()) == ("workflowFailed", ["failed"])
+    before = release.get("Secret", "key")["data"], release.get("PersistentVolumeClaim", "data")["metadata"]["uid"]
+    run(release, "restart")
+    release.wait()
+    live = release.get("PersistentVolumeClaim", "data")
+    assert (release.get("Secret", "key")["data"], live["metadata"]["uid"]) == before and is_intact(live)
+    assert release.history() == ["superseded", "deployed"]
+
+
+def test_a_hanging_upgrade_shows_and_can_be_rolled_back(e: Environment) -> None:
+    # No kubelet runs the Pod.
+    release = Release(e.cluster, "hang", e.allowed.publish("hang", "1.0.0", as_hook(pod("migrate", restartPolicy="Never"), "pre-upgrade")))
+    eventually(lambda: bool(release.get("ServiceAccount", "default")))
+    release.deploy()
+    release.write(values={"color": "red"})
+    eventually(lambda: (phase(release), "helm upgrade shop waits for its hook Pod migrate" in step(release)["message"]), ("runningWorkflow", True))
+    run(release, "rollback", "--wait")
+    assert (release.settings()["color"], release.history()[1:]) == ("white", ["failed", "deployed"])
+
+
+def test_an_outage_of_the_repository_counts_as_no_failure(e: Environment) -> None:
+    release = Release(e.cluster, "outage", e.allowed.publish("outage", "1.0.0"))
+    e.allowed.unavailable.add("/outage-1.0.0.tgz")
+    release.write()
+    eventually(lambda: (step(release)["phase"], "503" in step(release)["message"]), ("running", True))
+    e.allowed.unavailable.clear()
+    release.wait()
+    assert "failures" not in step(release)
+
+
+def test_an_object_moves_to_another_release_and_a_pod_runs_once(e: Environment) -> None:
+    seed, moved = pod("seed", restartPolicy="Never"), new("ConfigMap", "moved")
+    release = Release(e.cluster, "move", e.allowed.publish("move", "1.0.0", seed, moved))
+    eventually(lambda: bool(release.get("ServiceAccount", "default")))
+    release.deploy()
+    assert e.cluster.delete("Pod", "move/seed").ok
+    # Healing the ConfigMap shows that the Pod was considered too.
+    assert e.cluster.delete("ConfigMap", "move/settings").ok
+    eventually(lambda: bool(release.get("ConfigMap", "settings")))
+    release.deploy(options={"maxHistory": 5})
+    assert not release.get("Pod", "seed") and release.history() == ["deployed"]
+    release.properties["chart"] = e.allowed.publish("move", "2.0.0")
+    e.allowed.files["/part.tgz"] = archive("part", "1.0.0", moved, templates={})
+    second = {"name": "part", "type": "helmchart", "dependsOn": ["shop"], "properties": {"chart": {"source": f"{e.allowed.url}/part.tgz"}}}
+    assert e.cluster.patch("Application", release.key, {"spec": {"components": [*release.manifest()["spec"]["components"], second]}}).ok
+    release.wait()
+    assert release.get("ConfigMap", "moved")["metadata"]["annotations"]["meta.helm.sh/release-name"] == "part"
+
+
+def test_failing_pods_show_and_an_edited_revision_stays(e: Environment) -> None:
+    release = Release(e.cluster, "failing", e.allowed.publish("failing", "1.0.0", WEB))
+    release.deploy()
+    assert phase(release) == "running"
+    stored = json.loads(gzip.decompress(base64.b64decode(base64.b64decode(release.get("Secret", "sh.helm.release.v1.shop.v1")["data"]["release"]))))
+    stored["manifest"] += "# edited\n"
+    edited = base64.b64encode(base64.b64encode(gzip.compress(json.dumps(stored).encode()))).decode()
+    assert e.cluster.patch("Secret", "failing/sh.helm.release.v1.shop.v1", {"data": {"release": edited}}).ok
+    web, owner = pod("failing/web"), release.get("Deployment", "web")["metadata"]
+    web["metadata"] |= {"labels": {"app": "web"}, "ownerReferences": [{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": owner["uid"]}]}
+    eventually(lambda: e.cluster.create(web).message, "")
+    container = {"name": "main", "image": "web", "imageID": "", "ready": False, "restartCount": 0, "state": {"waiting": {"reason": "ImagePullBackOff"}}}
+    assert e.cluster.send("PATCH", f"{path(web)}/status", {"status": {"containerStatuses": [container]}}, media=MERGE).ok
+    eventually(lambda: release.application()["status"]["services"][0]["message"], "Deployment failing/web: container main is in ImagePullBackOff")
+    assert phase(release) == "unhealthy"
+    assert release.get("Secret", "sh.helm.release.v1.shop.v1")["data"]["release"] == edited
+
+
+def test_adoption_needs_consent_and_can_be_undone(e: Environment) -> None:
+    e.allowed.publish("theirs", "1.0.0", WEB)
+    release = Release(e.cluster, "consent", e.allowed.publish("ours", "1.0.0"))
+    helm(e.cluster, "install", "shop", f"{e.allowed.url}/theirs-1.0.0.tgz", "--namespace=consent")
+    release.deploy("take-over policy")
+    release.spec["policies"] = [TAKE_OVER]
+    release.deploy("not a key", values={"objects": [INVALID]})
+    release.delete()
+    assert release.names() >= {"web", "password", "settings"} and release.history() == ["deployed", "failed"]
+    release.deploy(values={})
+    run(release, "delete", "--orphan", "--wait")
+    del release.spec["policies"]
+    release.deploy()
+    release.delete()
+    assert release.names() == set()
