@@ -1,7 +1,7 @@
 //! The errors of resolving, rendering, applying and assessing an Application.
 
 use keeper::Identity;
-use keeper::internal::is_transient;
+use runtime::internal::controller::{self, is_transient};
 
 /// The reason why a part of a reconciliation failed. Released functions return its text.
 #[doc(hidden)]
@@ -56,9 +56,30 @@ impl Error {
         }
     }
 
+    /// Returns whether the runner retries the reconciliation. Any other error is reported in the status.
+    pub(crate) fn is_retried(&self) -> bool {
+        self.is_transient() || matches!(self, Error::Client(error) if !matches!(error, client::Error::Content(_)))
+    }
+
     /// Fails with all of `errors`, if there are any.
     pub(crate) fn check(errors: Vec<Error>) -> Result<(), Error> {
         if errors.is_empty() { Ok(()) } else { Err(Error::Several(errors)) }
+    }
+}
+
+impl From<controller::Error> for Error {
+    fn from(error: controller::Error) -> Self {
+        Error::Client(error.into())
+    }
+}
+
+impl From<Error> for controller::Error {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Client(error) => error.into(),
+            error if error.is_transient() => controller::Error::transient(error),
+            error => controller::Error::permanent(error),
+        }
     }
 }
 

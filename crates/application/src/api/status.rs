@@ -127,9 +127,14 @@ impl Status {
         self.fields.insert("status", phase.name());
     }
 
-    /// The merge patch that makes the application's status this one; `None` if it is.
-    pub fn patch(mut self, application: &Value) -> Option<Value> {
-        if let Some(generation) = application.at(&["metadata", "generation"]).and_then(Value::as_int) {
+    /// Returns the merge patch that gives an Application this status, or `None` if it has it.
+    pub fn patch(self, application: &Value) -> Option<Value> {
+        self.patch_at(application.at(&["metadata", "generation"]).and_then(Value::as_int), application)
+    }
+
+    /// Like [`Status::patch`], for a status that describes an earlier `generation`.
+    pub(crate) fn patch_at(mut self, generation: Option<i64>, application: &Value) -> Option<Value> {
+        if let Some(generation) = generation {
             self.fields.insert("observedGeneration", generation);
         }
         let empty = Map::new();
@@ -141,6 +146,9 @@ impl Status {
 
 /// The type of the condition that describes the latest drift correction, and the reason of the Events for all of them.
 pub const DRIFT_CORRECTED: &str = "DriftCorrected";
+
+/// The field of the status with the `count` of held objects, and the first of these `objects`.
+pub(crate) const HELD_DELETIONS: &str = "heldDeletions";
 
 /// The start of the `Ready` message of a terminating Application whose `garbage-collect` policy is invalid.
 pub const DELETION_ON_HOLD: &str = "deletion is on hold until the policy is corrected or removed";

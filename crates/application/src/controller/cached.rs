@@ -32,7 +32,7 @@ pub(super) fn unpack_application(cached: &Value) -> Value {
 /// Reduces a tracker to its name, version, owner and parts.
 pub(super) fn reduce_tracker(tracker: &mut Value) {
     parts::reduce_annotations(tracker);
-    reduce(tracker, &[names::APP_NAME, names::APP_NAMESPACE]);
+    reduce(tracker, &[names::APP_NAME, names::APP_NAMESPACE, names::APP_UID]);
 }
 
 /// Reduces a revision to what identifies it.

@@ -16,7 +16,7 @@ use crate::policy::placement;
 use crate::tracker::Trackers;
 
 /// The field of the status with the clusters that selectors found.
-const SELECTED: &str = "selectedClusters";
+pub(super) const SELECTED: &str = "selectedClusters";
 
 impl Controller {
     /// Notes which clusters concern an application, and says which of them cannot be asked.
@@ -52,10 +52,8 @@ impl Controller {
     }
 }
 
-/// Returns the selection for which the workflow last started. KubeVela's CRD prunes it from the status.
-pub(super) fn last_selection(status: &Status, trackers: &Trackers) -> Option<Vec<String>> {
-    let recorded = || trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS);
-    let selection = status.fields.get(SELECTED).cloned().or_else(recorded)?;
+/// Reads a stored selection.
+pub(super) fn cluster_names(selection: &Value) -> Option<Vec<String>> {
     Some(selection.as_array()?.iter().filter_map(Value::as_str).map(str::to_owned).collect())
 }
 

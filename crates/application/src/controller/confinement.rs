@@ -1,15 +1,16 @@
 //! Confines an Application unless it and all its sources are trusted, and lists those that are not confined.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
+use client::Resource;
 use client::events::EventType;
-use client::{Error, Resource};
 use object::Value;
+use runtime::internal::controller::Handle;
 
 use super::Controller;
 use crate::admission::confinement::executed_kinds;
 use crate::api::confinement::is_confined;
+use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, DEFINITION_REVISIONS};
 use crate::definition::catalog::{HELD_BY, SYSTEM_NAMESPACE};
 use crate::multicluster::boundary::Limits;
@@ -42,28 +43,28 @@ impl Controller {
     }
 
     /// Ensures that the tenant of a confined Application has its permissions.
-    pub(super) async fn grant(&self, application: &Value) -> Result<(), Error> {
+    pub(super) async fn grant(&self, application: &Value) -> Result<(), client::Error> {
         match &self.fleet.limits().boundary {
             Some(boundary) if is_confined(application) => boundary.grant(application.namespace()).await,
             _ => Ok(()),
         }
     }
 
-    /// Returns an Application as it is if it is trusted or confined. Otherwise confines it first.
-    pub(super) async fn enforce_trust(&self, application: Arc<Value>) -> Result<Arc<Value>, Error> {
-        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !is_confined(&application)) else {
-            return Ok(application);
+    /// Confines an Application unless it is trusted or confined already. Returns the confined version.
+    pub(super) async fn enforce_trust(&self, object: &Handle) -> Result<Option<Handle>, client::Error> {
+        let application: &Value = object.seen();
+        let Some(boundary) = self.fleet.limits().boundary.as_ref().filter(|_| !is_confined(application)) else {
+            return Ok(None);
         };
-        if boundary.verify(&APPLICATIONS, &application, "").await? {
-            return Ok(application);
+        if boundary.verify(&APPLICATIONS, application, "").await? {
+            return Ok(None);
         }
-        let mut changed = boundary.enforce(&APPLICATIONS, Value::clone(&application)).await?;
+        let mut changed = boundary.enforce(&APPLICATIONS, application.clone()).await?;
         if is_confined(&changed) {
-            self.wrote(&changed);
             changed.remove_at(&["metadata", "managedFields"]);
             self.report_confined(&changed, runtime::internal::confinement::UNRECORDED);
         }
-        Ok(Arc::new(changed))
+        Ok(Some(Handle::new(object.api(), changed)))
     }
 
     /// Confines an Application if anything that its version has loaded is not trusted.
@@ -71,19 +72,20 @@ impl Controller {
     /// # Errors
     ///
     /// If the Application was not confined yet. The version must not be used then; the new label triggers a reconciliation.
-    pub(super) async fn check_sources(&self, application: &Value, version: &Version) -> Result<(), String> {
+    pub(super) async fn check_sources(&self, application: &Value, version: &Version) -> Result<(), Error> {
         if is_confined(application) {
             return Ok(());
         }
         let sources: Vec<&Value> =
             version.definitions.loaded().chain(version.sources.iter().map(AsRef::as_ref)).collect();
         for source in sources {
-            let reason = self.distrust(source).await.map_err(|error| format!("failed to verify a source: {error}"))?;
+            let reason =
+                self.distrust(source).await.map_err(|error| Error::within("failed to verify a source", error))?;
             if let Some(reason) = reason {
                 let key = client::cache::key(application);
                 let confined = self.fleet.confine(&key, application.meta_str("uid"), &reason).await;
-                self.wrote(&confined.map_err(|error| format!("failed to confine the Application: {error}"))?);
-                return Err(self.report_confined(application, &reason));
+                confined.map_err(|error| Error::within("failed to confine the Application", error))?;
+                return Err(self.report_confined(application, &reason).into());
             }
         }
         Ok(())
@@ -108,10 +110,7 @@ impl Controller {
         let is_meant = |resource: &Resource| stored.str_at(&["kind"]) == Some(&resource.kind);
         let resource = match source.at(&HELD_BY) {
             Some(_) => DEFINITION_REVISIONS,
-            None => executed_kinds()
-                .into_iter()
-                .find(is_meant)
-                .ok_or_else(|| Error::Content(format!("unknown kind {kind}")))?,
+            None => executed_kinds().into_iter().find(is_meant).ok_or_else(|| format!("unknown kind {kind}"))?,
         };
         if boundary.verify(&resource, stored, "").await? {
             return Ok(None);

@@ -1,26 +1,25 @@
 //! Decides what a reconciliation does with the workflow of a version. Performs no I/O.
 
 use jiff::Timestamp;
-use object::Value;
 
+use super::clusters::cluster_names;
+use super::pass::Reported;
 use super::resolve::run_key;
+use crate::api::names;
 use crate::api::revision::Revision;
-use crate::api::spec::list;
 use crate::helm;
 use crate::tracker::{Tracker, Trackers};
 use crate::workflow::{Run, RunPhase};
 
 /// The state on which the decision is based.
 pub(super) struct Observed<'a> {
-    pub application: &'a Value,
+    pub reported: &'a Reported,
     pub revision: &'a Revision,
     pub trackers: &'a Trackers,
     /// Whether the user has requested a new run.
     pub is_restart_due: bool,
     /// The clusters that the label selectors match, if the version has selectors.
     pub selected: Option<Vec<String>>,
-    /// The clusters that they matched when the workflow last started.
-    pub last_selected: Option<Vec<String>>,
     pub now: Timestamp,
 }
 
@@ -52,7 +51,10 @@ pub(super) struct Decision {
 
 pub(super) fn decide(observed: Observed<'_>) -> Decision {
     let (mut rollout, mut run) = resume(&observed);
-    let Observed { is_restart_due, mut selected, last_selected, now, .. } = observed;
+    let Observed { reported, trackers, is_restart_due, mut selected, now, .. } = observed;
+    // KubeVela's CRD prunes the selection from the status.
+    let recorded = || cluster_names(&trackers.current.as_ref()?.json_annotation(names::SELECTED_CLUSTERS)?);
+    let last_selected = reported.selected.clone().or_else(recorded);
     let (added, mut deselected) = match (&selected, &last_selected) {
         (Some(now), Some(last)) => (difference(now, last), difference(last, now)),
         _ => (Vec::new(), Vec::new()),
@@ -73,15 +75,13 @@ pub(super) fn decide(observed: Observed<'_>) -> Decision {
 }
 
 /// Returns how the version proceeds if neither a restart nor a new cluster intervenes.
-fn resume(&Observed { application, revision, trackers, now, .. }: &Observed<'_>) -> (Rollout, Run) {
-    let read = |object: &Value| object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
-    let (key, run) = (run_key(revision), read(application));
+fn resume(&Observed { reported, revision, trackers, now, .. }: &Observed<'_>) -> (Rollout, Run) {
+    let (key, Reported { run, has_applied, .. }) = (run_key(revision), reported);
     // A version that has applied nothing may have no tracker yet.
-    let has_applied = !list(application, &["status", "appliedResources"]).is_empty();
-    let is_lost =
-        trackers.current.is_none() && (has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
+    let is_lost = trackers.current.is_none()
+        && (*has_applied || run.phase == RunPhase::Succeeded && !trackers.history.is_empty());
     if run.key == key && !is_lost && !trackers.is_superseded() {
-        return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run);
+        return (if run.is_over() { Rollout::Finished } else { Rollout::Continue }, run.clone());
     }
     // The root tracker holds only the latest manifests, and `apply-once` records none. Only Helm can roll a release back.
     let is_whole = |tracker: &Tracker| {
@@ -91,7 +91,8 @@ fn resume(&Observed { application, revision, trackers, now, .. }: &Observed<'_>)
             && trackers.root.as_ref().is_none_or(|root| root.entries.len() == root.holds().len())
     };
     if revision.succeeded && !revision.publish_version.is_empty() && trackers.current.as_ref().is_some_and(is_whole) {
-        return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..read(&revision.object) });
+        let recorded = revision.object.at(&["status", "workflow"]).map(Run::read).unwrap_or_default();
+        return (Rollout::Restore, Run { key: key.to_owned(), phase: RunPhase::Succeeded, ..recorded });
     }
     (Rollout::Start, Run::new(key, now))
 }
@@ -121,12 +122,13 @@ mod tests {
             ("app-v2, status: executing", false, "asia eu", (Rollout::Continue, "eu us", "", true)),
         ] {
             let decision = decide(Observed {
-                application: &parse(&format!("{{status: {{workflow: {{appRevision: {run}}}}}}}")),
+                reported: &Reported::read(&parse(&format!(
+                    "{{status: {{selectedClusters: [eu, us], workflow: {{appRevision: {run}}}}}}}"
+                ))),
                 revision: &revision,
                 trackers: &trackers,
                 is_restart_due,
                 selected: Some(clusters(selected)),
-                last_selected: Some(clusters("eu us")),
                 now: Timestamp::UNIX_EPOCH,
             });
             let (recorded, deselected) = (decision.selected.unwrap().join(" "), decision.deselected.join(" "));

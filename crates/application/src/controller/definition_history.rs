@@ -1,10 +1,10 @@
-//! Makes DefinitionRevisions as definitions change, and takes away those that are too many.
+//! Creates DefinitionRevisions as definitions change, and deletes the surplus ones.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Change, DeleteParams, Error, ListParams, Patch, PatchParams};
+use client::{Change, ListParams};
 use object::{Value, map};
 
 use super::Controller;
@@ -15,10 +15,11 @@ use crate::definition::kind::DefinitionKind;
 use crate::definition::revisions::{DefinitionRevision, holds, new, revision_name, revision_of, surplus, version_of};
 use crate::definition::{schema_config_map, validate, workload};
 use crate::render::schematic::Schematic;
+use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use runtime::runner::Reconciler;
 use runtime::status::is_deleted;
 
-/// Makes a revision of each version of each definition.
+/// Creates a revision of each version of each definition. Its keys include the kind, and it owns the `Synced` condition.
 pub(super) struct Revisions(pub Arc<Controller>);
 
 impl Revisions {
@@ -52,7 +53,7 @@ impl Revisions {
                 used.insert(revision_name(name, version));
             }
         };
-        for application in self.0.declared_applications() {
+        for application in self.0.applications.list() {
             for component in components(&application).unwrap_or_default() {
                 add(&component.kind);
                 component.traits.iter().for_each(|attached| add(&attached.kind));
@@ -65,14 +66,15 @@ impl Revisions {
         used
     }
 
-    async fn reconcile(&self, of: DefinitionKind, definition: &Value) -> Result<(), Error> {
+    /// Stores one version of the definition of `object`.
+    async fn reconcile(&self, of: DefinitionKind, object: &Handle, definition: &Value) -> Result<(), Error> {
         let client = &self.0.client;
         let (namespace, name) = (definition.namespace(), definition.name());
         let api = client.api(&DEFINITION_REVISIONS);
         let params = ListParams { label_selector: format!("{}={name}", of.label()), ..ListParams::default() };
-        let stored = api.list(namespace, &params).await?.items;
-        let known: Vec<DefinitionRevision> = stored.iter().map(DefinitionRevision::read).collect();
-        let same: Vec<&str> = stored.iter().filter(|it| holds(of, it, definition)).map(Value::name).collect();
+        let stored = Live::list(&api, namespace, &params).await?;
+        let known: Vec<DefinitionRevision> = stored.iter().map(|it| DefinitionRevision::read(it)).collect();
+        let same: Vec<&str> = stored.iter().filter(|it| holds(of, it, definition)).map(|it| it.name()).collect();
         let patch = match revision_of(definition, &known, &same) {
             Ok((revision, is_new)) => {
                 let schema = Schematic::of(definition).and_then(|schematic| schematic.parameter_schema());
@@ -81,16 +83,14 @@ impl Revisions {
                     match api.create(namespace, &new(of, &held, &revision)).await {
                         // Another definition of that name, but of another kind, has it.
                         Err(error) if error.is_already_exists() => {
-                            return self.write_status(of, definition, condition(false, &error.to_string())).await;
+                            return self.write_status(object, condition(false, &error.to_string())).await;
                         }
                         made => drop(made?),
                     }
                 }
-                for surplus in surplus(&known, &revision.name, self.0.options.definition_revision_limit, &self.used()) {
-                    match api.delete(namespace, surplus, &DeleteParams::default()).await {
-                        Err(error) if !error.is_not_found() => return Err(error),
-                        _ => {}
-                    }
+                let surplus = surplus(&known, &revision.name, self.0.options.definition_revision_limit, &self.used());
+                for revision in stored.iter().filter(|revision| surplus.contains(&revision.name())) {
+                    revision.delete(None).await?;
                 }
                 let latest = map! {
                     "name" => revision.name.as_str(),
@@ -110,14 +110,14 @@ impl Revisions {
             }
             Err(why) => condition(false, &why),
         };
-        self.write_status(of, definition, patch).await
+        self.write_status(object, patch).await
     }
 
     /// Returns a definition with the label of confinement unless it is trusted, so that its revision is not trusted either.
     async fn with_confinement(&self, of: DefinitionKind, definition: &Value) -> Result<Value, Error> {
-        let is_trusted = match self.0.fleet.is_trusted(&of.resource(), definition, "").await {
+        let is_trusted = match self.0.fleet.is_trusted(&of.resource(), definition, "").await.map_err(Error::from) {
             // It has been replaced, and has no record.
-            Err(error) if error.is_conflict() => false,
+            Err(error) if error.is_race() => false,
             verified => verified?,
         };
         let mut definition = definition.clone();
@@ -127,29 +127,21 @@ impl Revisions {
         Ok(definition)
     }
 
-    /// Writes what is new in a definition's status.
-    async fn write_status(&self, of: DefinitionKind, definition: &Value, mut status: object::Map) -> Result<(), Error> {
-        let said = |key: &str| definition.at(&["status", key]);
-        let is_said = |key: &str, value: &Value| match key {
-            // The time is when it became so.
-            "conditions" => said(key).is_some_and(|known| timeless(known) == *value),
-            _ => said(key) == Some(value),
+    /// Writes the fields of a definition's status that have changed.
+    async fn write_status(&self, object: &Handle, status: object::Map) -> Result<(), Error> {
+        let now = jiff::Timestamp::from_second(self.0.now().as_second()).unwrap_or_default();
+        let build = |latest: &Value| {
+            let mut status = status.clone();
+            status.retain(|key, value| match latest.at(&["status", key]) {
+                Some(stored) if key == "conditions" => timeless(stored) != *value,
+                stored => stored != Some(&*value),
+            });
+            for condition in status.get_mut("conditions").and_then(Value::as_array_mut).into_iter().flatten() {
+                condition.set_at(&["lastTransitionTime"], now.to_string().into());
+            }
+            (!status.is_empty()).then(|| map! { "status" => status }.into())
         };
-        status.retain(|key, value| !is_said(key, value));
-        if status.is_empty() {
-            return Ok(());
-        }
-        if let Some(condition) = status.get_mut("conditions").and_then(Value::as_array_mut).and_then(|c| c.first_mut())
-        {
-            let now = jiff::Timestamp::from_second(self.0.now().as_second()).unwrap_or_default();
-            condition.set_at(&["lastTransitionTime"], now.to_string().into());
-        }
-        let patch = Patch::Merge(map! { "status" => status }.into());
-        let api = self.0.client.api(&of.resource());
-        match api.patch(definition.namespace(), definition.name(), &patch, &PatchParams::status()).await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
-        }
+        ignore_gone(object.patch_status(build).await)
     }
 }
 
@@ -184,7 +176,7 @@ impl Reconciler for Revisions {
     const NAME: &'static str = "definition";
 
     /// The key is `TYPE/NAMESPACE/NAME`.
-    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+    async fn sync(&self, key: &str) -> Result<Option<Duration>, client::Error> {
         let (kind, object) = key.split_once('/').unwrap_or_default();
         let of = DefinitionKind::ALL.into_iter().find(|of| of.name() == kind);
         let definition = of.and_then(|of| Some((of, self.0.catalogue.cache(of).get_key(object)?)));
@@ -192,11 +184,12 @@ impl Reconciler for Revisions {
         if let Some((of, definition)) = definition
             && !is_deleted(&definition)
         {
+            let object = Handle::new(&self.0.client.api(&of.resource()), definition.clone());
             for old in &replaced {
                 if old.meta_str("uid") == definition.meta_str("uid") {
-                    match self.reconcile(of, old).await {
+                    match self.reconcile(of, &object, old).await {
                         // An invalid old version must not block the current one.
-                        Err(error) if error.is_invalid() => {
+                        Err(Error::Request(error)) if error.is_invalid() => {
                             tracing::warn!(key, %error, "failed to store a replaced version")
                         }
                         outcome => outcome?,
@@ -204,7 +197,7 @@ impl Reconciler for Revisions {
                 }
                 self.forget_replaced(key, old);
             }
-            self.reconcile(of, &definition).await?;
+            self.reconcile(of, &object, &definition).await?;
             workload::publish(&self.0.client, &definition).await?;
         } else {
             replaced.iter().for_each(|old| self.forget_replaced(key, old));

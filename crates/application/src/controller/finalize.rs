@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
-use client::Error;
+use client::DeleteParams;
 use client::events::EventType;
 use object::{Value, map};
+use runtime::internal::controller::{self, Handle, ignore_gone};
 
-use super::Controller;
+use super::heirs::doomed;
+use super::pass::{Pass, State};
+use super::{Controller, is_edited};
+use crate::api::error::Error;
 use crate::api::kinds::{REVISIONS, TRACKERS};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::depends;
-use crate::api::status::{AppPhase, DELETION_ON_HOLD, Status};
+use crate::api::status::{AppPhase, DELETION_ON_HOLD};
 use crate::dispatch::Dispatcher;
 use crate::dispatch::write::Writer;
 use crate::gc::garbage::Garbage;
@@ -22,131 +26,135 @@ use crate::policy::Policies;
 use crate::tracker::Tracker;
 
 impl Controller {
-    /// Deletes the revisions above the limit, and their archived trackers.
-    pub(super) async fn collect_revisions(
-        &self,
-        application: &Value,
-        current: &Revision,
-        dispatcher: &Dispatcher<'_>,
-    ) -> Result<(), Error> {
+    /// Deletes the revisions above the limit, and their archived trackers. A failure is retried.
+    pub(super) async fn collect_revisions(&self, pass: &mut Pass<'_>, current: &Revision, dispatcher: &Dispatcher<'_>) {
         let policy = &dispatcher.writer.policies.collect;
         let limit = policy.revision_limit.unwrap_or(self.options.revision_limit);
-        let mut names: Vec<String> = self.revisions(application).into_iter().map(|revision| revision.name).collect();
-        if !names.contains(&current.name) {
-            // It was made a moment ago.
-            names.push(current.name.clone());
-        }
+        let revisions = self.revisions(pass.application);
+        let names: Vec<String> = revisions.iter().map(|revision| revision.name.clone()).collect();
         // The deletion guard needs the revisions of the trackers that are still being collected.
         let pending = dispatcher.trackers.history.iter().filter(|it| !it.is_archived() && !policy.keep_legacy);
         let in_use = pending.map(|tracker| tracker.label(names::APP_REVISION)).chain([current.name.as_str()]);
         let surplus = gc::surplus(&names, limit, &in_use.collect());
-        for name in surplus {
-            let params = client::DeleteParams::default();
-            match self.client.api(&REVISIONS).delete(application.namespace(), name, &params).await {
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
+        let collect = async {
+            for revision in revisions.iter().filter(|revision| surplus.contains(&revision.name.as_str())) {
+                let served = |it: &&Tracker| it.is_archived() && it.label(names::APP_REVISION) == revision.name;
+                for tracker in dispatcher.trackers.history.iter().filter(served) {
+                    let api = self.client.api(&TRACKERS);
+                    tracker.release(&api).await?;
+                    tracker.delete(&api).await?;
+                }
+                self.delete_revision(revision).await?;
             }
-            let served = |tracker: &&Tracker| tracker.is_archived() && tracker.label(names::APP_REVISION) == name;
-            for tracker in dispatcher.trackers.history.iter().filter(served) {
-                let api = self.client.api(&TRACKERS);
-                _ = tracker.release(&api).await;
-                _ = tracker.delete(&api).await;
-            }
+            Ok::<_, Error>(())
+        };
+        let outcome = collect.await;
+        pass.state.has_surplus = outcome.is_err();
+        if let Err(error) = outcome {
+            let message = format!("failed to delete a surplus revision: {error}");
+            self.record_event(pass.application, EventType::Warning, "FailedGC", &message);
+            pass.retry(300);
         }
-        Ok(())
     }
 
     /// Deletes the objects, trackers and revisions of a deleted Application, and then removes its finalizers.
-    pub(super) async fn finalize(&self, application: &Value) -> Result<Option<Duration>, Error> {
-        let finalizers = application.meta_list("finalizers");
-        if !finalizers.contains(&names::ORPHAN_FINALIZER) && !finalizers.contains(&names::FINALIZER) {
+    pub(super) async fn finalize(
+        &self,
+        object: &Handle,
+        state: &mut State,
+    ) -> Result<Option<Duration>, controller::Error> {
+        let own = [names::FINALIZER, names::ORPHAN_FINALIZER];
+        if !object.seen().meta_list("finalizers").iter().any(|finalizer| own.contains(finalizer)) {
             return Ok(None);
         }
-        let revisions = Revision::list(&self.client, application).await?;
-        let orphans = gc::leaves_objects(application, &revisions);
-        let key = client::cache::key(application);
-        let mut status = Status::of(application, self.now());
-        status.phase(AppPhase::Deleting);
-        let actor = self.fleet.actor_of(application);
-        let loaded = self.trackers(application, "", "", Vec::new()).await?.and_then(|trackers| {
-            let deletes_nothing = orphans || trackers.iter().all(|tracker| tracker.entries.is_empty());
-            match Policies::for_deletion(application) {
-                Ok(policies) => Ok((trackers, policies)),
-                Err(_) if deletes_nothing => Ok((trackers, Policies::default())),
-                // It may be meant to protect objects.
-                Err(why) => Err(format!("{DELETION_ON_HOLD}: {why}")),
-            }
-        });
-        let outcome = match loaded {
-            Err(why) => Err(why),
-            Ok((trackers, policies)) => {
-                self.place(&key, &trackers, &mut status);
-                let writer =
-                    Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };
-                let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete: true };
-                self.delete_objects(application, &mut dispatcher).await
-            }
-        };
-        let outcome = match outcome {
-            Ok(None) => Ok(self.delete_revisions(application, &revisions).await?),
-            unfinished => unfinished,
-        };
-        match outcome {
+        let revisions = Revision::list(&self.client, object.seen()).await?;
+        // The revisions may be a successor's, and the cache may lack a request to orphan the objects.
+        let application = object.confirm().await?;
+        if is_edited(object.seen(), &application) {
+            return Err(controller::Error::Stale(object.describe()));
+        }
+        let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
+        pass.status.phase(AppPhase::Deleting);
+        match self.delete_all(&mut pass, &revisions).await {
             Ok(None) => {
-                self.fleet.forget(&key);
-                let kept: Vec<&str> = finalizers
-                    .into_iter()
-                    .filter(|finalizer| ![names::FINALIZER, names::ORPHAN_FINALIZER].contains(finalizer))
-                    .collect();
-                let metadata =
-                    map! { "finalizers" => kept, "resourceVersion" => application.meta_str("resourceVersion") };
-                self.patch(application, map! { "metadata" => metadata }.into()).await?;
-                Ok(None)
+                self.fleet.forget(&object.key());
+                let release = |latest: &Value| {
+                    let mut finalizers = latest.meta_list("finalizers");
+                    finalizers.retain(|finalizer| !own.contains(finalizer));
+                    Some(map! { "metadata" => map! { "finalizers" => finalizers } }.into())
+                };
+                return ignore_gone(object.patch(release).await).map(|()| None);
             }
             Ok(Some(waiting)) => {
-                status.condition("Ready", false, "Deleting", &waiting.message);
-                self.write_status(application, status).await?;
-                Ok(Some(if waiting.is_away { self.interval(application) } else { SOON }))
+                pass.status.condition("Ready", false, "Deleting", &waiting.message);
+                pass.wait((!waiting.is_away).then_some(SOON));
             }
-            Err(why) => {
-                self.record_event(application, EventType::Warning, "FailedGC", &why);
-                status.condition("Ready", false, "ReconcileError", &why);
-                self.write_status(application, status).await?;
-                Ok(Some(self.backoff(application, 60)))
+            Err(error @ Error::Client(_)) if error.is_transient() => return Err(error.into()),
+            Err(error) => {
+                self.record_event(&application, EventType::Warning, "FailedGC", &error.to_string());
+                pass.status.condition("Ready", false, "ReconcileError", &error.to_string());
+                pass.retry(60);
             }
         }
+        pass.write_status().await?;
+        Ok(Some(pass.delay))
+    }
+
+    /// Deletes the objects and trackers, and then the revisions. Returns what has not disappeared yet.
+    async fn delete_all(&self, pass: &mut Pass<'_>, revisions: &[Revision]) -> Result<Option<Waiting>, Error> {
+        let (application, key) = (pass.application, pass.object.key());
+        let orphans = gc::leaves_objects(application, revisions);
+        let trackers = self.trackers(pass.object, "", "", Vec::new()).await?;
+        let policies = match Policies::for_deletion(application) {
+            Ok(policies) => policies,
+            Err(_) if orphans || trackers.iter().all(|tracker| tracker.entries.is_empty()) => Policies::default(),
+            // It may be meant to protect objects.
+            Err(why) => return Err(Error::within(DELETION_ON_HOLD, why)),
+        };
+        self.place(&key, &trackers, &mut pass.status);
+        let actor = self.fleet.actor_of(application);
+        let writer = Writer { fleet: &self.fleet, owner: &key, policies: &policies, orphans, actor: actor.as_ref() };
+        let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete: true };
+        let mut waiting = self.delete_objects(application, &mut dispatcher).await?;
+        if waiting.is_none() {
+            for revision in revisions {
+                if !self.delete_revision(revision).await? {
+                    let message = format!("Waiting for ApplicationRevision {} to delete.", revision.name);
+                    waiting = Some(Waiting { message, is_away: false });
+                }
+            }
+        }
+        Ok(waiting)
     }
 
     async fn delete_objects(
         &self,
         application: &Value,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<Option<Waiting>, String> {
+    ) -> Result<Option<Waiting>, Error> {
         let guard = self.guard(application);
         let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
-        let has_run =
-            Box::pin(helm::run_delete_hooks(application, &garbage, &garbage.decide(&guard), dispatcher)).await;
+        let verdicts = garbage.decide(&guard);
+        if let Some(waiting) =
+            Box::pin(self.await_heirs(application, doomed(&garbage, &verdicts), &guard.rules)).await?
+        {
+            return Ok(Some(waiting));
+        }
+        let has_run = Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await;
         self.report_releases(application, dispatcher);
-        if has_run? {
+        if has_run.map_err(|error| error.to_string())? {
             // The hooks have added objects.
             garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, Occasion::Deleting).await?;
         }
-        Ok(dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await?)
+        dispatcher.sweep(&garbage, &garbage.decide(&guard), &depends(application)).await
     }
 
-    /// Deletes revisions. Returns one that a finalizer keeps, if there is any.
-    async fn delete_revisions(&self, application: &Value, revisions: &[Revision]) -> Result<Option<Waiting>, Error> {
-        let mut waiting = None;
-        for Revision { name, .. } in revisions {
-            match self.client.api(&REVISIONS).delete(application.namespace(), name, &Default::default()).await {
-                Ok(revision) if runtime::status::is_deleted(&revision) => {
-                    let message = format!("Waiting for ApplicationRevision {name} to delete.");
-                    waiting = Some(Waiting { message, is_away: false });
-                }
-                Err(error) if !error.is_not_found() => return Err(error),
-                _ => {}
-            }
+    /// Deletes a revision, but no later one of its name. Returns whether it is gone.
+    async fn delete_revision(&self, Revision { name, object, .. }: &Revision) -> Result<bool, Error> {
+        let params = DeleteParams::default().with_uid(object.meta_str("uid"));
+        match self.client.api(&REVISIONS).delete(object.namespace(), name, &params).await {
+            Err(error) if error.is_not_found() => Ok(true),
+            deleted => Ok(!runtime::status::is_deleted(&deleted?)),
         }
-        Ok(waiting)
     }
 }

@@ -2,19 +2,20 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use client::events::EventType;
 use client::{Patch, PatchParams};
-use keeper::internal::prune::{self, Cause, DELETION_HELD, Guard, Rules, Verdict};
-use object::Value;
+use keeper::internal::prune::{self, APPROVE, Cause, DELETION_HELD, Guard, RELEASE, Rules, Verdict};
+use object::{Value, map};
 use runtime::metrics::Gauge;
 
-use super::Controller;
+use super::heirs::doomed;
+use super::pass::Pass;
 use super::resolve::Declared;
-use crate::api::kinds::APPLICATIONS;
+use super::{Controller, is_edited};
+use crate::api::error::Error;
 use crate::api::spec::depends;
-use crate::api::status::{self, Status};
+use crate::api::status::{self, HELD_DELETIONS, Status};
 use crate::dispatch::record::Slot;
 use crate::dispatch::{Dispatcher, located};
 use crate::gc::Occasion;
@@ -25,6 +26,9 @@ use crate::tracker::Trackers;
 use crate::version::preview::AnyCluster;
 use crate::version::removal::Renderer;
 use crate::workflow::{Run, RunPhase};
+
+/// The number of held objects that the status lists.
+const LISTED: usize = 100;
 
 impl Controller {
     /// Sets the rules of the deletion guard.
@@ -38,15 +42,14 @@ impl Controller {
         Guard::of(&self.prune_rules.lock(), application)
     }
 
-    /// Collects garbage and sets the `Ready` condition. Returns when to continue if it has not finished.
+    /// Collects garbage and sets the `Ready` condition.
     pub(super) async fn collect_garbage(
         &self,
-        application: &Value,
+        pass: &mut Pass<'_>,
         declared: &Declared,
         run: &Run,
         dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-    ) -> Option<Duration> {
+    ) {
         let continues = dispatcher.writer.policies.collect.continue_on_failure;
         let occasion = match run.phase {
             RunPhase::Succeeded => Occasion::Succeeded,
@@ -55,10 +58,11 @@ impl Controller {
             _ if continues && !is_renderable(declared, &dispatcher.trackers) => Occasion::Running,
             RunPhase::Failed | RunPhase::Terminated => Occasion::Failed,
         };
-        let mut collected = self.prune(application, declared, occasion, dispatcher).await;
+        let mut collected = self.prune(pass, declared, occasion, dispatcher).await;
         if occasion == Occasion::Succeeded {
-            collected = dispatcher.prune_component_revisions().await.and(collected);
+            collected = dispatcher.prune_component_revisions().await.map_err(Error::from).and(collected);
         }
+        let status = &mut pass.status;
         match collected {
             Ok(None) => {
                 if occasion == Occasion::Succeeded {
@@ -66,16 +70,17 @@ impl Controller {
                 } else if !run.is_over() {
                     status.drop_conditions(&["Ready"]);
                 }
-                None
             }
             Ok(Some(waiting)) => {
                 status.condition("Ready", false, "Deleting", &waiting.message);
-                (!waiting.is_away).then_some(SOON)
+                pass.wait((!waiting.is_away).then_some(SOON));
             }
             Err(why) => {
-                self.record_event(application, EventType::Warning, "FailedGC", &why);
+                let why = why.to_string();
+                self.record_event(pass.application, EventType::Warning, "FailedGC", &why);
                 status.condition("Ready", false, "ReconcileError", &why);
-                Some(self.backoff(application, 60).max(SOON))
+                let delay = pass.state.backoff(pass.application, 60);
+                pass.wait(delay.max(SOON));
             }
         }
     }
@@ -83,19 +88,31 @@ impl Controller {
     /// Finds the garbage, lets the guard decide, and executes its verdicts.
     pub(super) async fn prune(
         &self,
-        application: &Value,
+        &Pass { object, application, .. }: &Pass<'_>,
         Declared { version, revision, .. }: &Declared,
         occasion: Occasion,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<Option<Waiting>, String> {
+    ) -> Result<Option<Waiting>, Error> {
         let (guard, actor) = (self.guard(application), dispatcher.writer.actor);
         let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, occasion).await?;
         let renderer = Renderer { client: &self.client, catalogue: &self.catalogue, fleet: &self.fleet, actor };
         let next = if version.is_recorded { revision.application() } else { application };
         let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, next, &revision.name)).await;
-        explained.map_err(|error| format!("failed to read the previous revision: {error}"))?;
+        explained.map_err(|error| Error::within("failed to read the previous revision", error))?;
         let verdicts = garbage.decide(&guard);
-        Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher)).await?;
+        let doomed = doomed(&garbage, &verdicts);
+        // The cache may lack an edit that declares the data again, or withdraws an approval.
+        if doomed.iter().any(|item| guard.rules.bears_data(&item.entry.identity.object()))
+            && is_edited(application, &*object.confirm().await?)
+        {
+            return Ok(Some(Waiting { message: "Waiting for the latest edit.".to_owned(), is_away: false }));
+        }
+        if let Some(waiting) = Box::pin(self.await_heirs(application, doomed, &guard.rules)).await? {
+            return Ok(Some(waiting));
+        }
+        Box::pin(helm::run_delete_hooks(application, &garbage, &verdicts, dispatcher))
+            .await
+            .map_err(|error| error.to_string())?;
         let swept = dispatcher.sweep(&garbage, &verdicts, &depends(&version.application)).await;
 
         let still_held: HashSet<String> = dispatcher.trackers.held().into_iter().map(|(_, hold)| hold.uid).collect();
@@ -105,26 +122,26 @@ impl Controller {
                 && still_held.contains(item.uid())
         });
         let pending: HashSet<&str> = decided.map(|(item, _)| item.uid()).collect();
-        self.expire_decisions(application, &pending).await?;
-        self.record_rules(dispatcher).await?;
-        Ok(swept?)
-    }
-
-    /// Removes the approvals and releases from an Application, except for those that could not be executed yet.
-    async fn expire_decisions(&self, application: &Value, pending: &HashSet<&str>) -> Result<(), String> {
-        let Some(patch) = prune::expire_decisions(application, |uid| pending.contains(uid)) else { return Ok(()) };
-        let (api, patch) = (self.client.api(&APPLICATIONS), Patch::Json(patch));
-        match api.patch(application.namespace(), application.name(), &patch, &PatchParams::default()).await {
-            Ok(changed) => self.wrote(&changed),
-            // A new decision has arrived, and with it another reconciliation.
-            Err(error) if error.is_invalid() || error.is_not_found() => {}
-            Err(error) => return Err(format!("failed to remove the executed prune decisions: {error}")),
+        // A decision that has arrived in the meantime is for the next reconciliation.
+        let expire = |latest: &Value| {
+            let patch = prune::expire_decisions(application, |uid| pending.contains(uid));
+            let is_unchanged =
+                [APPROVE, RELEASE].iter().all(|key| latest.annotation(key) == application.annotation(key));
+            Ok(patch.filter(|_| is_unchanged).map(Patch::Json))
+        };
+        match object.write(&PatchParams::default(), &expire).await.map_err(Error::from) {
+            // The patch tests the old value, which the server checks before the version.
+            Err(Error::Client(error)) if error.is_invalid() => {}
+            expired => {
+                expired.map_err(|error| Error::within("failed to remove the executed prune decisions", error))?
+            }
         }
-        Ok(())
+        self.record_rules(dispatcher).await?;
+        swept
     }
 
     /// Records the manager's rules in the current tracker, from which `app diff` reads them.
-    async fn record_rules(&self, dispatcher: &mut Dispatcher<'_>) -> Result<(), String> {
+    async fn record_rules(&self, dispatcher: &mut Dispatcher<'_>) -> Result<(), Error> {
         let rules = self.prune_rules.lock().clone();
         if dispatcher.trackers.current.as_ref().is_some_and(|it| it.is_stored() && it.prune_rules() != rules) {
             dispatcher.update(Slot::Current, |current| current.set_prune_rules(&rules)).await?;
@@ -132,14 +149,18 @@ impl Controller {
         Ok(())
     }
 
-    /// Reports the held objects in a condition, an Event and a metric.
+    /// Reports the held objects in the status, an Event and a metric.
     pub(super) fn report_held(&self, application: &Value, trackers: &Trackers, status: &mut Status) {
         let (key, held) = (client::cache::key(application), trackers.held());
         let Some((_, first)) = held.first() else {
             self.memory.lock().held.remove(&key);
+            status.fields.remove(HELD_DELETIONS);
             return status.drop_conditions(&[DELETION_HELD]);
         };
         self.memory.lock().held.insert(key, held.len());
+        let objects: Vec<Value> = held.iter().take(LISTED).map(|(entry, hold)| hold.to_status(entry)).collect();
+        let count = i64::try_from(held.len()).unwrap_or(i64::MAX);
+        status.fields.insert(HELD_DELETIONS, map! { "count" => count, "objects" => objects });
         let listed: Vec<_> =
             held.iter().map(|(entry, hold)| (located(entry), hold.uid.as_str(), hold.reason)).collect();
         let message =

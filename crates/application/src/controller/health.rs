@@ -3,6 +3,7 @@
 use object::Value;
 
 use super::Controller;
+use super::pass::Pass;
 use super::resolve::Declared;
 use crate::api::spec::{Component, text};
 use crate::api::status::Status;
@@ -16,7 +17,7 @@ impl Controller {
     /// Assesses the services of the status again, except for the `fresh` ones. Returns whether all are healthy.
     pub(super) async fn assess(
         &self,
-        status: &mut Status,
+        pass: &mut Pass<'_>,
         declared: &Declared,
         dispatcher: &Dispatcher<'_>,
         fresh: &[Service],
@@ -26,6 +27,9 @@ impl Controller {
             return true;
         }
         let namespace = version.application.namespace();
+        let is_unknown =
+            |it: &Service| it.basis == Basis::Unknown && self.fleet.trouble(&it.placement.cluster).is_none();
+        let (has_unknown, status) = (fresh.iter().any(is_unknown), &mut pass.status);
         let fresh: Vec<Identity> = fresh.iter().map(|service| identity(&service.to_value(namespace))).collect();
         let components = [version.components.clone(), placement::overriding(&version.application)].concat();
         let overridden = version.overridden_components(&*self.fleet);
@@ -50,7 +54,12 @@ impl Controller {
             }
         }
         let (kept, stale): (Vec<Value>, Vec<Value>) = reported.into_iter().partition(|service| {
-            let is_unapplied = Basis::stored(service) != Basis::Observed;
+            let mut entries = dispatcher.trackers.current.iter().flat_map(|current| &current.entries);
+            let is_unapplied = match Basis::stored(service) {
+                Basis::Observed => false,
+                Basis::Unknown => entries.all(|entry| Some(entry.component.as_str()) != service.str_at(&["name"])),
+                Basis::NotApplied(_) => true,
+            };
             fresh.contains(&identity(service)) || !dispatcher.is_complete && is_unapplied
         });
         for (name, cluster, at) in stale.iter().map(identity) {
@@ -66,6 +75,9 @@ impl Controller {
         executor.look(&placed, dispatcher).await;
         status.fields.insert("services", kept);
         merge_services(status, &executor.services, namespace);
+        if has_unknown || executor.services.iter().any(is_unknown) {
+            pass.retry(60);
+        }
         executor.services.iter().all(|service| service.health.healthy)
     }
 }

@@ -4,18 +4,20 @@ use client::events::EventType;
 use keeper::tracking::{PROTECTED_BY, PROTECTION_PREFIX};
 use object::{Map, Value};
 
-use super::Controller;
+use super::pass::Pass;
 use super::resolve::Declared;
+use super::{Controller, is_edited};
+use crate::api::error::Error;
 use crate::version::Version;
 
 impl Controller {
     /// Adds the labels and annotations of the transformed Application to the stored one. A failure is only reported.
     pub(super) async fn store_policy_metadata(
         &self,
-        application: &Value,
+        pass: &mut Pass<'_>,
         Declared { version, revision, .. }: &Declared,
     ) {
-        let mut added = Value::Null;
+        let (application, mut added) = (pass.application, Value::Null);
         for part in ["labels", "annotations"] {
             let entries = version.application.at(&["metadata", part]).and_then(Value::as_object);
             for (key, value) in entries.into_iter().flat_map(Map::iter) {
@@ -31,12 +33,18 @@ impl Controller {
         // A policy that reads what it writes could change the Application forever.
         let updated = patch::merge::apply(application.clone(), added.clone());
         let again = Version::resolve(&self.catalogue, &updated, version.is_recorded.then_some(revision)).await;
-        let outcome = if again.is_ok_and(|again| again.application == version.application) {
-            self.patch(application, added).await.map_err(|error| error.to_string())
-        } else {
-            Err("they would change the output of the policies".to_owned())
+        let outcome = match again {
+            Ok(again) if again.application == version.application => {
+                let patch = |latest: &Value| (!is_edited(application, latest)).then(|| added.clone());
+                pass.object.patch(patch).await.map_err(Error::from)
+            }
+            Err(stopped) if stopped.why.is_transient() => Err(stopped.why),
+            _ => Err("they would change the output of the policies".into()),
         };
         if let Err(why) = outcome {
+            if why.is_transient() {
+                pass.retry(60);
+            }
             let message = format!("failed to store the labels and annotations of policies: {why}");
             self.record_event(application, EventType::Warning, "FailedPolicy", &message);
         }

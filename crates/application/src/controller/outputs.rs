@@ -3,10 +3,10 @@
 //! Outputs wait in the status or a ConfigMap, which members can write while admission is inactive. So the tracker of an
 //! Application in a tenant records their digests.
 
-use client::Error;
 use object::{Map, Value, json};
 
 use super::decision::Rollout;
+use crate::api::error::Error;
 use crate::api::spec::list;
 use crate::dispatch::Dispatcher;
 use crate::dispatch::record::Slot;
@@ -32,7 +32,7 @@ pub(super) async fn prepare(plan: &Plan, rollout: Rollout, dispatcher: &mut Disp
 pub(super) fn verify(outputs: &Map, dispatcher: &Dispatcher<'_>) -> Result<(), Error> {
     let Some(known) = recorded(dispatcher).filter(|_| !dispatcher.writer.is_confined()) else { return Ok(()) };
     match digests(outputs).find(|(_, digest)| !list(&known, &[]).contains(digest)) {
-        Some((name, _)) => Err(Error::Content(format!(
+        Some((name, _)) => Err(Error::Invalid(format!(
             "the stored output {name} is not the one that its step produced; restart the workflow"
         ))),
         None => Ok(()),
@@ -57,9 +57,7 @@ async fn needs_record(plan: &Plan, dispatcher: &Dispatcher<'_>) -> Result<bool, 
 }
 
 async fn store(digests: Vec<Value>, dispatcher: &mut Dispatcher<'_>) -> Result<(), Error> {
-    let stored =
-        dispatcher.update(Slot::Current, |tracker| tracker.set_json_annotation(OUTPUTS, &digests.into())).await;
-    stored.map_err(|error| Error::Transport(error.to_string()))
+    dispatcher.update(Slot::Current, |tracker| tracker.set_json_annotation(OUTPUTS, &digests.into())).await
 }
 
 /// Returns the digest of each output. Null fields are omitted, because the merge patch of a status drops them.

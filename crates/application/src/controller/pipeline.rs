@@ -3,21 +3,26 @@
 use std::time::Duration;
 
 use client::events::EventType;
-use client::{Error, Patch, PatchParams};
+use client::{Patch, PatchParams};
+use jiff::Timestamp;
 use object::{Value, map};
 use runtime::internal::resync_after;
+use tokio::sync::Mutex;
 
 use super::Controller;
-use super::clusters::{last_selection, record_selection};
+use super::clusters::record_selection;
 use super::decision::{Decision, Observed, Rollout, decide};
+use super::pass::Pass;
 use super::releases::{Pods, VALUES_CHANGED};
 use super::resolve::Declared;
+use super::restart::{Restart, SCHEDULED};
+use crate::api::error::Error;
 use crate::api::kinds::REVISIONS;
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::semantics::{self, Semantics};
 use crate::api::status::{AppPhase, Status};
-use crate::dispatch::{self, Dispatcher};
+use crate::dispatch::{Dispatcher, try_dispatch};
 use crate::gc::Occasion;
 use crate::gc::sweep::SOON;
 use crate::health::observe::Service;
@@ -26,177 +31,163 @@ use crate::tracker::{Owner, Tracker};
 use crate::version::Stopped;
 use crate::workflow::{self, Plan, Run, RunPhase};
 
-/// The reason why the pipeline ended early. The dispatched objects are healed in either case.
-pub(super) enum Interrupted {
-    /// A request failed, and the reconciliation is retried.
-    Request(Error),
-    /// A stage failed, and the status reports it.
-    Stopped(Stopped),
-}
-
-impl From<Error> for Interrupted {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::Content(why) => why.into(),
-            error => Interrupted::Request(error),
-        }
-    }
-}
-
-impl From<dispatch::Error> for Interrupted {
-    fn from(error: dispatch::Error) -> Self {
-        error.to_string().into()
-    }
-}
-
-impl From<String> for Interrupted {
-    fn from(why: String) -> Self {
-        Interrupted::Stopped(Stopped { stage: "Workflow", why: why.into() })
-    }
-}
-
 impl Controller {
-    /// Runs the stages and returns the time until the next reconciliation. `objects` receives the digest that the
-    /// managed objects had when their health was assessed.
+    /// Decides what happens to the workflow of a version, and executes that.
     pub(super) async fn run_pipeline(
         &self,
-        application: &Value,
+        pass: &mut Pass<'_>,
         mut declared: Declared,
         dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-        objects: &mut Option<u64>,
-    ) -> Result<Duration, Interrupted> {
+    ) -> Result<(), Stopped> {
         let now = self.now();
-        let Some(restart) = self.restart(application, status, now).await? else { return Ok(Duration::ZERO) };
-        announce(&declared, status);
-        self.store_policy_metadata(application, &declared).await;
-        let Decision { rollout, mut run, selected, deselected, runs_again } = decide(Observed {
-            application,
+        let restart = Restart::of(pass.application, now);
+        if let Some(time) = restart.unnoted() {
+            pass.status.fields.insert(SCHEDULED, time.to_string());
+            pass.wait(Duration::ZERO);
+            return Ok(());
+        }
+        let decision = decide(Observed {
+            reported: &pass.reported,
             revision: &declared.revision,
             trackers: &dispatcher.trackers,
-            is_restart_due: restart.is_due(now) || status.has_condition(VALUES_CHANGED),
+            is_restart_due: restart.is_due(now) || pass.status.has_condition(VALUES_CHANGED),
             selected: self.selection(&declared.version.application),
-            last_selected: last_selection(status, &dispatcher.trackers),
             now,
         });
-        if matches!(rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
-            let loaded = self.make_runnable(application, &mut declared.version, false).await;
-            loaded.map_err(|why| Interrupted::Stopped(Stopped { stage: "Parsed", why: why.into() }))?;
+        announce(&declared, &mut pass.status);
+        self.store_policy_metadata(pass, &declared).await;
+        pass.expire_restart(restart).await.map_err(Stopped::at("Workflow"))?;
+        if matches!(decision.rollout, Rollout::Start | Rollout::Continue) && !declared.is_runnable {
+            self.make_runnable(pass.application, &mut declared.version, false).await.map_err(Stopped::at("Parsed"))?;
         }
-        let declared = &declared;
+        self.run_stages(pass, &declared, decision, (restart, now), dispatcher).await.map_err(Stopped::at("Workflow"))
+    }
+
+    /// Executes a decision, and then heals, assesses health and collects garbage.
+    async fn run_stages(
+        &self,
+        pass: &mut Pass<'_>,
+        declared: &Declared,
+        Decision { rollout, mut run, selected, deselected, runs_again }: Decision,
+        (restart, now): (Restart, Timestamp),
+        dispatcher: &mut Dispatcher<'_>,
+    ) -> Result<(), Error> {
+        let application = pass.application;
         self.open_trackers(application, &declared.revision, dispatcher).await?;
         dispatcher.is_complete = rollout == Rollout::Finished && run.phase == RunPhase::Succeeded;
         if dispatcher.is_hindered() {
-            status.phase(AppPhase::RunningWorkflow);
-            self.prune(application, declared, Occasion::Running, dispatcher).await?;
-            return Ok(SOON);
+            pass.status.phase(AppPhase::RunningWorkflow);
+            pass.wait(SOON);
+            return self.prune(pass, declared, Occasion::Running, dispatcher).await.map(drop);
         }
-        if restart.is_due(now) {
-            dispatcher.reset_runs().await?;
+        if let Some(id) = restart.id(&pass.reported.run, now) {
+            dispatcher.reset_runs(&id).await?;
         }
 
         Box::pin(self.prepare_releases(application, &declared.revision, rollout, restart.is_due(now), dispatcher))
             .await?;
         super::outputs::prepare(&declared.version.plan, rollout, dispatcher).await?;
-        let fresh = self.roll_out(application, declared, rollout, &mut run, dispatcher, status).await?;
-        status.drop_conditions(&[VALUES_CHANGED]);
-        let has_new_values = self.note_changed_values(application, &run, dispatcher, status).await;
-        restart.note(status, run.ended, now);
+        let fresh = self.roll_out(pass, declared, rollout, &mut run, dispatcher).await?;
+        pass.status.drop_conditions(&[VALUES_CHANGED]);
+        let has_new_values = self.note_changed_values(application, &run, dispatcher, &mut pass.status).await;
+        restart.note(&mut pass.status, run.ended, now);
         let has_ended = run.is_over() && rollout != Rollout::Finished;
         if has_ended {
-            self.close_revision(application, &declared.revision, &run, status).await?;
+            self.close_revision(application, &declared.revision, &run, &pass.status).await?;
         }
         // The status may report a result or applied objects only if the version has a tracker.
         if run.is_over() || dispatcher.trackers.root.as_ref().is_some_and(|root| !root.entries.is_empty()) {
-            dispatcher.ensure_current().await?;
+            dispatcher.store_current().await?;
         }
         dispatcher.is_complete = run.phase == RunPhase::Succeeded;
-        record_selection(selected, status, dispatcher).await?;
+        record_selection(selected, &mut pass.status, dispatcher).await?;
         self.report_deselected(application, &deselected, &dispatcher.trackers);
 
-        let is_healthy = self.maintain(application, declared, &fresh, dispatcher, status, objects).await;
-        let pods = Box::pin(self.assess_releases(application, dispatcher, status)).await;
-        let (is_healthy, are_pods_ready) = (is_healthy && pods != Pods::Failing, pods == Pods::Ready);
-        if has_ended || dispatcher.is_complete && is_healthy && are_pods_ready && !status.has_condition("StateKeep") {
-            self.rest(&client::cache::key(application));
+        if has_ended {
+            pass.state.rest();
         }
-        status.phase(app_phase(run.phase, is_healthy));
-        self.report_run(application, &declared.version.plan, &run, has_ended, status);
+        let is_healthy = self.maintain(pass, declared, &fresh, dispatcher).await;
+        let pods = Box::pin(self.assess_releases(application, dispatcher, &mut pass.status)).await;
+        let is_healthy = is_healthy && pods != Pods::Failing;
+        pass.is_unfinished |= pods != Pods::Ready;
+        pass.status.phase(app_phase(run.phase, is_healthy));
+        self.report_run(application, &declared.version.plan, &run, has_ended, &mut pass.status);
 
         let history = dispatcher.trackers.history.len();
-        let garbage = self.collect_garbage(application, declared, &run, dispatcher, status).await;
-        if dispatcher.is_complete && (has_ended || dispatcher.trackers.history.len() < history) {
-            self.collect_revisions(application, &declared.revision, dispatcher).await?;
+        self.collect_garbage(pass, declared, &run, dispatcher).await;
+        pass.state.has_surplus |= has_ended || dispatcher.trackers.history.len() < history;
+        if dispatcher.is_complete && pass.state.has_surplus {
+            self.collect_revisions(pass, &declared.revision, dispatcher).await;
         }
-        if has_ended && runs_again || !are_pods_ready || helm::has_values_sources(dispatcher) {
-            *objects = None;
-        }
-        let waits = [
-            garbage,
-            has_new_values.then_some(Duration::ZERO),
-            self.workflow_wait(application, &declared.version.plan, &run),
-            restart.wait(now).filter(|wait| !wait.is_zero()),
+
+        if dispatcher.is_complete && is_healthy && !pass.is_unfinished && !pass.status.has_condition("StateKeep") {
+            pass.state.rest();
+        } else if dispatcher.is_complete && (!is_healthy || pods != Pods::Ready) {
             // Read-only objects and Pods are not watched.
-            (dispatcher.is_complete && !(is_healthy && are_pods_ready))
-                .then(|| resync_after(self.backoff(application, 60))),
-            (has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()))
-                .then_some(Duration::ZERO),
-        ];
-        Ok(waits.into_iter().flatten().fold(self.interval(application), Duration::min))
+            let delay = resync_after(pass.state.backoff(application, 60));
+            pass.wait(delay);
+        }
+        if has_new_values || has_ended && (runs_again || application.annotation(names::ROLLBACK_TO).is_some()) {
+            pass.is_unfinished = true;
+            pass.wait(Duration::ZERO);
+        }
+        pass.is_unfinished |= helm::has_values_sources(dispatcher);
+        pass.wait(restart.wait(now).filter(|wait| !wait.is_zero()));
+        self.await_workflow(pass, &declared.version.plan, &run, &fresh);
+        Ok(())
     }
 
     /// Executes a rollout decision. Returns the services that the steps have assessed.
     async fn roll_out(
         &self,
-        application: &Value,
+        pass: &mut Pass<'_>,
         declared: &Declared,
         rollout: Rollout,
         run: &mut Run,
         dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-    ) -> Result<Vec<Service>, Interrupted> {
-        if matches!(rollout, Rollout::Start | Rollout::Restore) {
-            status.begin();
-            self.rest(&client::cache::key(application));
+    ) -> Result<Vec<Service>, Error> {
+        if rollout == Rollout::Finished {
+            return Ok(Vec::new());
         }
-        match rollout {
-            Rollout::Finished => Ok(Vec::new()),
-            Rollout::Restore => {
-                dispatcher.sync_runs().await?;
-                dispatcher.restore().await?;
-                status.fields.insert("workflow", run.to_value(&declared.version.plan));
-                Ok(Vec::new())
-            }
-            Rollout::Start | Rollout::Continue => {
-                dispatcher.sync_runs().await?;
-                dispatcher.dispatch(declared.version.policy_outputs(&declared.context())?).await?;
-                Ok(self.advance(application, declared, run, dispatcher, status).await?)
-            }
+        if rollout != Rollout::Continue {
+            pass.status.begin();
+            pass.state.rest();
+            pass.state.failures.clear();
         }
+        dispatcher.sync_runs().await?;
+        let fresh = if rollout == Rollout::Restore {
+            dispatcher.restore().await?;
+            pass.status.fields.insert("workflow", run.to_value(&declared.version.plan));
+            Vec::new()
+        } else {
+            let outputs = declared.version.policy_outputs(&declared.context())?;
+            try_dispatch(dispatcher.writer, &Mutex::new(&mut *dispatcher), outputs).await?;
+            self.advance(pass, declared, run, dispatcher).await?
+        };
+        pass.has_new_run = rollout != Rollout::Continue;
+        Ok(fresh)
     }
 
     /// Corrects drift, refreshes traits and assesses health. Returns whether all services are healthy.
     async fn maintain(
         &self,
-        application: &Value,
+        pass: &mut Pass<'_>,
         declared: &Declared,
         fresh: &[Service],
         dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
-        objects: &mut Option<u64>,
     ) -> bool {
-        self.keep(application, dispatcher, status).await;
-        *objects = self.fleet.versions(&client::cache::key(application));
+        self.keep(pass, dispatcher).await;
+        pass.objects = self.fleet.versions(dispatcher.writer.owner);
         if dispatcher.is_complete
-            && let Err(why) = Box::pin(self.refresh_traits(declared, dispatcher, status)).await
+            && let Err(why) = Box::pin(self.refresh_traits(declared, dispatcher, &pass.status)).await
         {
-            self.record_event(application, EventType::Warning, "FailedApply", &why);
-            *objects = None;
+            self.record_event(pass.application, EventType::Warning, "FailedApply", &why.to_string());
+            pass.retry(if why.is_transient() { 60 } else { 300 });
         }
         // The steps assessed their services before the digest was taken.
         let is_healthy =
-            self.assess(status, declared, dispatcher, if dispatcher.is_complete { &[] } else { fresh }).await;
-        status.fields.insert("appliedResources", dispatcher.applied());
+            self.assess(pass, declared, dispatcher, if dispatcher.is_complete { &[] } else { fresh }).await;
+        pass.status.fields.insert("appliedResources", dispatcher.applied());
         is_healthy
     }
 
@@ -206,14 +197,14 @@ impl Controller {
         application: &Value,
         revision: &Revision,
         dispatcher: &mut Dispatcher<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let owner =
             Owner { namespace: application.namespace(), name: application.name(), uid: application.meta_str("uid") };
         let (compression, generation) = (self.options.compression, runtime::status::generation(application));
         let trackers = &mut dispatcher.trackers;
         trackers.root.get_or_insert_with(|| Tracker::root(owner, compression));
         if trackers.current.is_some() {
-            return dispatcher.reactivate(generation).await;
+            return dispatcher.activate_current(generation).await;
         }
         let mut tracker = Tracker::versioned(owner, generation, &revision.name, &revision.publish_version, compression);
         tracker.set_json_annotation(names::POLICIES, &dispatcher.writer.policies.to_list());
@@ -229,7 +220,7 @@ impl Controller {
     }
 
     /// Heals the dispatched objects. A failure is reported and does not stop the reconciliation.
-    pub(super) async fn keep(&self, application: &Value, dispatcher: &mut Dispatcher<'_>, status: &mut Status) {
+    pub(super) async fn keep(&self, Pass { application, status, .. }: &mut Pass<'_>, dispatcher: &mut Dispatcher<'_>) {
         dispatcher.claim();
         let recorded = dispatcher.sync_runs().await.map_err(String::from);
         let mut kept = dispatcher.keep().await;
@@ -279,7 +270,7 @@ impl Controller {
         let patch = Patch::Merge(map! { "status" => status }.into());
         let api = self.client.api(&REVISIONS);
         match api.patch(application.namespace(), &revision.name, &patch, &PatchParams::status()).await {
-            Err(error) if !error.is_not_found() => Err(error),
+            Err(error) if !error.is_not_found() => Err(error.into()),
             _ => Ok(()),
         }
     }

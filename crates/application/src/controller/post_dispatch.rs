@@ -1,6 +1,7 @@
 //! Keeps the outputs of `PostDispatch` traits in step with their live workload after the workflow has succeeded.
 
 use object::Value;
+use tokio::sync::Mutex;
 
 use super::Controller;
 use super::resolve::Declared;
@@ -10,7 +11,7 @@ use crate::api::spec::{Attached, Component, bare, text};
 use crate::api::status::Status;
 use crate::cue_template;
 use crate::definition::catalog::{BUILT_IN_STEPS, Known};
-use crate::dispatch::Dispatcher;
+use crate::dispatch::{Dispatcher, Error, try_dispatch};
 use crate::health::observe::Look;
 use crate::policy::placement::Placement;
 use crate::render::{Context, Definitions, Environment, Interruption, is_later, render_in};
@@ -23,7 +24,7 @@ impl Controller {
         declared: &Declared,
         dispatcher: &mut Dispatcher<'_>,
         status: &Status,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         let (version, application) = (&declared.version, &declared.version.application);
         let has_later = |component: &&Component| !later_traits(component, &version.definitions).is_empty();
         let components: Vec<&Component> = version.components.iter().filter(has_later).collect();
@@ -31,7 +32,7 @@ impl Controller {
             return Ok(());
         }
         let revision = Revision::fetch(&self.client, application.namespace(), &declared.revision.name).await;
-        let Some(revision) = revision.map_err(|error| error.to_string())? else { return Ok(()) };
+        let Some(revision) = revision? else { return Ok(()) };
         let definitions = Known::read(&revision.object);
         if may_alter_components(version, &definitions) {
             return Ok(());
@@ -78,7 +79,7 @@ async fn refresh(
     definitions: &Known,
     (context, placement, is_deployed): (&Context, &Placement, bool),
     dispatcher: &mut Dispatcher<'_>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let environment = Environment::online(application, None).at(placement).deployed(is_deployed);
     let render = |live| match render_in(component, definitions, context, live, &environment) {
         Ok(objects) => Ok(objects),
@@ -87,18 +88,18 @@ async fn refresh(
     };
     let definition = definitions.component(&component.kind);
     let look = Look { component, definition, definitions, placement, context, wants_output: true };
-    let (service, live) = look.at(&render(None)?, dispatcher.writer).await?;
+    let (service, live) = look.at_known(&render(None)?, &[], dispatcher.writer).await?;
     if !service.health.healthy {
         return Ok(());
     }
     let (later, mut changed) = (later_traits(component, definitions), Vec::new());
     for object in render(Some(&live))? {
-        let entry = dispatcher.writer.entry(object).await?;
+        let entry = dispatcher.writer.scoped_entry(object).await?;
         let recorded = dispatcher.kept().get(&entry.key()).and_then(|known| known.raw.as_ref());
         let is_outdated = |raw: &Value| raw.label(names::REPLICA_KEY).is_none() && Some(raw) != entry.raw.as_ref();
         if later.iter().any(|it| it.has_label(&entry.from_trait)) && recorded.is_some_and(is_outdated) {
             changed.extend(entry.raw);
         }
     }
-    dispatcher.dispatch(changed).await
+    try_dispatch(dispatcher.writer, &Mutex::new(dispatcher), changed).await
 }

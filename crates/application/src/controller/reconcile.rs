@@ -2,14 +2,17 @@
 
 use std::time::Duration;
 
-use client::Error;
 use client::events::EventType;
 use keeper::internal::prune::DELETION_HELD;
 use object::Value;
+use runtime::internal::controller::{Error, Handle};
+use runtime::internal::resync_after;
+use runtime::status::is_deleted;
 
-use super::Controller;
-use super::pipeline::Interrupted;
-use super::resolve::{Declared, run_key};
+use super::pass::{Pass, State, digest};
+use super::resolve::Declared;
+use super::restart::Restart;
+use super::{Controller, is_edited, is_ignored};
 use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::status::{AppPhase, DRIFT_CORRECTED, Status};
@@ -18,30 +21,76 @@ use crate::dispatch::write::Writer;
 use crate::policy::Policies;
 use crate::tracker::Tracker;
 use crate::version::{Stopped, Version, publish_version};
+use crate::workflow::{Run, RunPhase};
 
 impl Controller {
-    /// Reconciles an Application. Returns the time until the next reconciliation.
-    pub(super) async fn reconcile(&self, application: &Value, listed: Vec<Value>) -> Result<Option<Duration>, Error> {
-        let key = client::cache::key(application);
+    /// Reconciles or finalizes an Application. `listed` are its trackers, if they have just been listed.
+    pub(super) async fn sync_application(
+        &self,
+        object: &Handle,
+        state: &mut State,
+        listed: Vec<Value>,
+    ) -> Result<Option<Duration>, Error> {
+        if is_ignored(object.seen()) {
+            return Ok(None);
+        }
+        let confined = self.enforce_trust(object).await?;
+        let object = confined.as_ref().unwrap_or(object);
+        if is_deleted(object.seen()) {
+            return self.finalize(object, state).await;
+        }
+        object.set_finalizer(names::FINALIZER, true).await?;
+        let application = object.latest();
+        // The author of a later version has not been verified.
+        if is_edited(object.seen(), &application) {
+            return Err(Error::Stale(object.describe()));
+        }
+        if let Some(delay) = self.steady_delay(&application, state) {
+            return Ok(Some(delay));
+        }
+        self.grant(&application).await?;
+        let mut pass = Pass::new(object, &application, state, self.options.resync, self.now());
+        self.deploy(&mut pass, listed).await?;
+        Ok(Some(pass.delay))
+    }
+
+    /// Returns the delay before the next reconciliation if nothing has changed since nothing was left to do.
+    fn steady_delay(&self, application: &Value, state: &mut State) -> Option<Duration> {
+        let (key, now) = (client::cache::key(application), self.now());
+        let (before, restart) = (state.steady.take()?, Restart::of(application, now));
+        let trackers = self.trackers.indexed("application", &key);
+        let trackers = trackers.iter().filter_map(|tracker| tracker.get("metadata")).collect();
+        let is_steady = !restart.is_open(now)
+            && application.annotation(names::ROLLBACK_TO).is_none()
+            && before == digest(application, trackers, self.fleet.versions(&key)?, self.catalogue.changes());
+        state.steady = Some(is_steady.then_some(before)?);
+        let delay = match application.str_at(&["status", "status"]) {
+            // No watch reports that it becomes healthy without a change of its objects.
+            Some("unhealthy") => resync_after(state.backoff(application, 60)),
+            _ => state.interval(application, self.options.resync),
+        };
+        Some(restart.wait(now).map_or(delay, |wait| delay.min(wait)))
+    }
+
+    /// Rolls out the declared version, or heals the last dispatched one if that fails, and writes the status.
+    async fn deploy(&self, pass: &mut Pass<'_>, listed: Vec<Value>) -> Result<(), Error> {
+        let (application, key) = (pass.application, pass.object.key());
         let (clusters, definitions) = (self.fleet.generation(), self.catalogue.changes());
-        let mut status = Status::of(application, self.now());
-        let declared = self.declared(application).await.and_then(|declared| {
-            Ok((
-                Policies::from_list(Policies::list_of(&declared.version.application)).map_err(Stopped::at("Parsed"))?,
-                declared,
-            ))
+        let declared = self.declared(pass).await.and_then(|declared| {
+            let policies = Policies::from_list(Policies::list_of(&declared.version.application));
+            Ok((policies.map_err(Stopped::at("Parsed"))?, declared))
         });
         let revision = declared.as_ref().map_or("", |(_, declared)| &declared.revision.name);
-        let mut trackers = match self.trackers(application, revision, publish_version(application), listed).await? {
+        let mut trackers = match self.trackers(pass.object, revision, publish_version(application), listed).await {
             Ok(trackers) => trackers,
-            Err(why) => {
-                status.phase(AppPhase::Starting);
-                status.condition("Ready", false, "ReconcileError", &why);
-                self.write_status(application, status).await?;
-                return Ok(Some(self.interval(application)));
+            Err(error) if error.is_retried() => return Err(error.into()),
+            Err(error) => {
+                pass.status.phase(AppPhase::Starting);
+                pass.status.condition("Ready", false, "ReconcileError", &error.to_string());
+                return pass.write_status().await;
             }
         };
-        let is_first = trackers.iter().next().is_none() && application.at(&["status", "workflow"]).is_none();
+        let is_first = trackers.iter().next().is_none() && pass.reported.run.key.is_empty();
         self.fleet.journal.set_first_deployment(&key, is_first);
         let (policies, declared) = match declared {
             Ok((policies, declared)) => (Ok(policies), Ok(declared)),
@@ -59,56 +108,55 @@ impl Controller {
             orphans: false,
             actor: actor.as_ref(),
         };
-        let is_complete = trackers.current.as_ref().is_some_and(|current| has_succeeded(application, current));
+        let is_complete = trackers.current.as_ref().is_some_and(|current| has_succeeded(&pass.reported.run, current));
         let mut dispatcher = Dispatcher { writer, client: &self.client, trackers, is_complete };
-        let mut objects = None;
         let outcome = match declared {
-            Ok(declared) => self.run_pipeline(application, declared, &mut dispatcher, &mut status, &mut objects).await,
-            Err(stopped) => Err(Interrupted::Stopped(stopped)),
+            Ok(declared) => self.run_pipeline(pass, declared, &mut dispatcher).await,
+            Err(stopped) => Err(stopped),
         };
         // Without its policies, healing could overwrite what `apply-once` or `read-only` exempts.
         if outcome.is_err() && policies.is_ok() {
-            self.keep(application, &mut dispatcher, &mut status).await;
-            self.assess_dispatched(application, &dispatcher, &mut status).await;
+            self.keep(pass, &mut dispatcher).await;
+            self.assess_dispatched(pass, &dispatcher).await;
         }
-        self.remember(&key, &dispatcher.trackers);
         self.report_releases(application, &dispatcher);
-        self.report_drift(application, &mut status);
-        self.report_held(application, &dispatcher.trackers, &mut status);
-        let is_done = outcome.is_ok();
-        let mut again = match outcome {
-            Ok(again) => again,
-            Err(Interrupted::Request(error)) => return Err(error),
-            Err(Interrupted::Stopped(stopped)) => {
-                self.report_stopped(application, &stopped, &mut status);
-                self.backoff(application, 300).min(self.interval(application))
+        self.report_drift(application, &mut pass.status);
+        self.report_held(application, &dispatcher.trackers, &mut pass.status);
+        if let Err(stopped) = outcome {
+            if stopped.why.is_transient() || stopped.stage == "Workflow" && stopped.why.is_retried() {
+                return Err(stopped.why.into());
             }
-        };
-        self.place(&key, &dispatcher.trackers, &mut status);
-        if status.has_condition("StateKeep") && !status.has_condition("ClustersReachable") {
-            again = again.min(self.backoff(application, 60));
+            self.report_stopped(application, &stopped, &mut pass.status);
+            pass.retry(300);
         }
-        // After a failure, a tracker in memory may have a change that was not stored.
-        if is_done && !status.has_condition("StateKeep") && dispatcher.trackers.component_revisions.is_none() {
-            self.memory.lock().recent.put(&key, dispatcher.trackers);
+        self.place(&key, &dispatcher.trackers, &mut pass.status);
+        if pass.status.has_condition("StateKeep") && !pass.status.has_condition("ClustersReachable") {
+            pass.retry(60);
         }
-        let is_steady = is_steady(&status);
-        self.write_status(application, status).await?;
-        // Clusters that joined or left in the meantime have not been considered.
-        if is_steady && clusters == self.fleet.generation() {
-            self.note_steady(application, definitions, objects);
+        pass.write_status().await?;
+
+        // Clusters that joined or left in the meantime have not been considered, nor have other clients' writes.
+        let (trackers, latest) = (dispatcher.trackers, pass.object.latest());
+        let is_current = clusters == self.fleet.generation() && !is_edited(application, &latest);
+        if is_current && !pass.is_unfinished && is_steady(&pass.status, &latest) {
+            let stored = trackers.iter().filter(|it| it.is_stored()).map(|it| &it.metadata).collect();
+            pass.state.steady = pass.objects.map(|objects| digest(&latest, stored, objects, definitions));
         }
-        Ok(Some(again))
+        if trackers.component_revisions.is_none() {
+            self.memory.lock().recent.put(&key, trackers);
+        }
+        Ok(())
     }
 
     /// Updates the health of the last dispatched version from its revision. The status stays if that cannot be read.
-    async fn assess_dispatched(&self, application: &Value, dispatcher: &Dispatcher<'_>, status: &mut Status) {
+    async fn assess_dispatched(&self, pass: &mut Pass<'_>, dispatcher: &Dispatcher<'_>) {
+        let application = pass.application;
         let name = dispatcher.trackers.current.as_ref().map_or("", |current| current.label(names::APP_REVISION));
         if let Ok(Some(revision)) = Revision::fetch(&self.client, application.namespace(), name).await
-            && application.str_at(&["status", "workflow", "appRevision"]) == Some(run_key(&revision))
+            && pass.reported.is_run_of(&revision)
             && let Ok(version) = Version::resolve(&self.catalogue, application, Some(&revision)).await
         {
-            self.assess(status, &Declared { version, revision, is_runnable: false }, dispatcher, &[]).await;
+            self.assess(pass, &Declared { version, revision, is_runnable: false }, dispatcher, &[]).await;
         }
     }
 
@@ -137,21 +185,20 @@ impl Controller {
     }
 }
 
-/// Returns whether the status reports a successful workflow for the version of a tracker.
-fn has_succeeded(application: &Value, tracker: &Tracker) -> bool {
-    let workflow = |key| application.str_at(&["status", "workflow", key]).unwrap_or_default();
-    workflow("status") == "succeeded"
-        && [tracker.publish_version(), tracker.label(names::APP_REVISION)].contains(&workflow("appRevision"))
+/// Returns whether a run has succeeded for the version of a tracker.
+fn has_succeeded(run: &Run, tracker: &Tracker) -> bool {
+    run.phase == RunPhase::Succeeded
+        && [tracker.publish_version(), tracker.label(names::APP_REVISION)].contains(&run.key.as_str())
 }
 
-/// Whether nothing is left to do, and no time will change that: the workflow is over, everything is kept, and no garbage
-/// is waited for.
-fn is_steady(status: &Status) -> bool {
-    let conditions = status.fields.get("conditions").and_then(Value::as_array).unwrap_or_default();
-    let is_ready = |condition: &Value| {
-        condition.str_at(&["type"]) == Some("Ready") && condition.str_at(&["status"]) == Some("True")
-    };
+/// Returns whether time alone will not change a status: the workflow is over, everything is healed, and no garbage is
+/// left. `stored` is the Application after the status was written.
+fn is_steady(status: &Status, stored: &Value) -> bool {
+    let is_ready =
+        crate::api::status::condition(stored, "Ready").is_some_and(|it| it.str_at(&["status"]) == Some("True"));
     // Held objects are not watched.
-    let is_kept = conditions.iter().all(|it| !matches!(it.str_at(&["type"]), Some("StateKeep" | DELETION_HELD)));
-    is_kept && conditions.iter().any(is_ready)
+    is_ready
+        && stored.at(&["status", "workflow"]).is_some()
+        && !status.has_condition("StateKeep")
+        && !status.has_condition(DELETION_HELD)
 }

@@ -1,10 +1,11 @@
 //! Finding or creating the revision of an Application's spec.
 
-use client::Error;
 use client::events::EventType;
 use object::{Value, map};
 
-use super::Controller;
+use super::pass::Pass;
+use super::{Controller, is_edited};
+use crate::api::error::Error;
 use crate::api::kinds::REVISIONS;
 use crate::api::revision::{self, Revision};
 use crate::api::spec::list;
@@ -29,27 +30,29 @@ impl Declared {
 
 impl Controller {
     /// Resolves the spec of an Application. A spec gets a revision only after it has been validated.
-    pub(super) async fn declared(&self, application: &Value) -> Result<Declared, Stopped> {
-        let (parsed, unrevised) = (Stopped::at::<String>("Parsed"), Stopped::at::<Error>("Revision"));
-        let revisions = self.known_revisions(application).await.map_err(&unrevised)?;
-        let pinned = version::pinned_revision(&self.client, application, &revisions).await.map_err(&unrevised)?;
-        self.expire_rollback(application, pinned.as_ref(), &revisions).await.map_err(&unrevised)?;
+    pub(super) async fn declared(&self, pass: &Pass<'_>) -> Result<Declared, Stopped> {
+        let (parsed, unrevised) = (Stopped::at::<Error>("Parsed"), Stopped::at::<Error>("Revision"));
+        let application = pass.application;
+        let revisions = self.known_revisions(pass).await.map_err(&unrevised)?;
+        let pinned = version::pinned_revision(&self.client, application, &revisions).await;
+        let pinned = pinned.map_err(Stopped::at("Revision"))?;
+        self.expire_rollback(pass, pinned.as_ref(), &revisions).await.map_err(&unrevised)?;
         if let Some(revision) = pinned {
             let version = Version::resolve(&self.catalogue, application, Some(&revision)).await?;
             self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
-        let (mut version, known) = self.unpinned(application, &revisions).await?;
+        let (mut version, known) = self.unpinned(pass, &revisions).await?;
         for warning in &version.warnings {
             self.record_event(application, EventType::Warning, "GlobalPolicyFailed", warning);
         }
-        if let Some(revision) = known.clone().filter(|revision| is_run(application, revision)) {
+        if let Some(revision) = known.clone().filter(|revision| pass.reported.is_run_of(revision)) {
             version.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
             self.check_sources(application, &version).await.map_err(&parsed)?;
             return Ok(Declared { version, revision, is_runnable: false });
         }
         self.make_runnable(application, &mut version, true).await.map_err(&parsed)?;
-        version.validate().map_err(&parsed)?;
+        version.validate().map_err(Stopped::at("Parsed"))?;
         if list(application, &["spec", "policies"]).iter().any(|policy| policy.str_at(&["type"]) == Some("debug")) {
             let message = "the debug policy has no effect; use `stanchion app dry-run` to inspect rendered objects";
             self.record_event(application, EventType::Warning, "PolicySkipped", message);
@@ -62,7 +65,7 @@ impl Controller {
         }
         let revision = match known {
             Some(revision) => revision,
-            None => self.create_revision(application, &version, &revisions).await.map_err(&unrevised)?,
+            None => self.create_revision(pass, &version, &revisions).await.map_err(&unrevised)?,
         };
         Ok(Declared { version, revision, is_runnable: true })
     }
@@ -73,24 +76,21 @@ impl Controller {
         application: &Value,
         version: &mut Version,
         is_new: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), Error> {
         version.load_definitions(&self.catalogue, is_new).await?;
         self.check_sources(application, version).await?;
-        self.unseal_referred(application, version).await.map_err(|error| error.to_string())?;
+        self.unseal_referred(application, version).await?;
         // An Application must not reveal objects that its author may not read.
         let actor = self.fleet.actor_of(application);
-        Ok(version
+        version
             .definitions
             .load_referred(&self.fleet, actor.as_ref(), application.namespace(), &version.components)
-            .await?)
+            .await
     }
 
     /// Resolves the spec against the current definitions, and finds the revision that holds the result.
-    async fn unpinned(
-        &self,
-        application: &Value,
-        revisions: &[Revision],
-    ) -> Result<(Version, Option<Revision>), Stopped> {
+    async fn unpinned(&self, pass: &Pass<'_>, revisions: &[Revision]) -> Result<(Version, Option<Revision>), Stopped> {
+        let Pass { application, reported, .. } = pass;
         let mut version = Version::resolve(&self.catalogue, application, None).await?;
         if auto_updates(application) {
             version.load_components(&self.catalogue, false).await.map_err(Stopped::at("Parsed"))?;
@@ -100,24 +100,22 @@ impl Controller {
         if !publish_version(application).is_empty() {
             return Ok((version, None));
         }
-        let latest = |key| application.str_at(&["status", "latestRevision", key]).unwrap_or_default();
         // The status is enough, even if the revision was deleted.
-        let metadata =
-            map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
-        let reported = Revision::read(map! { "metadata" => metadata }.into());
-        if let Some(revision) = reported.filter(|it| it.hash == version.hash && is_run(application, it)) {
+        if let Some(revision) = reported.revision.clone().filter(|it| it.hash == version.hash && reported.is_run_of(it))
+        {
             return Ok((version, Some(revision)));
         }
+        let latest = reported.revision.as_ref().map_or("", |revision| &revision.name);
         // KubeVela does not label its revisions with the namespace. With `autoUpdate`, the digest covers the built-in
         // definitions, which differ between releases.
         let is_foreign = |it: &&Revision| {
             it.publish_version.is_empty()
                 && (it.object.label(names::APP_NAMESPACE).is_none() || auto_updates(application))
         };
-        if revisions.iter().filter(is_foreign).any(|revision| revision.name == latest("name")) {
-            let inherited = match Revision::fetch(&self.client, application.namespace(), latest("name")).await {
+        if revisions.iter().filter(is_foreign).any(|revision| revision.name == latest) {
+            let inherited = match Revision::fetch(&self.client, application.namespace(), latest).await {
                 // A damaged revision must not block new versions.
-                Err(Error::Content(_)) => None,
+                Err(client::Error::Content(_)) => None,
                 fetched => fetched.map_err(Stopped::at("Revision"))?,
             };
             if let Some(revision) = inherited.filter(|revision| version.is_held_by(application, revision)) {
@@ -132,51 +130,43 @@ impl Controller {
     /// selects the same revision without it.
     async fn expire_rollback(
         &self,
-        application: &Value,
+        pass: &Pass<'_>,
         pinned: Option<&Revision>,
         revisions: &[Revision],
     ) -> Result<(), Error> {
-        let Some(target) = application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
+        let Some(target) = pass.application.annotation(names::ROLLBACK_TO) else { return Ok(()) };
         if let Some(pinned) = pinned.filter(|pinned| pinned.name == target) {
-            let is_finished = application.at(&["status", "workflow", "finished"]) == Some(&Value::Bool(true));
-            if !is_finished || !is_run(application, pinned) {
+            if !pass.reported.run.is_over() || !pass.reported.is_run_of(pinned) {
                 return Ok(());
             }
-            let selected = self.unpinned(application, revisions).await.ok().and_then(|(_, revision)| revision);
+            let selected = self.unpinned(pass, revisions).await.ok().and_then(|(_, revision)| revision);
             if selected.is_none_or(|selected| selected.name != target) {
                 return Ok(());
             }
         }
-        let metadata = map! {
-            "resourceVersion" => application.meta_str("resourceVersion"),
-            "annotations" => map! { names::ROLLBACK_TO => Value::Null },
-        };
-        match self.patch(application, map! { "metadata" => metadata }.into()).await {
-            Err(error) if error.is_conflict() => Ok(()),
-            outcome => outcome,
-        }
+        let patch = map! { "metadata" => map! { "annotations" => map! { names::ROLLBACK_TO => Value::Null } } };
+        // An edit in the meantime may be another rollback.
+        Ok(pass.object.patch(|latest| (!is_edited(pass.application, latest)).then(|| patch.clone().into())).await?)
     }
 
     /// Returns the revisions of an Application, including those it names that the cache does not have yet.
-    async fn known_revisions(&self, application: &Value) -> Result<Vec<Revision>, Error> {
+    async fn known_revisions(&self, Pass { application, reported, .. }: &Pass<'_>) -> Result<Vec<Revision>, Error> {
         let cached = self.revisions(application);
-        let named =
-            [application.str_at(&["status", "latestRevision", "name"]), application.annotation(names::ROLLBACK_TO)];
+        let named = [reported.revision.as_ref().map(|it| it.name.as_str()), application.annotation(names::ROLLBACK_TO)];
         if named.into_iter().flatten().all(|name| cached.iter().any(|revision| revision.name == name)) {
             return Ok(cached);
         }
-        Revision::list(&self.client, application).await
+        Ok(Revision::list(&self.client, application).await?)
     }
 
     async fn create_revision(
         &self,
-        application: &Value,
+        Pass { application, reported, .. }: &Pass<'_>,
         version: &Version,
         known: &[Revision],
     ) -> Result<Revision, Error> {
-        let reported = application.at(&["status", "latestRevision", "revision"]).and_then(Value::as_int);
-        let number = known.iter().map(|revision| revision.number).chain(reported).max().unwrap_or_default();
-        let mut source = application.clone();
+        let number = known.iter().chain(&reported.revision).map(|revision| revision.number).max().unwrap_or_default();
+        let mut source = Value::clone(application);
         source.get_mut("spec").into_iter().for_each(crate::api::spec::name_policies);
         let mut object = revision::new(&source, number.saturating_add(1), &version.hash, version.definitions.to_map());
         if application.annotation(names::AUTO_REVISION) == Some("true") {
@@ -190,7 +180,7 @@ impl Controller {
             created => created,
         };
         let is_same = |it: &Revision| it.hash == version.hash && it.publish_version == publish_version(application);
-        let taken = || Error::Content(format!("ApplicationRevision {} already holds another version", object.name()));
+        let taken = || Error::Invalid(format!("ApplicationRevision {} already holds another version", object.name()));
         Revision::read(created?).filter(is_same).ok_or_else(taken)
     }
 }
@@ -198,9 +188,4 @@ impl Controller {
 /// Returns the value of `status.workflow.appRevision` for a revision.
 pub(super) fn run_key(revision: &Revision) -> &str {
     if revision.publish_version.is_empty() { &revision.name } else { &revision.publish_version }
-}
-
-/// Returns whether the workflow in the status is that of a revision.
-fn is_run(application: &Value, revision: &Revision) -> bool {
-    application.str_at(&["status", "workflow", "appRevision"]) == Some(run_key(revision))
 }

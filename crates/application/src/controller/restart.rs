@@ -5,15 +5,15 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use object::{Value, map};
 
-use client::Error;
+use runtime::internal::controller::Error;
 
-use super::Controller;
+use super::pass::Pass;
 use crate::api::names;
 use crate::api::status::Status;
-use crate::workflow;
+use crate::workflow::{self, Run};
 
 /// The field of the status with the time of the next run.
-const SCHEDULED: &str = "workflowRestartScheduledAt";
+pub(super) const SCHEDULED: &str = "workflowRestartScheduledAt";
 
 /// What the annotation asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ impl Restart {
     }
 
     /// The time of a run that is asked for and not noted yet.
-    fn unnoted(self) -> Option<Timestamp> {
+    pub fn unnoted(self) -> Option<Timestamp> {
         match self.asked {
             Some(RestartRequest::At(time)) if self.noted != Some(time) => Some(time),
             _ => None,
@@ -69,6 +69,12 @@ impl Restart {
     /// Whether it is now.
     pub fn is_due(self, now: Timestamp) -> bool {
         self.time().is_some_and(|time| time <= now)
+    }
+
+    /// Identifies a due restart by its time and by the run that it replaces.
+    pub fn id(self, replaced: &Run, now: Timestamp) -> Option<String> {
+        let times = [self.time(), replaced.begun, replaced.ended].map(|time| time.unwrap_or_default().to_string());
+        self.is_due(now).then(|| times.join(" "))
     }
 
     /// Whether something is to be done about it: to run the workflow, or to note when.
@@ -106,27 +112,18 @@ fn whole(time: Timestamp) -> Timestamp {
     Timestamp::from_second(second).unwrap_or(time)
 }
 
-impl Controller {
-    /// When the workflow is to run again. One run that an annotation asks for is noted in the status first: `None` then,
-    /// and once that is written all goes on at the next look, which takes the annotation off. What is noted stays until the
-    /// run is written into the status, so that it is neither lost nor done twice, whatever fails in between.
-    pub(super) async fn restart(
-        &self,
-        application: &Value,
-        status: &mut Status,
-        now: Timestamp,
-    ) -> Result<Option<Restart>, Error> {
-        let mut restart = Restart::of(application, now);
-        if let Some(time) = restart.unnoted() {
-            status.fields.insert(SCHEDULED, time.to_string());
-            return Ok(None);
-        }
-        if let Some(RestartRequest::At(_)) = restart.asked {
-            let annotations = map! { names::RESTART_WORKFLOW => Value::Null };
-            self.patch(application, map! { "metadata" => map! { "annotations" => annotations } }.into()).await?;
-            restart.asked = None;
-        }
-        Ok(Some(restart))
+impl Pass<'_> {
+    /// Removes the annotation that has requested a single run. Call it once the status has the time of that run, which
+    /// stays there until the status has the run itself. The request is thus neither lost nor repeated.
+    pub async fn expire_restart(&self, restart: Restart) -> Result<(), Error> {
+        let requested = self.application.annotation(names::RESTART_WORKFLOW);
+        let remove = |latest: &Value| {
+            let patch =
+                map! { "metadata" => map! { "annotations" => map! { names::RESTART_WORKFLOW => Value::Null } } };
+            let is_single = matches!(restart.asked, Some(RestartRequest::At(_)));
+            (is_single && latest.annotation(names::RESTART_WORKFLOW) == requested).then(|| patch.into())
+        };
+        self.object.patch(remove).await
     }
 }
 

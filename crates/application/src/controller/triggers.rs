@@ -1,16 +1,15 @@
-//! The changes that queue an Application: its own, and those of its objects, trackers, definitions and clusters.
+//! The changes that queue an Application besides its own: those of its objects, trackers, definitions and clusters.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Change, Queue};
+use client::Queue;
 use object::Value;
-use runtime::runner::{self, Reconciler};
-use runtime::status::is_deleted;
+use runtime::runner;
+use runtime::status::{generation, is_deleted};
 
-use super::cached::unpack_application;
+use super::Controller;
 use super::definition_history::{self, Revisions};
-use super::{Controller, is_ignored};
 use crate::api::spec::bare;
 use crate::api::{names, status};
 use crate::definition::kind::DefinitionKind;
@@ -32,22 +31,15 @@ impl Controller {
         }));
     }
 
-    /// Queues an Application when another client changes it, and waiting Applications when a phase changes.
-    pub(super) fn follow_applications(self: &Arc<Self>, queue: &Queue) {
+    /// Queues the Applications that wait for others when a phase changes.
+    pub(super) fn follow_dependencies(self: &Arc<Self>, queue: &Queue) {
         let (queue, controller) = (queue.clone(), Arc::downgrade(self));
         self.applications.subscribe(move |change| {
             let [old, new] =
                 [&change.old, &change.new].map(|it| it.as_deref().and_then(|it| it.at(&["status", "status"])));
-            let Some(controller) = controller.upgrade() else { return };
-            if change.old.is_none() && controller.postpone(change.object()) {
-                return;
-            }
-            if old != new {
+            if let Some(controller) = controller.upgrade().filter(|_| old != new) {
                 let dependents = controller.memory.lock().dependents.clone();
                 dependents.into_iter().for_each(|key| queue.after(key, HEALTH_DELAY));
-            }
-            if is_external(change) {
-                queue.add(change.key());
             }
         });
     }
@@ -67,8 +59,13 @@ impl Controller {
             let Some(owner) = owner_of(tracker) else { return };
             let was_deleted = change.old.as_deref().is_some_and(is_deleted);
             let is_newly_deleted = !was_deleted && change.new.as_deref().is_none_or(is_deleted);
-            // A tracker that another client created, such as from a backup, has to be adopted.
-            let is_known = || controller.has_made(&owner, tracker.name()) || controller.is_unverified(&owner);
+            // A tracker may come from a backup, or from a write whose response was lost. That of a new Application is
+            // already known, and a further reconciliation would cost requests.
+            let is_known = || {
+                let is_first =
+                    |it: Arc<Value>| generation(&it) == 1 && tracker.label(names::APP_UID) == Some(it.meta_str("uid"));
+                controller.applications.get_key(&owner).is_some_and(is_first) || controller.is_unverified(&owner)
+            };
             // Detaching a cluster rewrites the trackers that wait for it.
             let is_waiting = || {
                 let application = controller.applications.get_key(&owner);
@@ -109,20 +106,6 @@ impl Controller {
         }
     }
 
-    /// Leaves an Application to the verification if it exists at the start and is not known to have changed.
-    fn postpone(&self, application: &Value) -> bool {
-        let key = client::cache::key(application);
-        {
-            let mut memory = self.memory.lock();
-            if memory.has_started || !self.can_wait(application) || is_ignored(application) {
-                return false;
-            }
-            memory.unverified.insert(key.clone(), None);
-        }
-        self.expect_objects(&key, &unpack_application(application));
-        true
-    }
-
     /// Returns a queue of the changed definitions, whose revisions have to be recorded. The Applications that a change
     /// affects are added to `applications`.
     pub(super) fn follow_definitions(self: &Arc<Self>, applications: &Queue) -> Queue {
@@ -143,7 +126,6 @@ impl Controller {
                 let Some(controller) = controller.upgrade() else { return };
                 Revisions(controller.clone()).note_replaced(&key, change);
                 definitions.add(key);
-                let generation = |object: &Value| object.at(&["metadata", "generation"]).cloned();
                 let old_generation = change.old.as_deref().map(generation);
                 let edited = change
                     .new
@@ -192,21 +174,4 @@ fn uses(application: &Value, of: DefinitionKind, definition: &str) -> bool {
 fn has_references(application: &Value) -> bool {
     let workflow = application.at(&["spec", "workflow"]);
     workflow.is_some_and(|workflow| workflow.str_at(&["ref"]).is_some() || workflow.get("steps").is_some())
-}
-
-/// Returns whether another client changed an Application's desired state, or controlled its workflow.
-fn is_external(change: &Change) -> bool {
-    let (Some(old), Some(new)) = (change.old.as_deref(), change.new.as_deref()) else { return true };
-    let metadata = |object: &Value, key: &str| object.at(&["metadata", key]).cloned();
-    let flag =
-        |object: &Value, key: &str| object.at(&["status", "workflow", key]).and_then(Value::as_bool) == Some(true);
-    let steps = |object: &Value| object.at(&["status", "workflow", "steps"]).cloned();
-    ["generation", "deletionTimestamp", "labels", "annotations"].iter().any(|key| metadata(old, key) != metadata(new, key))
-        // The controller continues by itself after it adds the finalizer.
-        || !new.meta_list("finalizers").contains(&names::FINALIZER)
-        || flag(old, "suspend") && !flag(new, "suspend")
-        // A step that suspends the run changes the steps as well.
-        || !flag(old, "suspend") && flag(new, "suspend") && steps(old) == steps(new)
-        || !flag(old, "terminated") && flag(new, "terminated")
-        || old.at(&["status", "workflow"]).is_some() && new.at(&["status", "workflow"]).is_none()
 }

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use client::Error;
-use object::Value;
 use runtime::internal::resync_after;
 
 use super::Controller;
 use super::health::merge_services;
+use super::pass::Pass;
 use super::resolve::Declared;
+use crate::api::error::Error;
 use crate::api::spec::{Component, bare};
-use crate::api::status::Status;
 use crate::cue_template::meter;
 use crate::dispatch::Dispatcher;
+use crate::health::Basis;
 use crate::health::observe::Service;
 use crate::workflow::execute::Executor;
 use crate::workflow::secrecy::{Outputs, redact_messages};
@@ -22,14 +22,13 @@ use crate::workflow::{Phase, Plan, Reason, Run, RunPhase, Step, condition, conte
 const WATCHED: Duration = Duration::from_secs(60);
 
 impl Controller {
-    /// Runs the workflow as far as it can go and writes it to `status`. Returns the services that the steps assessed.
+    /// Runs the workflow as far as it can go and adds it to the status. Returns the services that the steps assessed.
     pub(super) async fn advance(
         &self,
-        application: &Value,
+        Pass { application, status, state, .. }: &mut Pass<'_>,
         declared: &Declared,
         run: &mut Run,
         dispatcher: &mut Dispatcher<'_>,
-        status: &mut Status,
     ) -> Result<Vec<Service>, Error> {
         let (key, version) = (client::cache::key(application), &declared.version);
         let previous = status.fields.get("workflow").filter(|_| !run.steps.is_empty()).cloned().unwrap_or_default();
@@ -39,7 +38,7 @@ impl Controller {
             run.outputs = context::load(&self.client, application, backend).await?;
         }
         super::outputs::verify(&run.outputs, dispatcher)?;
-        for (name, failures) in self.memory.lock().failures.remove(&key).unwrap_or_default() {
+        for (name, failures) in std::mem::take(&mut state.failures) {
             run.steps.entry(name).and_modify(|state| state.failures = state.failures.max(failures));
         }
         let (outputs, steps) = (Outputs::open(&self.client, application, run).await?, run.steps.clone());
@@ -66,10 +65,7 @@ impl Controller {
             self.memory.lock().dependents.remove(&key);
         } else {
             let failing = run.steps.iter().filter(|(_, state)| state.failures > 0);
-            self.memory
-                .lock()
-                .failures
-                .insert(key, failing.map(|(name, state)| (name.clone(), state.failures)).collect());
+            state.failures = failing.map(|(name, state)| (name.clone(), state.failures)).collect();
             if stored != outputs.stored {
                 backend = Some(context::save(&self.client, application, backend.as_ref(), &stored).await?);
             }
@@ -109,8 +105,8 @@ impl Controller {
         run.settle(plan, self.now());
     }
 
-    /// Returns the time after which a workflow has more to do without any event.
-    pub(super) fn workflow_wait(&self, application: &Value, plan: &Plan, run: &Run) -> Option<Duration> {
+    /// Requests a reconciliation for when a workflow has more to do without any event. The steps have assessed `fresh`.
+    pub(super) fn await_workflow(&self, pass: &mut Pass<'_>, plan: &Plan, run: &Run, fresh: &[Service]) {
         let now = self.now();
         let deadline = run.next_deadline(plan, now).and_then(|at| Duration::try_from(at.duration_since(now)).ok());
         let waits_for_health = |step: &Step| {
@@ -118,16 +114,18 @@ impl Controller {
             state.is_over()
                 || state.phase == Phase::Pending
                 || state.reason == Reason::Wait && matches!(bare(&step.kind), "apply-component" | "deploy")
-                    // No watch reports that a request which timed out would now succeed.
-                    && !state.message.contains(crate::health::UNKNOWN)
         };
-        let is_watched = || self.fleet.versions(&client::cache::key(application)).is_some();
-        let poll = match run.phase {
-            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => resync_after(WATCHED),
-            RunPhase::Executing => self.backoff(application, 60),
-            RunPhase::Suspending => return deadline,
-            _ => return None,
+        // No watch reports that a request which timed out would now succeed.
+        let is_watched = || {
+            fresh.iter().all(|service| service.basis != Basis::Unknown)
+                && self.fleet.versions(&pass.object.key()).is_some()
         };
-        Some(deadline.map_or(poll, |deadline| deadline.min(poll)))
+        match run.phase {
+            RunPhase::Executing if plan.all().all(waits_for_health) && is_watched() => pass.wait(resync_after(WATCHED)),
+            RunPhase::Executing => pass.retry(60),
+            RunPhase::Suspending => {}
+            _ => return,
+        }
+        pass.wait(deadline);
     }
 }

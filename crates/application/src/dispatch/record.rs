@@ -26,13 +26,7 @@ impl Dispatcher<'_> {
             Slot::Current => &mut self.trackers.current,
             Slot::Root => &mut self.trackers.root,
         };
-        let tracker = tracker.as_mut().ok_or(Error::NoTracker)?;
-        let mut changed = tracker.clone();
-        if change(&mut changed) {
-            store(&api, &mut changed).await?;
-            *tracker = changed;
-        }
-        Ok(())
+        update(&api, tracker.as_mut().ok_or(Error::NoTracker)?, change).await
     }
 
     /// Records entries in the tracker that their policy selects, and then removes them from the other one.
@@ -84,6 +78,11 @@ impl Dispatcher<'_> {
     ///
     /// If the request fails.
     pub async fn ensure_current(&mut self) -> Result<(), String> {
+        Ok(self.store_current().await?)
+    }
+
+    /// Like [`Dispatcher::ensure_current`], with a typed error.
+    pub(crate) async fn store_current(&mut self) -> Result<(), Error> {
         if self.trackers.current.as_ref().is_some_and(|current| !current.is_stored()) {
             self.update(Slot::Current, |_| true).await?;
         }
@@ -123,6 +122,11 @@ impl Dispatcher<'_> {
     ///
     /// If the tracker cannot be stored.
     pub async fn reactivate(&mut self, generation: i64) -> Result<(), String> {
+        Ok(self.activate_current(generation).await?)
+    }
+
+    /// Like [`Dispatcher::reactivate`], with a typed error.
+    pub(crate) async fn activate_current(&mut self, generation: i64) -> Result<(), Error> {
         let Some(current) = self.trackers.current.as_ref().filter(|current| current.is_stored()) else { return Ok(()) };
         // KubeVela finds the current tracker by its generation, and would collect one that is behind.
         if current.generation == generation && !self.trackers.is_superseded() {
@@ -133,8 +137,22 @@ impl Dispatcher<'_> {
             current.activate(generation, sequence);
             true
         };
-        Ok(self.update(Slot::Current, activate).await?)
+        self.update(Slot::Current, activate).await
     }
+}
+
+/// Changes a copy of a tracker. If `change` returns true, the copy is stored, and then replaces the tracker.
+pub(super) async fn update(
+    api: &Api,
+    tracker: &mut Tracker,
+    change: impl FnOnce(&mut Tracker) -> bool,
+) -> Result<(), Error> {
+    let mut changed = tracker.clone();
+    if change(&mut changed) {
+        store(api, &mut changed).await?;
+        *tracker = changed;
+    }
+    Ok(())
 }
 
 /// Creates or updates a tracker, and replaces its metadata with the stored one.

@@ -10,12 +10,15 @@ use client::{Patch, PatchParams};
 use object::{Map, Value, map};
 use runtime::status::is_deleted;
 
-use super::record::store;
+use super::record::update;
 use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::names;
 use crate::merge::normalize::is_core;
 use crate::tracker::{Entry, Tracker};
+
+/// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
+const RESTART: &str = "tracker.stanchion.dev/restart";
 
 fn is_job(object: &Value) -> bool {
     object.str_at(&["apiVersion"]) == Some("batch/v1") && object.str_at(&["kind"]) == Some("Job")
@@ -98,6 +101,16 @@ impl Tracker {
             }
         }
         !runs.is_empty() && self.set_json_annotation(names::RUNS, &runs.into())
+    }
+
+    /// Forgets the outcomes, unless that was already done for this restart. Returns whether anything changed.
+    fn reset_runs(&mut self, restart: &str) -> bool {
+        let (is_new, mut runs) = (self.set_json_annotation(RESTART, &restart.into()), self.runs());
+        if is_new && !runs.is_empty() {
+            runs.values_mut().for_each(|run| drop(run.remove_at(&["outcome"])));
+            self.set_json_annotation(names::RUNS, &runs.into());
+        }
+        is_new
     }
 
     /// Returns whether the workload of an entry has finished.
@@ -214,8 +227,8 @@ impl Dispatcher<'_> {
                     runs.insert(record_key(entry), run);
                 }
             }
-            if !runs.is_empty() && tracker.set_json_annotation(names::RUNS, &runs.into()) {
-                store(&api, tracker).await?;
+            if runs != tracker.runs() {
+                update(&api, tracker, |it| it.set_json_annotation(names::RUNS, &runs.into())).await?;
             }
         }
         for (entry, live) in held {
@@ -225,19 +238,36 @@ impl Dispatcher<'_> {
     }
 
     /// Forgets the outcomes of the current version, so that a restarted workflow recreates the workloads that are gone.
+    /// A restart stays due until the status is written, so the trackers record that they were reset for it.
     ///
     /// # Errors
     ///
     /// If a tracker cannot be stored.
-    pub(crate) async fn reset_runs(&mut self) -> Result<(), Error> {
+    pub(crate) async fn reset_runs(&mut self, restart: &str) -> Result<(), Error> {
         let api = self.api();
         for tracker in [&mut self.trackers.current, &mut self.trackers.root].into_iter().flatten() {
-            let mut runs = tracker.runs();
-            runs.values_mut().for_each(|run| drop(run.remove_at(&["outcome"])));
-            if !runs.is_empty() && tracker.set_json_annotation(names::RUNS, &runs.into()) {
-                store(&api, tracker).await?;
+            if tracker.is_stored() {
+                update(&api, tracker, |it| it.reset_runs(restart)).await?;
+            } else {
+                tracker.reset_runs(restart);
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stored_restart_does_not_reset_its_own_outcome() {
+        let stored = object::json::parse(include_bytes!("restarted.fixture.json")).unwrap();
+        let mut tracker = Tracker::read(&stored).unwrap();
+        let job = tracker.entries[0].clone();
+        assert!(!tracker.reset_runs("2026-12-26T10:05:00Z 2026-12-26T10:00:00Z 2026-12-26T10:00:04Z"));
+        assert!(tracker.has_finished(&job));
+        assert!(tracker.reset_runs("2026-12-26T10:09:00Z 2026-12-26T10:05:00Z 2026-12-26T10:05:04Z"));
+        assert!(!tracker.has_finished(&job));
     }
 }

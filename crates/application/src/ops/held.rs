@@ -8,6 +8,7 @@ use super::clusters::key;
 use super::seen::{Aspect, Seen};
 use super::{Error, OperationError, messages, namespaced, resources, update};
 use crate::api::kinds::APPLICATIONS;
+use crate::api::{spec, status};
 use crate::tracker::held::Hold;
 use crate::tracker::{Entry, Trackers};
 
@@ -26,9 +27,18 @@ pub struct Held {
 impl Held {
     pub(super) fn of(application: &Value, trackers: &Trackers) -> Self {
         if namespaced::are_inferred(trackers) {
-            return messages::held(application);
+            return Held::reported(application).unwrap_or_else(|| messages::held(application));
         }
         Held { objects: trackers.held().into_iter().map(|(entry, hold)| (entry.clone(), hold)).collect(), omitted: 0 }
+    }
+
+    /// Reads `status.heldDeletions`. An earlier release leaves the field behind when it removes the condition.
+    fn reported(application: &Value) -> Option<Self> {
+        let held = status::condition(application, prune::DELETION_HELD)
+            .and(application.at(&["status", status::HELD_DELETIONS]))?;
+        let objects: Vec<_> = spec::list(held, &["objects"]).iter().filter_map(Hold::from_status).collect();
+        let count = usize::try_from(held.get("count")?.as_int()?).ok()?;
+        Some(Held { omitted: count.saturating_sub(objects.len()), objects })
     }
 
     /// Returns the objects as they appear in a status, with the decisions that the manager has not executed yet.
@@ -127,4 +137,21 @@ fn recording(application: &Value, decided: &[Vec<String>; 2]) -> Value {
         patch.set_at(&["metadata", "annotations", key], if all.is_empty() { Value::Null } else { all.into() });
     }
     patch
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_field_is_read_whatever_the_message_says() {
+        let application = object::json::parse(include_bytes!("held.fixture.json")).unwrap();
+        let Held { objects, omitted } = Held::reported(&application).unwrap();
+        let [(entry, hold)] = objects.as_slice() else { panic!("{objects:?}") };
+        assert_eq!(
+            (&*entry.cluster, &*entry.identity.kind.group, hold.reason, omitted),
+            ("eu", "db.example.com", prune::Reason::Moved, 2)
+        );
+        assert_eq!([hold.to_status(entry)], spec::list(&application, &["status", "heldDeletions", "objects"]));
+    }
 }

@@ -1,6 +1,6 @@
-//! Reading the manager's messages about held objects and corrected drift.
+//! Reads the messages about held objects and corrected drift that released versions store.
 //!
-//! KubeVela's CRD has no status fields for either, and a namespace's admin cannot read ResourceTrackers.
+//! KubeVela's CRD prunes any status field for either, and a namespace's admin cannot read ResourceTrackers.
 
 use keeper::internal::prune::{DELETION_HELD, Reason};
 use keeper::{Identity, Kind};
@@ -22,7 +22,7 @@ pub(super) struct Correction {
     pub managers: Vec<String>,
 }
 
-/// Returns the held objects that the status of an Application lists.
+/// Returns the held objects that the condition of an Application lists.
 pub(super) fn held(application: &Value) -> Held {
     let message = status::condition(application, DELETION_HELD).and_then(|it| it.str_at(&["message"]));
     let mut held = Held::default();

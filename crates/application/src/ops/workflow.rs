@@ -59,7 +59,12 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
             return Err(format!("has already finished: {}", text(&workflow, "status")));
         }
         Control::Suspend if is_suspended => return Err("is already suspended".to_owned()),
-        Control::Resume(_) if !is_suspended => return Err("is not suspended".to_owned()),
+        Control::Resume(_) if !is_suspended && suspended_steps(&workflow).is_empty() => {
+            return Err("is not suspended".to_owned());
+        }
+        Control::Resume(_) if !runtime::status::is_observed(application) => {
+            return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
+        }
         Control::Suspend => workflow.set_at(&["suspend"], true.into()),
         Control::Terminate => workflow.set_at(&["terminated"], true.into()),
         Control::Resume(step) => {

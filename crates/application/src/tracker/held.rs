@@ -23,6 +23,23 @@ pub struct Hold {
     pub uid: String,
 }
 
+impl Hold {
+    /// Returns the item of `status.heldDeletions.objects` for a held entry.
+    pub(crate) fn to_status(&self, entry: &Entry) -> Value {
+        let mut item =
+            Entry { identity: entry.identity.clone(), cluster: entry.cluster.clone(), ..Entry::default() }.to_value();
+        item.set_at(&["uid"], self.uid.as_str().into());
+        item.set_at(&["reason"], self.reason.name().into());
+        item
+    }
+
+    /// Reads an item of `status.heldDeletions.objects`.
+    pub(crate) fn from_status(item: &Value) -> Option<(Entry, Hold)> {
+        let hold = Hold { reason: Reason::read(item.str_at(&["reason"])?), uid: item.str_at(&["uid"])?.to_owned() };
+        Some((Entry::read(item)?, hold))
+    }
+}
+
 impl Tracker {
     /// Returns the records of the held entries.
     pub(crate) fn holds(&self) -> BTreeMap<ResourceKey, Hold> {

@@ -36,14 +36,23 @@ impl Run {
     /// Applies what has happened since the last reconciliation: deadlines that passed, and resumption by a user.
     ///
     /// A user resumes one step by setting its phase to `running` and clearing `suspend`. Clearing only `suspend`
-    /// resumes every step.
+    /// resumes every step, unless it may be meant for another step that is ready to run.
     pub(crate) fn wake(&mut self, plan: &Plan, now: Timestamp) {
         if self.terminated {
             return;
         }
         let is_chosen = |state: &StepState| (state.phase, state.reason) == (Phase::Running, Reason::Suspend);
-        let resumes_all = !self.suspended && !self.steps.values().any(is_chosen);
+        // `vela` suspends and resumes a group with its pending steps, which would then skip their `if` and approval.
+        for state in self.steps.values_mut().filter(|state| state.begun.is_none() && state.reason == Reason::None) {
+            if matches!(state.phase, Phase::Running | Phase::Suspending) {
+                state.phase = Phase::Pending;
+            }
+        }
         let suspended = self.suspended_steps(plan);
+        let resumes_all = suspended > 0
+            && !self.suspended
+            && !self.steps.values().any(is_chosen)
+            && self.clone().next(plan, now, &|_, _| Ok(true)).is_empty();
         for step in plan.all() {
             let resumes = self.resumes(step).filter(|at| *at <= now);
             if self.times_out(step).is_some_and(|at| at <= now && resumes.is_none_or(|resumes| at < resumes)) {

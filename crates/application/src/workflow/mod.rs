@@ -3,6 +3,7 @@
 pub(crate) mod builtin;
 pub(crate) mod condition;
 pub(crate) mod context;
+pub(crate) mod control;
 mod cue_step;
 mod deadline;
 mod delivery;

@@ -1,0 +1,177 @@
+//! One reconciliation: what it starts from, what it remembers, and the status and the delay that it produces.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use object::{Value, map};
+use runtime::internal::controller::{Error, Handle};
+use runtime::internal::resync_after;
+use runtime::status::generation;
+
+use super::Controller;
+use super::clusters::{SELECTED, cluster_names};
+use super::resolve::run_key;
+use crate::api::names;
+use crate::api::revision::Revision;
+use crate::api::spec::list;
+use crate::api::status::Status;
+use crate::workflow::{Run, backoff, control};
+
+/// What the controller remembers about an Application between reconciliations.
+#[derive(Default)]
+pub struct State {
+    /// A generation, and how often the controller has waited for it.
+    waits: (i64, u32),
+    /// The number of resyncs, which varies their jitter.
+    rounds: u64,
+    /// The [`digest`] of the state in which nothing was left to do.
+    pub(super) steady: Option<u64>,
+    /// The failure counts of the steps of the running workflow, which KubeVela's CRD prunes from the status.
+    pub(super) failures: Vec<(String, u32)>,
+    /// Whether surplus revisions may be left to delete.
+    pub(super) has_surplus: bool,
+}
+
+impl State {
+    /// Returns the delay before the next attempt. It grows up to `longest` seconds, until the spec changes.
+    pub(super) fn backoff(&mut self, application: &Value, longest: u64) -> Duration {
+        let generation = generation(application);
+        self.waits = (generation, if self.waits.0 == generation { self.waits.1.saturating_add(1) } else { 1 });
+        backoff(self.waits.1, longest)
+    }
+
+    /// Resets the backoff.
+    pub(super) fn rest(&mut self) {
+        self.waits.1 = 0;
+    }
+
+    /// Returns the delay before the next resync.
+    pub(super) fn interval(&mut self, application: &Value, resync: Duration) -> Duration {
+        self.rounds += 1;
+        let period = Controller::period(application.annotation(names::RECONCILE_INTERVAL), resync);
+        resync_after(keeper::jittered(period, application.meta_str("uid"), self.rounds))
+    }
+}
+
+/// The parts of a stored status that decisions rest on.
+#[derive(Default)]
+pub(super) struct Reported {
+    /// The run of the workflow. Its key is empty if there is none.
+    pub run: Run,
+    /// The name, number and hash of the latest revision.
+    pub revision: Option<Revision>,
+    /// Whether objects have been applied.
+    pub has_applied: bool,
+    /// The clusters that label selectors matched when the workflow last started.
+    pub selected: Option<Vec<String>>,
+}
+
+impl Reported {
+    pub fn read(application: &Value) -> Self {
+        let latest = |key| application.str_at(&["status", "latestRevision", key]).unwrap_or_default();
+        let metadata =
+            map! { "name" => latest("name"), "labels" => map! { names::REVISION_HASH => latest("revisionHash") } };
+        Reported {
+            run: application.at(&["status", "workflow"]).map(Run::read).unwrap_or_default(),
+            revision: Revision::read(map! { "metadata" => metadata }.into()),
+            has_applied: !list(application, &["status", "appliedResources"]).is_empty(),
+            selected: application.at(&["status", SELECTED]).and_then(cluster_names),
+        }
+    }
+
+    /// Returns whether the run is that of a revision.
+    pub fn is_run_of(&self, revision: &Revision) -> bool {
+        self.run.key == run_key(revision)
+    }
+}
+
+/// One reconciliation of an Application.
+pub(super) struct Pass<'a> {
+    pub object: &'a Handle,
+    /// The version of the Application that is reconciled.
+    pub application: &'a Value,
+    pub reported: Reported,
+    pub state: &'a mut State,
+    /// The status to write.
+    pub status: Status,
+    /// Whether `status` has another run than `reported`.
+    pub has_new_run: bool,
+    /// The digest that the managed objects had when their health was assessed.
+    pub objects: Option<u64>,
+    /// Whether something remains to be done even if nothing changes.
+    pub is_unfinished: bool,
+    /// The delay before the next reconciliation.
+    pub delay: Duration,
+}
+
+impl<'a> Pass<'a> {
+    pub fn new(
+        object: &'a Handle,
+        application: &'a Value,
+        state: &'a mut State,
+        resync: Duration,
+        now: Timestamp,
+    ) -> Self {
+        Pass {
+            object,
+            application,
+            reported: Reported::read(application),
+            delay: state.interval(application, resync),
+            state,
+            status: Status::of(application, now),
+            has_new_run: false,
+            objects: None,
+            is_unfinished: false,
+        }
+    }
+
+    /// Requests the next reconciliation after `delay` at the latest.
+    pub fn wait(&mut self, delay: impl Into<Option<Duration>>) {
+        self.delay = delay.into().map_or(self.delay, |delay| delay.min(self.delay));
+    }
+
+    /// Requests another attempt with backoff, so that a failure does not stand as the result.
+    pub fn retry(&mut self, longest: u64) {
+        let delay = self.state.backoff(self.application, longest);
+        self.is_unfinished = true;
+        self.wait(delay);
+    }
+
+    /// Writes the status. If a user has controlled the workflow in the meantime, that is applied to the same run only.
+    pub async fn write_status(&self) -> Result<(), Error> {
+        let build = |latest: &Value| {
+            let mut status = self.status.clone();
+            let [seen, stored] = [self.application, latest].map(|it| it.at(&["status", "workflow"]));
+            match (stored, status.fields.get_mut("workflow")) {
+                _ if stored == seen => {}
+                // `vela workflow restart` removes the run.
+                (None, _) if !self.has_new_run => _ = status.fields.remove("workflow"),
+                (None, _) => {}
+                (Some(stored), own) => {
+                    let (seen, stored) = (&self.reported.run, Run::read(stored));
+                    if (&stored.key, stored.begun) != (&seen.key, seen.begun) {
+                        return Err(Error::Stale(self.object.describe()));
+                    }
+                    if let Some(own) = own.filter(|_| !self.has_new_run) {
+                        control::carry_over(seen, &stored, own);
+                    }
+                }
+            }
+            Ok(status.patch_at(Some(generation(self.application)), latest).map(client::Patch::Merge))
+        };
+        self.object.write(&client::PatchParams::status(), &build).await
+    }
+}
+
+/// Returns a digest of everything that a reconciliation could find changed: the versions of the Application, its
+/// trackers and its objects, and the number of changes of definitions.
+pub(super) fn digest(application: &Value, mut trackers: Vec<&Value>, objects: u64, definitions: u64) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (application.meta_str("resourceVersion"), objects, definitions).hash(&mut hasher);
+    trackers.sort_by_key(|metadata| metadata.str_at(&["name"]));
+    for metadata in trackers {
+        (metadata.str_at(&["name"]), metadata.str_at(&["resourceVersion"])).hash(&mut hasher);
+    }
+    hasher.finish()
+}
