@@ -43,6 +43,16 @@ logDebug: false
 logFormat: json
 extraArgs: []
 extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+# CA certificates (PEM) that chart downloads and workflow steps trust in addition to the public ones.
+trustedCA: ""
+# Proxies for chart downloads and for managed clusters. The manager's own API server is always reached directly.
+proxy:
+  https: ""
+  http: ""
+  # Names, domains and CIDRs that are reached directly.
+  noProxy: []
 
 webhookService:
   port: 9443
@@ -105,6 +115,7 @@ dnsPolicy: ""
 # The Deployment's strategy. By default a new Pod starts before an old one stops; with hostNetwork, afterwards.
 strategy: {}
 podAnnotations: {}
+podLabels: {}
 priorityClassName: ""
 nodeSelector: {}
 tolerations: []

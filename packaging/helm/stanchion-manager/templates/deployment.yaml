@@ -17,11 +17,14 @@ spec:
     matchLabels: {{- include "stanchion.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "stanchion.labels" . | nindent 8 }}
-        app.kubernetes.io/component: manager
+      {{- $labels := include "stanchion.labels" . | fromYaml | merge (dict "app.kubernetes.io/component" "manager") }}
+      labels: {{ merge $labels (.Values.podLabels | default dict) | toJson }}
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
       {{- with .Values.webhookService.clientCA }}
       {{- $_ := set $annotations "checksum/client-ca" (sha256sum .) }}
+      {{- end }}
+      {{- with .Values.trustedCA }}
+      {{- $_ := set $annotations "checksum/trusted-ca" (sha256sum .) }}
       {{- end }}
       annotations: {{ toJson $annotations }}
     spec:
@@ -92,7 +95,20 @@ spec:
         {{- range .Values.extraArgs }}
         - {{ quote . }}
         {{- end }}
-        env: {{ toJson .Values.extraEnv }}
+        {{- $env := list }}
+        {{- if .Values.trustedCA }}
+        {{- $env = append $env (dict "name" "SSL_CERT_DIR" "value" "/etc/ssl/certs:/etc/stanchion/trusted-ca") }}
+        {{- end }}
+        {{- $proxy := .Values.proxy | default dict }}
+        {{- if or $proxy.https $proxy.http }}
+        {{- $direct := concat (list "$(KUBERNETES_SERVICE_HOST)" ".svc" ".cluster.local") ($proxy.noProxy | default list) }}
+        {{- range $name, $value := dict "HTTPS_PROXY" $proxy.https "HTTP_PROXY" $proxy.http "NO_PROXY" (join "," $direct) }}
+        {{- if $value }}
+        {{- $env = append $env (dict "name" $name "value" $value) }}
+        {{- end }}
+        {{- end }}
+        {{- end }}
+        env: {{ concat $env (.Values.extraEnv | default list) | default list | toJson }}
         ports:
         - name: webhook
           containerPort: {{ .Values.webhookService.port }}
@@ -111,6 +127,12 @@ spec:
         {{- if .Values.webhookService.clientCA }}
         - {name: client-ca, mountPath: /etc/stanchion/client-ca, readOnly: true}
         {{- end }}
+        {{- if .Values.trustedCA }}
+        - {name: trusted-ca, mountPath: /etc/stanchion/trusted-ca, readOnly: true}
+        {{- end }}
+        {{- range .Values.extraVolumeMounts }}
+        - {{ toJson . }}
+        {{- end }}
       volumes:
       # Helm's working directories hold credentials and values, so they stay off the node's disk.
       - name: tmp
@@ -119,4 +141,12 @@ spec:
       - name: client-ca
         configMap:
           name: {{ include "stanchion.name" . }}
+      {{- end }}
+      {{- if .Values.trustedCA }}
+      - name: trusted-ca
+        configMap:
+          name: {{ include "stanchion.name" . }}-trusted-ca
+      {{- end }}
+      {{- range .Values.extraVolumes }}
+      - {{ toJson . }}
       {{- end }}
