@@ -14,10 +14,12 @@ client_jobs() {
     job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
     job console "$client_needs node chromium" clients/console/run
     job helm-releases/embedded-4 "$client_needs docker-registry" clients/install/with helm 4 clients/helmchart/suite.py embedded
-    job helm-releases/embedded-3 "$client_needs" clients/install/with helm 3 clients/helmchart/suite.py embedded releases. operations. provenance.
+    job helm-releases/embedded-3 "$client_needs" clients/install/with helm 3 clients/helmchart/suite.py embedded releases. operations. previews_name provenance.
     job helm-releases/webhooks "$client_needs $control_plane_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py webhooks provenance. \
         installed healing hooks_run guard permissions hanging
     job helm-releases/crashes "$client_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py crashes
+    job helm-releases/downloads "$client_needs openssl" clients/install/with helm 4 clients/helmchart/downloads.py
+    job helm-releases/comparison "$client_needs" clients/install/with helm 4 clients/helmchart/compare.py 1
     job confidentiality "$client_needs" clients/install/with helm 4 clients/helmchart/suite.py confidentiality
     job go/client go clients/go/run
     job kube-rs "" clients/kube-rs/run

@@ -49,9 +49,9 @@ class Repository(http.server.ThreadingHTTPServer):
         self.requests: list[str] = []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def publish(self, name: str, version: str, *objects: Json, url: str = "") -> Json:
+    def publish(self, name: str, version: str, *objects: Json, url: str = "", templates: dict[str, str] = TEMPLATES) -> Json:
         """Adds or replaces a chart, and returns the property `chart` for it. `url` replaces the archive's address in the index."""
-        file, content = f"{name}-{version}.tgz", archive(name, version, *objects)
+        file, content = f"{name}-{version}.tgz", archive(name, version, *objects, templates=templates)
         entry = {"apiVersion": "v2", "name": name, "version": version, "digest": hashlib.sha256(content).hexdigest(), "urls": [url or file]}
         self.entries.setdefault(name, {})[version] = entry
         index = {"apiVersion": "v1", "entries": {chart: list(versions.values()) for chart, versions in self.entries.items()}}

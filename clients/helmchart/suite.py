@@ -17,13 +17,14 @@ import boundaries
 import confidentiality
 import crashes
 import operations
+import previews
 import provenance
 import releases
 from cluster import Cluster, eventually, free_port
 from fixture import Environment
 from repository import Repository
 
-COMMON = [releases, operations, boundaries, provenance]
+COMMON = [releases, operations, previews, boundaries, provenance]
 MODULES = {"embedded": COMMON, "webhooks": COMMON, "crashes": [crashes], "confidentiality": [confidentiality]}
 
 
