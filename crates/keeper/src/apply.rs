@@ -53,10 +53,6 @@ impl Work<'_> {
         let manager = manager(self.parent, &item);
         let content = digest(&desired.object, desired.policy);
         item.origin = desired.origin.clone();
-        // Orphan needs no write, so it takes effect even if the apply fails.
-        if let Some(stored) = item.state.policy.as_mut().filter(|_| desired.policy.deletion == Deletion::Orphan) {
-            stored.deletion = Deletion::Orphan;
-        }
         let shared = &self.keeper.shared;
         if !self.dry_run {
             if self.is_settled(&item, &desired, &manager, content) {
@@ -450,7 +446,7 @@ impl Work<'_> {
         Done { retry_after, ..self.failed(item, &format!("{action}: {error}")) }
     }
 
-    fn retry_delay(&self, item: &Item) -> Duration {
+    pub(crate) fn retry_delay(&self, item: &Item) -> Duration {
         self.keeper.shared.outages.lock().failed(&self.parent.key, &item.identity)
     }
 

@@ -1,7 +1,10 @@
 //! Passes the items that a run would prune through the deletion guard.
 
-use object::Value;
+use std::collections::HashMap;
 
+use object::{Value, map};
+
+use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::keeper::{Work, manager};
 use crate::plan::Release;
@@ -9,22 +12,48 @@ use crate::policy::Deletion;
 use crate::prune::{Candidate, Cause, Guard, Reason, Verdict};
 use crate::turns::in_turns;
 
-/// The start of the message of a held item. The reason and the UID follow.
+/// The start of the message of a held item. The reason and the UID follow. Release 0.3.0 stored only this message, and a
+/// CRD from Capsule prunes the field, so its format must not change.
 const HELD: &str = "deletion is held (";
 
-impl Item {
-    /// Returns the reason and the object's UID if the deletion guard holds this item.
-    #[doc(hidden)]
-    pub fn hold(&self) -> Option<(Reason, &str)> {
-        let (reason, uid) = self.state.message.strip_prefix(HELD)?.split_once(')')?.0.split_once(", UID ")?;
-        Some((Reason::read(reason), uid))
+/// A deletion that the guard holds until a user decides. It is stored in `status.hold` of an inventory's entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hold {
+    /// Why it is held.
+    pub reason: Reason,
+    /// The UID of the object.
+    pub uid: String,
+}
+
+/// The held deletions of an inventory.
+pub type Holds = HashMap<ObjectKey, Hold>;
+
+impl Hold {
+    /// Reads the hold of an entry of `processedItems`.
+    pub fn read(entry: &Value) -> Option<Self> {
+        let field = |key| entry.str_at(&["status", "hold", key]);
+        let message = || entry.str_at(&["status", "message"])?.strip_prefix(HELD)?.split_once(')');
+        let (reason, uid) = field("reason").zip(field("uid")).or_else(|| message()?.0.split_once(", UID "))?;
+        Some(Hold { reason: Reason::read(reason), uid: uid.to_owned() })
+    }
+
+    /// Adds the hold to an entry of `processedItems`.
+    pub fn write(&self, entry: &mut Value) {
+        entry.set_at(&["status", "hold"], map! { "reason" => self.reason.name(), "uid" => self.uid.as_str() }.into());
     }
 }
 
 impl Work<'_> {
-    /// Splits unwanted items into those to release and those that are held. `inventory` is the number of items before the run.
-    pub async fn screen(&self, guard: &Guard, unwanted: Vec<Item>, inventory: usize) -> (Vec<Item>, Vec<Item>) {
-        if !guard.has_limits() && unwanted.iter().all(|item| item.hold().is_none()) {
+    /// Splits unwanted items into those to release and those that are held, and updates `holds`. `inventory` is the
+    /// number of items before the run.
+    pub async fn screen(
+        &self,
+        guard: &Guard,
+        unwanted: Vec<Item>,
+        holds: &mut Holds,
+        inventory: usize,
+    ) -> (Vec<Item>, Vec<Item>) {
+        if !guard.has_limits() && holds.is_empty() {
             return (unwanted, Vec::new());
         }
         let (mut released, mut doomed) = (Vec::new(), Vec::<(Item, Value)>::new());
@@ -48,11 +77,13 @@ impl Work<'_> {
             key: item.identity.object(),
             uid: object.meta_str("uid"),
             object,
-            cause: item.hold().map_or(Cause::Edit, |(reason, _)| Cause::Held(reason)),
+            cause: holds.get(&item.identity.object()).map_or(Cause::Edit, |hold| Cause::Held(hold.reason)),
         });
         let verdicts = guard.decide(&candidates.collect::<Vec<_>>(), &[], inventory);
         let mut held = Vec::new();
         for ((mut item, object), verdict) in doomed.into_iter().zip(verdicts) {
+            let (key, uid) = (item.identity.object(), object.meta_str("uid"));
+            holds.remove(&key);
             match verdict {
                 Verdict::Delete => released.push(item),
                 Verdict::Release => {
@@ -61,11 +92,29 @@ impl Work<'_> {
                 }
                 Verdict::Hold(reason) => {
                     item.state.ready = None;
-                    item.state.message = format!("{HELD}{}, UID {}): {reason}", reason.name(), object.meta_str("uid"));
+                    item.state.message = format!("{HELD}{}, UID {uid}): {reason}", reason.name());
+                    holds.insert(key, Hold { reason, uid: uid.to_owned() });
                     held.push(item);
                 }
             }
         }
         (released, held)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hold_is_read_from_its_field_or_from_the_message_of_an_earlier_release() {
+        let stored = object::json::parse(include_bytes!("hold.fixture.json")).unwrap();
+        let entries = stored.as_array().unwrap();
+        let hold = |reason, uid: &str| Some(Hold { reason, uid: uid.to_owned() });
+        let holds: Vec<_> = entries.iter().map(Hold::read).collect();
+        assert_eq!(holds, [hold(Reason::NeedsConfirmation, "0b6e"), hold(Reason::LimitExceeded, "7c1f"), None]);
+        let mut written = Item::read(&entries[1]).unwrap().to_value();
+        holds[1].as_ref().unwrap().write(&mut written);
+        assert_eq!(written, entries[1]);
     }
 }

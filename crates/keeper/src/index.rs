@@ -272,8 +272,7 @@ impl Index {
         }
         // What becomes of it when nobody takes it in time.
         let late = if is_held { Heirs::Holding } else { Heirs::None };
-        let since = self.claims(key).find(|claim| *claim.manager == *manager).and_then(|claim| claim.leaving);
-        if since.is_none_or(|since| now.duration_since(since) > HAND_OVER) {
+        if self.is_overdue(key, manager, now) {
             return late;
         }
         let waiting: Vec<Arc<str>> = self.claims(key).filter(staying).map(|claim| claim.parent.clone()).collect();
@@ -284,6 +283,12 @@ impl Index {
             self.drifted.entry(parent).or_default().insert(key.clone());
         }
         Heirs::Waiting
+    }
+
+    /// Returns whether the time has passed in which others can take over an object that `manager` releases.
+    pub fn is_overdue(&self, key: &ObjectKey, manager: &str, now: Timestamp) -> bool {
+        let since = self.claims(key).find(|claim| *claim.manager == *manager).and_then(|claim| claim.leaving);
+        since.is_none_or(|since| now.duration_since(since) > HAND_OVER)
     }
 
     /// The creator of the object has let go of it, and others hold it: it is theirs.

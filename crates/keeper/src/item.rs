@@ -4,7 +4,7 @@ use compact_str::CompactString;
 use object::{Map, Value};
 
 use crate::identity::{Identity, Kind};
-use crate::policy::Policy;
+use crate::policy::{Deletion, Policy};
 
 /// What is known of one target: what it is, where it comes from, whose it is, when it was applied.
 ///
@@ -37,7 +37,8 @@ pub struct State {
     pub created: bool,
     /// Whether the kind is cluster-scoped.
     pub cluster_scoped: bool,
-    /// The policy that was last carried out in full; what becomes of the object in the end follows from it.
+    /// The policy that was last applied, which decides the clean-up. It is recorded before the first write, but without
+    /// protection, because the object may turn out to be someone else's.
     pub policy: Option<Policy>,
 }
 
@@ -113,6 +114,25 @@ impl Item {
 impl State {
     /// The longest message that the kinds' schemas take, in characters.
     const MESSAGE: usize = 32768;
+
+    /// Takes the part of a declared policy that must be stored before a write. Returns whether the state has changed.
+    pub(crate) fn anticipate(&mut self, declared: Policy) -> bool {
+        let (before, is_orphan) = (self.policy, declared.deletion == Deletion::Orphan);
+        match &mut self.policy {
+            // Orphan takes effect even if the apply fails, and Remove only after it has succeeded.
+            Some(stored) if is_orphan => stored.deletion = Deletion::Orphan,
+            None if is_orphan || self.last_apply.is_none() => {
+                self.policy = Some(Policy { protect: self.created, ..declared });
+            }
+            _ => {}
+        }
+        self.policy != before
+    }
+
+    /// Returns whether the object is protected, or may be by a write whose outcome is not recorded.
+    pub(crate) fn may_protect(&self) -> bool {
+        self.policy.is_none_or(|policy| policy.protect || self.last_apply.is_none() && self.ready != Some(true))
+    }
 
     fn to_value(&self) -> Value {
         let mut status = Map::new();

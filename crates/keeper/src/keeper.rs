@@ -24,7 +24,7 @@ use crate::parent::Parent;
 use crate::plan;
 use crate::policy::{Deletion, Policy};
 use crate::prune::{Guard, Rules};
-use crate::slice::{Remainder, Slice, reject_new};
+use crate::slice::{Remainder, Slice, Successors, reject_new};
 use crate::tracking;
 use crate::turns::in_turns;
 
@@ -95,8 +95,8 @@ pub struct Outcome {
 
 /// Records an inventory in the parent's status. It must be durable when it is answered.
 pub trait Journal: Send + Sync {
-    /// Records `items`. Called before the first write for a target that the inventory does not have, and before another
-    /// parent is let go of what it hands over; the parent's finalizer must be set by then.
+    /// Records `items`, and sets the parent's finalizer. It is called before the write for a target that is new or has
+    /// become an orphan, and before another parent releases an object that it hands over.
     fn record<'a>(&'a self, items: &'a [Item]) -> BoxFuture<'a, Result<(), Error>>;
 }
 
@@ -169,7 +169,7 @@ impl Keeper {
     /// Makes known what a parent manages. At the start of a program this is done for all parents before the first run,
     /// so that no run takes an object away from a parent that is yet unknown.
     pub fn load(&self, parent: &Parent, inventory: &[Item]) {
-        let items = inventory.iter().map(|item| (item, false, item.state.policy.unwrap_or_default().protect));
+        let items = inventory.iter().map(|item| (item, false, item.state.may_protect()));
         self.claim(parent, items, true);
     }
 
@@ -277,7 +277,12 @@ impl Keeper {
         let before = run.inventory.clone();
         let Prepared { mut matched, mut desired } = prepare(cluster, run.inventory, run.desired).await;
         let rejected = reject_new(&mut matched, &mut desired, &before, slice.map_or(usize::MAX, |slice| slice.room));
-        let mut remainder = Remainder { unwanted: Vec::new(), rejected: rejected.len() };
+        let holds = slice.map(|slice| slice.holds.clone()).unwrap_or_default();
+        let mut remainder = Remainder { unwanted: Vec::new(), rejected: rejected.len(), holds };
+        for (item, desired) in matched.wanted.iter_mut().zip(&desired) {
+            matched.is_new |= item.state.anticipate(desired.policy);
+            remainder.holds.remove(&item.identity.object());
+        }
         let dry_run = run.extent == Extent::DryRun;
         let kept = match (slice, run.extent) {
             (Some(slice), Extent::Whole | Extent::Part) => {
@@ -297,14 +302,14 @@ impl Keeper {
             }
             let wanted =
                 matched.wanted.iter().zip(&desired).map(|(item, desired)| (item, false, desired.policy.protect));
-            let stored = |item: &Item| item.state.policy.unwrap_or_default().protect;
-            let leaving = matched.unwanted.iter().map(|item| (item, true, stored(item)));
-            let staying = kept.iter().map(|item| (item, false, stored(item)));
+            let leaving = matched.unwanted.iter().map(|item| (item, true, item.state.may_protect()));
+            let staying = kept.iter().map(|item| (item, false, item.state.may_protect()));
             self.claim(run.parent, wanted.chain(leaving).chain(staying), slice.is_none());
         }
 
         let mut outcome = Outcome::default();
-        let work = Work { keeper: self, cluster, parent: run.parent, dry_run, verify: run.verify, needs_proof: false };
+        let (parent, successors) = (run.parent, slice.map(|slice| slice.successors));
+        let work = Work { keeper: self, cluster, parent, dry_run, verify: run.verify, needs_proof: false, successors };
         let mut groups: HashMap<ObjectKey, Vec<(Item, Desired)>> = HashMap::new();
         for (item, desired) in matched.wanted.into_iter().zip(desired) {
             groups.entry(item.identity.object()).or_default().push((item, desired));
@@ -343,7 +348,7 @@ impl Keeper {
         let work = &Work { cluster: releaser.unwrap_or(cluster), needs_proof: releaser.is_some(), ..*work };
         if let Some(&Slice { guard: Some(guard), total, .. }) = slice.filter(|_| run.extent == Extent::Whole) {
             let held;
-            (matched.unwanted, held) = work.screen(guard, matched.unwanted, total).await;
+            (matched.unwanted, held) = work.screen(guard, matched.unwanted, &mut remainder.holds, total).await;
             match held.len() {
                 0 => self.shared.held.lock().remove(run.parent.key.as_str()),
                 count => self.shared.held.lock().insert(run.parent.key.to_string(), count),
@@ -434,6 +439,7 @@ pub(crate) struct Work<'a> {
     pub verify: bool,
     /// Whether `cluster` has more permissions than the identity that applied the targets.
     pub needs_proof: bool,
+    pub successors: Option<&'a dyn Successors>,
 }
 
 /// What became of one target.

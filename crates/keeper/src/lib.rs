@@ -18,10 +18,10 @@
 //! assert!(Policy::default().protect);
 //! ```
 //!
-//! What always holds: a target is in the inventory before it is written, and until it is gone, so that a crash at any
-//! point loses and leaks nothing; everything is applied before anything is released; an object that somebody else still
-//! wants is handed over, never deleted and made again; a deletion names the uid and the version that were looked at;
-//! labels alone prove nothing.
+//! Invariants: a target and its deletion policy are in the inventory before it is written, and until it is gone, so a
+//! crash at any point loses and leaks nothing. Everything is applied before anything is released. An object that another
+//! parent declares is handed over, not recreated. A deletion names the UID and the version that were read. Labels alone
+//! prove nothing.
 //!
 //! The crate reads no parent objects and renders nothing.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
@@ -70,7 +70,8 @@ pub use resync::jittered;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::cleanup::{Cleanup, Standing, Territory};
+    pub use crate::hold::{Hold, Holds};
     pub use crate::outage::is_transient;
     pub use crate::prune;
-    pub use crate::slice::{Remainder, Slice};
+    pub use crate::slice::{Remainder, Slice, Successors};
 }

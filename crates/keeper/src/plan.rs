@@ -128,13 +128,14 @@ pub enum Release {
     },
 }
 
-/// What is to become of a target when its parent lets go of it.
+/// Returns the deletion policy of an item that its parent releases.
 pub fn deletion(Item { state, .. }: &Item, parent: &Parent) -> Deletion {
-    // What was never recorded in full was at least wanted under the ordinary policy.
-    let applied_before_policies = state.policy.is_none() && state.last_apply.is_some();
-    match applied_before_policies && !parent.prune_without_policy {
-        true => Deletion::Orphan,
-        false => state.policy.unwrap_or_default().deletion,
+    match state.policy {
+        Some(policy) => policy.deletion,
+        // Earlier releases recorded an item without its policy before the first write. It may have been Orphan.
+        None if state.last_apply.is_none() && !state.created => Deletion::Orphan,
+        None if parent.prune_without_policy => Deletion::Remove,
+        None => Deletion::Orphan,
     }
 }
 

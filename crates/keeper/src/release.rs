@@ -4,6 +4,7 @@ use crate::apply::SOON;
 use client::Error;
 use object::Value;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use crate::cluster::Deleted;
 use crate::guard::{WriteError, retry_on_conflict};
@@ -19,6 +20,18 @@ pub(crate) struct Planned {
     pub live: Option<Value>,
     heirs: Heirs,
     rivals: Rivals,
+}
+
+/// A release that cannot be completed yet.
+struct Waiting {
+    message: String,
+    delay: Duration,
+}
+
+impl Waiting {
+    fn briefly(message: &str) -> Self {
+        Waiting { message: message.to_owned(), delay: SOON }
+    }
 }
 
 impl Work<'_> {
@@ -39,15 +52,14 @@ impl Work<'_> {
         let writes = total.into_inner();
         let why = match outcome {
             Ok(None) => return Done::dropped(writes),
-            Ok(Some(waiting)) => {
+            Ok(Some(Waiting { message, delay })) => {
                 // Waiting is no failure.
-                item.state.ready = None;
-                item.state.message = waiting.to_owned();
-                return Done { retry_after: Some(SOON), ..Done::kept(item, writes) };
+                (item.state.ready, item.state.message) = (None, message);
+                return Done { retry_after: Some(delay), ..Done::kept(item, writes) };
             }
             Err(error) => error,
         };
-        let what = match (item.state.policy.unwrap_or_default().deletion, item.state.created) {
+        let what = match (plan::deletion(&item, self.parent), item.state.created) {
             (Deletion::Orphan, _) => "orphaning failed",
             (Deletion::Remove, true) => "pruning failed",
             (Deletion::Remove, false) => "disowning failed",
@@ -92,21 +104,30 @@ impl Work<'_> {
     }
 
     /// Releases a target. Returns what it waits for if that cannot be completed yet.
-    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<&'static str>, Error> {
+    async fn try_release(&self, item: &Item, manager: &str, writes: &mut usize) -> Result<Option<Waiting>, Error> {
         let Planned { release, live, heirs, rivals } = self.plan_release(item, manager).await?;
         let (id, target) = (&item.identity, Target { item, manager, parent: self.parent });
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
-            (Release::Wait(why), _) => Ok(Some(why)),
-            (Release::Delete { uid, resource_version }, _) => match self.delete(id, &uid, &resource_version).await {
-                Ok(deleted) => {
-                    *writes += 1;
-                    Ok((deleted == Deleted::Waiting).then_some("waiting for resource deletion"))
+            (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
+            (Release::Delete { uid, resource_version }, Some(live)) => {
+                let shared = &self.keeper.shared;
+                let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
+                if let Some(successors) = self.successors
+                    && let Some(message) = successors.objection(item, live, is_overdue).await?
+                {
+                    return Ok(Some(Waiting { message, delay: self.retry_delay(item) }));
                 }
-                Err(error) if error.is_not_found() => Ok(None),
-                Err(error) => Err(error),
-            },
+                match self.delete(id, &uid, &resource_version).await {
+                    Ok(deleted) => {
+                        *writes += 1;
+                        Ok((deleted == Deleted::Waiting).then(|| Waiting::briefly("waiting for resource deletion")))
+                    }
+                    Err(error) if error.is_not_found() => Ok(None),
+                    Err(error) => Err(error),
+                }
+            }
             (Release::Disown { operations, fields }, Some(live)) => {
                 if !operations.is_empty() {
                     *writes += 1;

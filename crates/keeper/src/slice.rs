@@ -3,8 +3,10 @@
 use std::collections::HashSet;
 
 use client::Error;
+use object::Value;
 
-use crate::cluster::Cluster;
+use crate::cluster::{Answer, Cluster};
+use crate::hold::Holds;
 use crate::identity::ObjectKey;
 use crate::item::Item;
 use crate::keeper::{Desired, Journal, Keeper, Outcome, Run, manager};
@@ -19,6 +21,10 @@ pub struct Slice<'a> {
     pub is_retained: &'a (dyn Fn(&Item) -> bool + Sync),
     /// The deletion guard, if the releases are subject to it.
     pub guard: Option<&'a Guard>,
+    /// The held deletions among the items.
+    pub holds: &'a Holds,
+    /// Is consulted before each deletion.
+    pub successors: &'a dyn Successors,
     /// The size of the parent's whole inventory, to which the guard's share refers.
     pub total: usize,
     /// The number of items that may be added. If more are new, none of them is applied.
@@ -26,6 +32,20 @@ pub struct Slice<'a> {
     /// Releases items in place of the run's cluster, with more permissions. It changes only objects that the parent
     /// created or that are still labelled as managed.
     pub releaser: Option<&'a dyn Cluster>,
+}
+
+impl<'a> Slice<'a> {
+    /// Returns the settings of a run that releases all its items, without the deletion guard.
+    pub fn releasing(holds: &'a Holds, successors: &'a dyn Successors) -> Self {
+        Slice { is_retained: &|_| false, guard: None, holds, successors, total: 0, room: 0, releaser: None }
+    }
+}
+
+/// The parents as they are declared. The keeper itself knows only those that have been reconciled.
+pub trait Successors: Send + Sync {
+    /// Returns why the deletion of an item's object has to wait, if a parent declares it or may do so. `is_overdue` is set once the
+    /// usual time for a hand-over has passed.
+    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<String>>;
 }
 
 /// The work that a run has left undone.
@@ -36,6 +56,8 @@ pub struct Remainder {
     pub unwanted: Vec<Item>,
     /// The number of new targets for which there was no room.
     pub rejected: usize,
+    /// The held deletions after the run.
+    pub holds: Holds,
 }
 
 impl Keeper {

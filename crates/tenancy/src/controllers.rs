@@ -5,7 +5,7 @@ use crate::api::{
     CONFIGURATIONS, GLOBAL_PERMIT_TEMPLATES, GLOBAL_TENANT_RESOURCES, PERMIT_TEMPLATES, PERMITS, TENANT_OWNERS,
     TENANT_RESOURCES, TENANTS, TRUST_RECORDS, labels,
 };
-use crate::index::{TENANT_LABEL, Tenancy};
+use crate::index::Tenancy;
 use crate::permit::controller as permit_controller;
 use crate::permit::controller::Permits;
 use crate::permit::template_controller::PermitTemplates;
@@ -15,7 +15,6 @@ use crate::replication;
 use crate::replication::controller::Replications;
 use crate::replication::inventory::Limits;
 use crate::resources::identity::Account;
-use crate::resources::identity::Defaults;
 use crate::shared::pending::PendingScopes;
 use crate::shared::quotas::Quotas;
 use crate::shared::watches::{isolated, synced_or_forbidden};
@@ -24,7 +23,7 @@ use crate::tenant::controller::{Tenants, watch_classes};
 use crate::tenant::provisioner::Provisioner;
 use crate::tenant::summaries::Summaries;
 use crate::tenant::volumes::Volumes;
-use crate::tenant::{fairness, is_declared_anew, owners};
+use crate::tenant::{fairness, owners};
 use crate::trust::Trust;
 use client::cache::Selection;
 use client::events::Recorder;
@@ -32,12 +31,11 @@ use client::resources::{CLUSTER_ROLE_BINDINGS, NAMESPACES, SERVICE_ACCOUNTS};
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
 use kinds::read::Read;
-use object::Value;
 use parking_lot::Mutex;
 use runtime::internal::confinement::is_confined;
+use runtime::internal::controller::{Controller, start};
 use runtime::metrics::Metrics;
-use runtime::runner::{self, Reconciler};
-use runtime::status::{self, is_deleted};
+use runtime::runner;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -66,7 +64,6 @@ pub struct Options {
 /// The controllers, with synced caches but not yet running. Admission already works.
 pub struct Controllers {
     shared: Arc<Shared>,
-    tenants: Arc<Cache>,
     namespaces: Arc<Cache>,
     limits: Limits,
 }
@@ -153,7 +150,7 @@ impl Controllers {
         synced_or_forbidden(shared.trust.records()).await;
         for cache in shared.parents() {
             index_parents(cache);
-            cache.index(BY_ACCOUNT, recorded_accounts);
+            cache.index(BY_ACCOUNT, |parent| Account::recorded(parent).iter().map(Account::user).collect());
         }
         watch_pages(&shared);
         shared.tenant_owners.index(owners::BY_SUBJECT, |owner| vec![owner.sub("spec").text("name").to_owned()]);
@@ -170,7 +167,7 @@ impl Controllers {
                 crate::metrics::collect(out, &shared);
             }
         });
-        Controllers { shared, tenants, namespaces, limits: Limits::default() }
+        Controllers { shared, namespaces, limits: Limits::default() }
     }
 
     /// Runs the controllers until the future is dropped.
@@ -185,7 +182,7 @@ impl Controllers {
     }
 
     async fn run_workers(self) {
-        let Controllers { shared, tenants, namespaces, limits } = self;
+        let Controllers { shared, namespaces, limits } = self;
         let mut tasks = JoinSet::new();
 
         run_tenants(&mut tasks, &shared);
@@ -193,23 +190,21 @@ impl Controllers {
         crate::trust::upkeep::start(&mut tasks, &shared.trust, &shared.metrics);
         report_unconfined(&shared);
 
-        // What was managed before is known before anything is done, so that nothing is taken for nobody's.
+        // All inventories are loaded before the first reconciliation, so that no object seems to lack a parent.
         let replications = Replications::new(shared.clone(), limits);
         replications.load().await;
-        on_replications(&shared, &tenants, &namespaces);
-        // Subscribing has reported every namespace as new.
-        shared.pending.reset();
-        runner::run(&mut tasks, Arc::new(replications), &shared.replications, fairness::WORKERS, &shared.metrics);
-
-        let permits = fairness::queue(&namespaces);
+        let (permits, templates) = (fairness::queue(&namespaces), fairness::queue(&namespaces));
         let controller = Permits::new(shared.clone(), permits.clone());
-        shared.permits.list().iter().for_each(|permit| controller.load(permit));
-        on_permits(&shared.permits, &permits);
-        runner::run(&mut tasks, Arc::new(controller), &permits, fairness::WORKERS, &shared.metrics);
-
-        let queue = fairness::queue(&namespaces);
-        on_templates([&shared.permit_templates, &shared.global_permit_templates], &namespaces, &queue);
-        runner::run(&mut tasks, Arc::new(PermitTemplates::new(shared.clone())), &queue, WIDTH, &shared.metrics);
+        replication::triggers::subscribe(&shared);
+        start(&mut tasks, Arc::new(replications), &shared.replications, fairness::WORKERS, &shared.metrics);
+        start(&mut tasks, Arc::new(controller), &permits, fairness::WORKERS, &shared.metrics);
+        start(
+            &mut tasks,
+            Arc::new(PermitTemplates::new(shared.clone(), &templates)),
+            &templates,
+            WIDTH,
+            &shared.metrics,
+        );
 
         let cluster: Arc<dyn keeper::Cluster> = Arc::new(shared.client.clone());
         let keeper = shared.keeper.clone();
@@ -280,47 +275,6 @@ async fn heal(shared: Arc<Shared>, permits: Queue) {
     }
 }
 
-/// The users that a parent recorded as those who work for it.
-fn recorded_accounts(parent: &Value) -> Vec<String> {
-    let replication = Account::of_replication(parent);
-    replication
-        .or_else(|| permit_controller::recorded_account(parent))
-        .map(|account| account.user())
-        .into_iter()
-        .collect()
-}
-
-/// Permits are worked on when they are declared anew, or somebody moved them.
-fn on_permits(permits: &Cache, queue: &Queue) {
-    let queue = queue.clone();
-    permits.subscribe(move |change| {
-        let phase = |o: &Option<Arc<Value>>| o.as_deref().and_then(|o| o.at(&["status", "phase"])).cloned();
-        if is_declared_anew(change) || phase(&change.old) != phase(&change.new) {
-            queue.add(change.key());
-        }
-    });
-}
-
-/// Templates are worked on when they change, those for some namespaces also when namespaces do.
-fn on_templates(templates: [&Arc<Cache>; 2], namespaces: &Cache, queue: &Queue) {
-    for cache in templates {
-        let queue = queue.clone();
-        cache.subscribe(move |change| {
-            if is_declared_anew(change) {
-                queue.add(change.key());
-            }
-        });
-    }
-    let (global, queue) = (Arc::downgrade(templates[1]), queue.clone());
-    namespaces.subscribe(move |change| {
-        if let Some(global) = global.upgrade().filter(|_| is_declared_anew(change)) {
-            for template in global.list().iter().filter(|t| t.at(&["spec", "namespaceSelectors"]).is_some()) {
-                queue.add(template.name().to_owned());
-            }
-        }
-    });
-}
-
 /// Starts the controllers of Tenants and the kinds around them.
 fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     let [tenants, quotas, rbac, summaries, volumes]: [Queue; 5] = Default::default();
@@ -331,93 +285,9 @@ fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
     runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
     runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);
-    runtime::internal::controller::start(
-        tasks,
-        Arc::new(GlobalQuotas::new(shared.clone(), &quotas)),
-        &quotas,
-        WIDTH,
-        metrics,
-    );
+    start(tasks, Arc::new(GlobalQuotas::new(shared.clone(), &quotas)), &quotas, WIDTH, metrics);
     runner::run(tasks, Arc::new(Summaries::new(shared.clone(), &summaries)), &summaries, 1, metrics);
     let moved = Queue::default();
     runner::run(tasks, Arc::new(Relabeler::new(shared.clone(), &moved)), &moved, 1, metrics);
     runner::run(tasks, Arc::new(Volumes::new(shared.clone(), &volumes)), &volumes, 1, metrics);
-}
-
-fn on_replications(shared: &Arc<Shared>, tenants: &Cache, namespaces: &Cache) {
-    for cache in [&shared.tenant_resources, &shared.global_tenant_resources] {
-        let weak = Arc::downgrade(shared);
-        cache.subscribe(move |change| {
-            let Some(shared) = weak.upgrade() else { return };
-            if is_declared_anew(change) {
-                shared.enqueue(&change.key());
-            }
-            let ready = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(status::is_ready);
-            if ready(&change.old) != ready(&change.new) {
-                let (namespace, name) = (change.object().namespace().to_owned(), change.object().name().to_owned());
-                // The cache has released its write lock before it notifies subscribers.
-                let siblings = match namespace.is_empty() {
-                    true => shared.global_tenant_resources.list(),
-                    false => shared.tenant_resources.in_namespace(&namespace),
-                };
-                for other in siblings {
-                    if replication::depends_on(&other).any(|d| d == name) {
-                        shared.enqueue(&client::cache::key(&other));
-                    }
-                }
-            }
-        });
-    }
-    let weak = Arc::downgrade(shared);
-    tenants.subscribe(move |change| {
-        let Some(shared) = weak.upgrade() else { return };
-        let differs =
-            |path: &[&str]| change.old.as_ref().map(|o| o.at(path)) != change.new.as_ref().map(|o| o.at(path));
-        // Templates read these parts of the status.
-        if ["uid", "generation", "deletionTimestamp", "labels", "annotations"]
-            .iter()
-            .any(|field| differs(&["metadata", field]))
-            || ["owners", "classes", "promotions"].iter().any(|field| differs(&["status", field]))
-        {
-            let tenant = change.object().name();
-            let namespaces = shared.tenancy.all_namespaces(tenant);
-            enqueue(&shared, tenant, &namespaces.iter().map(|it| it.name().to_owned()).collect(), true);
-        }
-    });
-    let weak = Arc::downgrade(shared);
-    namespaces.subscribe(move |change| {
-        let Some(shared) = weak.upgrade() else { return };
-        let tenant = |o: &Option<Arc<Value>>| o.as_deref().and_then(|o| o.label(TENANT_LABEL)).map(str::to_owned);
-        let (old, new) = (tenant(&change.old), tenant(&change.new));
-        let goes = |o: &Option<Arc<Value>>| o.as_deref().is_some_and(is_deleted);
-        if old != new || is_declared_anew(change) || goes(&change.old) != goes(&change.new) {
-            let namespaces = BTreeSet::from([change.object().name().to_owned()]);
-            for tenant in [old, new].into_iter().flatten() {
-                enqueue(&shared, &tenant, &namespaces, change.old.is_some());
-            }
-            // The namespace may have left the tenant of its own TenantResources, or changed their executor.
-            for own in shared.tenant_resources.in_namespace(change.object().name()) {
-                shared.enqueue(&client::cache::key(&own));
-            }
-        }
-    });
-    let weak = Arc::downgrade(shared);
-    shared.configurations.subscribe(move |change| {
-        let Some(shared) = weak.upgrade() else { return };
-        let part = |o: &Option<Arc<Value>>| o.as_deref().map(|o| Defaults::read(Some(o))).unwrap_or_default();
-        if part(&change.old) != part(&change.new) {
-            for cache in [&shared.tenant_resources, &shared.global_tenant_resources] {
-                cache.list().iter().for_each(|o| shared.enqueue(&client::cache::key(o)));
-            }
-        }
-    });
-}
-
-/// Requests work in some namespaces from the replications that may cover a tenant.
-fn enqueue(shared: &Shared, tenant: &str, namespaces: &BTreeSet<String>, is_change: bool) {
-    let ask = |parent: &Value| shared.enqueue_namespaces(&client::cache::key(parent), namespaces.clone(), is_change);
-    shared.global_tenant_resources.list().iter().for_each(|global| ask(global));
-    for namespace in shared.tenancy.all_namespaces(tenant) {
-        shared.tenant_resources.in_namespace(namespace.name()).iter().for_each(|own| ask(own));
-    }
 }

@@ -220,6 +220,41 @@ async fn what_a_crash_left_behind_is_cleaned_up_even_if_nothing_is_declared_any_
     }
 }
 
+#[tokio::test]
+async fn an_orphan_survives_its_withdrawal_once_a_write_was_sent() {
+    // The object is new, or its policy changes.
+    for earlier in [None, Some(OWNER)] {
+        for last in 1.. {
+            let (f, recorded) = (Fixture::new().await, Recorded::default());
+            converge(&f, &recorded, &Vec::from_iter(earlier.map(|policy| map("a", r#"{"k":"1"}"#, policy)))).await;
+            let crashing =
+                Crashing { client: &f.client, recorded: &recorded, left: AtomicUsize::new(last), carried_out: true };
+            let (inventory, desired) = (recorded.items(), vec![map("a", r#"{"k":"2"}"#, ORPHAN)]);
+            let this = keeper::Run { parent: &parent("p"), inventory, desired, extent: Extent::Whole, verify: false };
+            _ = f.keeper.reconcile(&crashing, this, &crashing).await;
+            let was_written = f.data("a").await == r#"{"k":"2"}"#;
+            converge(&f, &recorded, &[]).await;
+            assert_eq!(f.data("a").await == r#"{"k":"2"}"#, was_written, "{earlier:?}, request {last}");
+            if !crashing.is_dead() {
+                assert!(was_written);
+                break;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_item_that_an_earlier_release_recorded_without_its_policy_is_not_deleted() {
+    let (f, recorded) = (Fixture::new().await, Recorded::default());
+    converge(&f, &recorded, &[map("a", r#"{"k":"1"}"#, ORPHAN)]).await;
+    let journalled =
+        br#"[{"kind":"ConfigMap","name":"a","namespace":"default","origin":"0/raw-0","tenant":"t","version":"v1",
+        "status":{"clusterScoped":false,"created":false,"status":"Unknown","type":"Ready"}}]"#;
+    *recorded.status.lock() = json::parse(journalled).unwrap();
+    converge(&f, &recorded, &[]).await;
+    assert_eq!((f.data("a").await.as_str(), recorded.items().len()), (r#"{"k":"1"}"#, 0));
+}
+
 /// A parent, what it declares and what it recorded.
 struct Party {
     parent: Parent,

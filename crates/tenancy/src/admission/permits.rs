@@ -1,12 +1,13 @@
 //! Permits, before they are written.
 
+use crate::api::permit::{Permit, Template};
 use crate::index::is_terminating;
-use crate::permit::record::{is_editable, phase};
+use crate::permit::deadline::time;
 use crate::permit::review::review;
-use crate::permit::template::{PermitTemplate, is_available};
+use crate::permit::template::PermitTemplate;
 use crate::permit::{Phase, approval};
+use crate::resources::block::parse;
 use crate::shared::Shared;
-use jiff::Timestamp;
 use object::Value;
 use runtime::admission::Request;
 use runtime::internal::confinement::CONFINED;
@@ -24,7 +25,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, sub: &str, object: 
         }
         ("UPDATE", "status") if !shared.is_controller(request.user) => {
             let Some(old) = request.old else { return Ok(false) };
-            let template = template(shared, old).and_then(|t| PermitTemplate::read(&t).ok());
+            let template = template(shared, &parse(old)?).and_then(|t| PermitTemplate::read(&t).ok());
             let status = review(old, object, &request.actor(), template.as_ref(), request.now)?;
             let changed = object.get("status") != Some(&status);
             object.set_at(&["status"], status);
@@ -47,50 +48,44 @@ fn restore_confinement(old: Option<&Value>, permit: &mut Value) -> bool {
 }
 
 /// Rejects an edit after which the spec would no longer describe the snapshot. Reviewers and approval conditions read both.
-fn check_edit(old: &Value, permit: &Value) -> Result<(), String> {
-    if permit.at(&["spec", "template"]) != old.at(&["spec", "template"]) {
+fn check_edit(old: &Value, new: &Value) -> Result<(), String> {
+    let (was, permit): (Permit, Permit) = (parse(old)?, parse(new)?);
+    if permit.spec.template != was.spec.template {
         Err("spec.template is immutable".to_owned())
-    } else if permit.get("spec") != old.get("spec") && !is_editable(old) {
+    } else if new.get("spec") != old.get("spec") && !was.status.is_editable() {
         Err("spec is immutable once the permit has been submitted for review; create another permit".to_owned())
     } else {
         Ok(())
     }
 }
 
-/// The template of a permit, as the server has it.
-fn template(shared: &Shared, permit: &Value) -> Option<Arc<Value>> {
-    let name = permit.str_at(&["spec", "template", "name"])?;
-    match permit.str_at(&["spec", "template", "kind"])? {
-        "ResourcePermitTemplate" => shared.permit_templates.get(permit.namespace(), name),
-        "GlobalResourcePermitTemplate" => shared.global_permit_templates.get("", name),
-        _ => None,
-    }
+/// Returns the cached template of a permit.
+fn template(shared: &Shared, permit: &Permit) -> Option<Arc<Value>> {
+    let namespace = permit.template_namespace();
+    let cache = if namespace.is_empty() { &shared.global_permit_templates } else { &shared.permit_templates };
+    cache.get(namespace, &permit.spec.template.name)
 }
 
-/// Whether a permit may be asked for.
+/// Validates a new permit against its template, or an edit.
 pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<(), String> {
     if request.operation != "CREATE" {
         return check_edit(request.old.unwrap_or(&Value::Null), object);
     }
-    let named = |key| object.str_at(&["spec", "template", key]).unwrap_or_default();
-    let mut permit = object.clone();
-    permit.set_at(&["metadata", "namespace"], request.namespace.into());
-    let Some(found) = template(shared, &permit) else {
-        return Err(format!("{} {:?} not found", named("kind"), named("name")));
-    };
-    let template = PermitTemplate::read(&found)?;
-    if !is_available(&found, request.namespace) {
-        return Err(format!("template {:?} is not available in namespace {:?}", found.name(), request.namespace));
+    let mut permit: Permit = parse(object)?;
+    request.namespace.clone_into(&mut permit.metadata.namespace);
+    let (spec, name) = (&permit.spec, &permit.spec.template.name);
+    let found = template(shared, &permit).ok_or_else(|| format!("{} {name:?} not found", spec.template.kind))?;
+    let found: Template = parse(&found)?;
+    let template = PermitTemplate::compile(&found)?;
+    if !found.is_available(request.namespace) {
+        return Err(format!("template {name:?} is not available in namespace {:?}", request.namespace));
     }
-    let params = object.at(&["spec", "params"]).cloned().unwrap_or_else(|| Value::Object(object::Map::new()));
-    template.check_params(&params)?;
-    let length = object.str_at(&["spec", "duration"]).or(template.default_duration.as_deref());
-    template.check_duration(length)?;
-    if let Some(start) = object.str_at(&["spec", "startTime"]) {
-        let start: Timestamp = start.parse().map_err(|_| "spec.startTime: must be an RFC 3339 timestamp".to_owned())?;
-        if start <= request.now {
-            return Err("spec.startTime: must be in the future".to_owned());
-        }
+    template.check_params(spec.params.as_deref().unwrap_or(&object::Map::new().into()))?;
+    template.check_duration(spec.duration.as_deref().or(template.default_duration.as_deref()))?;
+    if let Some(start) = &spec.start_time
+        && time(start).ok_or("spec.startTime: must be an RFC 3339 timestamp")? <= request.now
+    {
+        return Err("spec.startTime: must be in the future".to_owned());
     }
     if template.auto { approval::check(&template.approvals, object, None) } else { Ok(()) }
 }
@@ -105,13 +100,13 @@ pub(super) fn delete(shared: &Shared, request: &Request<'_>) -> Result<(), Strin
     {
         return Ok(());
     }
-    let phase = phase(old);
+    let status = parse::<Permit>(old)?.status;
+    let phase = status.phase;
     if !phase.may_be_deleted() {
         let shown = if phase == Phase::New { "uninitialised" } else { phase.name() };
         return Err(format!("a permit in phase {shown} must expire first"));
     }
-    let keep = old.str_at(&["status", "keepUntil"]).and_then(|t| t.parse::<Timestamp>().ok());
-    match keep.filter(|keep| phase == Phase::Expired && *keep > request.now) {
+    match time(&status.keep_until).filter(|keep| phase == Phase::Expired && *keep > request.now) {
         Some(keep) => Err(format!("the permit is retained until {keep}")),
         None => Ok(()),
     }

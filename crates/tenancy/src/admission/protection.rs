@@ -2,9 +2,8 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
-use crate::api::INVENTORY_PAGES;
+use crate::api::{INVENTORY_PAGES, PERMITS};
 use crate::index::is_terminating;
-use crate::permit::controller::recorded_account;
 use crate::permit::record::phase;
 use crate::permit::{Phase, controller as permit_controller};
 use crate::resources::executor::{Executor, TENANT_USERS, is_tenant_executor};
@@ -86,7 +85,7 @@ fn has_failed(item: &Item) -> bool {
 }
 
 fn is_pending(item: &Item) -> bool {
-    item.state.policy.is_none() && !item.state.created
+    !item.state.created && (item.state.policy.is_none() || item.state.last_apply.is_none())
 }
 
 /// What a cache keeps of a parent: in place of the inventory, by far the largest part, digests of what is protected.
@@ -167,7 +166,7 @@ pub(super) fn check(shared: &Shared, request: &Request<'_>, object: Option<&Valu
     if is_account && parents.iter().any(|parent| is_sender(request, account(shared, parent))) {
         return Ok(());
     }
-    Err(refusal(parent.str_at(&["kind"]).unwrap_or("parent"), &client::cache::key(parent)))
+    Err(refusal(kind(parent), &client::cache::key(parent)))
 }
 
 /// Between the write of an object and the record of its outcome in a status, the keeper knows who protects what bears a
@@ -197,7 +196,7 @@ fn unrecorded(
             let pending = indexed(shared, BY_PENDING, key);
             match pending.first() {
                 Some(parent) if !pending.iter().any(|parent| is_sender(request, account(shared, parent))) => {
-                    Err(refusal(parent.str_at(&["kind"]).unwrap_or("parent"), &client::cache::key(parent)))
+                    Err(refusal(kind(parent), &client::cache::key(parent)))
                 }
                 _ => Ok(()),
             }
@@ -238,6 +237,10 @@ fn described(key: &str) -> (&'static str, &str) {
         (None, Some(name)) => ("ResourcePermit", name),
         (None, None) => ("parent", key),
     }
+}
+
+fn kind(parent: &Value) -> &str {
+    parent.str_at(&["kind"]).unwrap_or("parent")
 }
 
 fn refusal(kind: &str, name: &str) -> String {
@@ -286,12 +289,9 @@ fn forged(old: Option<&Value>, object: &Value) -> Result<(), String> {
 
 /// Returns the user that writes for a parent, unless that is the manager.
 fn account(shared: &Shared, parent: &Value) -> Option<String> {
-    let recorded = |account| Executor::of(parent, account, &shared.tenancy).user();
-    if parent.at(&["spec", "template"]).is_some() {
-        return recorded(recorded_account(parent));
-    }
-    let current = shared.executor_of(&format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)));
-    current.or_else(|| recorded(Account::of_replication(parent)))
+    let key = (kind(parent) != PERMITS.kind).then(|| format!("{REPLICATION_PREFIX}{}", client::cache::key(parent)));
+    let current = key.and_then(|key| shared.executor_of(&key));
+    current.or_else(|| Executor::of(parent, Account::recorded(parent), &shared.tenancy).user())
 }
 
 /// Returns whether a request comes from the executor with a user name.
@@ -309,7 +309,7 @@ fn referenced(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
     for cache in shared.parents() {
         for parent in cache.list() {
             if account(shared, &parent).as_deref() == Some(&user) && phase(&parent) != Phase::Expired {
-                let kind = parent.str_at(&["kind"]).unwrap_or("parent");
+                let kind = kind(&parent);
                 return Err(format!("the service account is used by {kind} {}", client::cache::key(&parent)));
             }
         }
@@ -325,7 +325,7 @@ mod tests {
     #[test]
     fn a_parent_protects_what_its_policy_says_or_what_it_once_made() {
         let parent = yaml::parse(
-            b"status: {processedItems: [{kind: A, version: v1, name: a, namespace: ns, status: {policy: {protect: true}}}, {kind: A, version: v1, name: b, status: {created: true, policy: {protect: false}}}, {group: g, kind: C, version: v1, name: c, status: {created: true, clusterScoped: true}}, {kind: A, version: v1, name: d, status: {}}]}",
+            b"status: {processedItems: [{kind: A, version: v1, name: a, namespace: ns, status: {lastApply: x, policy: {protect: true}}}, {kind: A, version: v1, name: b, status: {created: true, policy: {protect: false}}}, {group: g, kind: C, version: v1, name: c, status: {created: true, clusterScoped: true}}, {kind: A, version: v1, name: d, status: {}}, {kind: A, version: v1, name: e, status: {policy: {protect: false}}}]}",
         )
         .unwrap();
         let key = |group: &str, kind: &str, namespace: &str, name: &str| {
@@ -334,7 +334,7 @@ mod tests {
         };
         let expected = [key("", "A", "ns", "a"), key("g", "C", "", "c")];
         assert_eq!(protected(&parent), expected);
-        assert_eq!(pending(&parent), [key("", "A", "", "d")]);
+        assert_eq!(pending(&parent), [key("", "A", "", "d"), key("", "A", "", "e")]);
         let mut reduced = parent.clone();
         reduce(&mut reduced);
         assert_eq!(pending(&reduced), pending(&parent));

@@ -130,6 +130,10 @@ parts:
           lastApply: {type: string, format: date-time}
           created: {type: boolean}
           clusterScoped: {type: boolean}
+          hold:
+            description: "Set while the deletion of the object is held."
+            type: object
+            properties: {reason: {type: string}, uid: {type: string}}
           policy: {<<: *storedPolicy, description: "How the objects of this block are created, protected and deleted."}
 - &account
   type: object

@@ -1,31 +1,31 @@
 //! Who may approve a permit, and when.
 
-use crate::resources::block::list;
+use crate::api::permit::{Actor, Approvals, Approver};
 use crate::resources::condition::ApprovalCondition;
 use object::Value;
+use runtime::internal::typed;
 
-/// Checks an approval against the rules of a template, as a permit recorded them: `reviewer` has `name`, `type`, `groups`;
-/// without one the system approves.
+/// Checks an approval against the rules that a permit recorded. `reviewer` has `name`, `type` and `groups`; without one,
+/// the system approves.
 ///
 /// # Errors
 ///
-/// Why it may not be approved.
+/// The reason why the permit may not be approved.
 pub fn check(approvals: &Value, permit: &Value, reviewer: Option<&Value>) -> Result<(), String> {
-    let approvers = list(approvals, &["approvers"]);
-    if let Some(reviewer) = reviewer
-        && !approvers.is_empty()
-        && !approvers.iter().any(|a| is_approver(a, reviewer))
-    {
-        let name = reviewer.str_at(&["name"]).unwrap_or_default();
-        return Err(format!("{name:?} is not an approver of this request"));
-    }
-    let conditions = list(approvals, &["conditions"]);
-    if conditions.is_empty() {
-        return Ok(());
+    check_rules(&typed::read(approvals).map_err(|error| format!("approvals: {error}"))?, permit, reviewer)
+}
+
+/// Runs [`check`] for parsed rules.
+pub(crate) fn check_rules(rules: &Approvals, permit: &Value, reviewer: Option<&Value>) -> Result<(), String> {
+    if let Some(reviewer) = reviewer.filter(|_| !rules.approvers.is_empty()) {
+        let reviewer: Actor = typed::read(reviewer).map_err(|error| format!("reviewer: {error}"))?;
+        if !rules.approvers.iter().any(|approver| is_approver(approver, &reviewer)) {
+            return Err(format!("{:?} is not an approver of this request", reviewer.name));
+        }
     }
     let requester = permit.at(&["spec", "requester"]).unwrap_or(&Value::Null);
     let mut unmet = Vec::new();
-    for condition in conditions.iter().filter_map(Value::as_str) {
+    for condition in &rules.conditions {
         let shown = condition.split_whitespace().collect::<Vec<_>>().join(" ");
         match ApprovalCondition::new(condition).and_then(|c| c.evaluate(permit, requester, reviewer)) {
             Ok(true) => return Ok(()),
@@ -33,22 +33,16 @@ pub fn check(approvals: &Value, permit: &Value, reviewer: Option<&Value>) -> Res
             Err(error) => unmet.push(format!("`{shown}` failed: {error}")),
         }
     }
-    Err(format!("no approval condition is met: {}", unmet.join("; ")))
+    if unmet.is_empty() { Ok(()) } else { Err(format!("no approval condition is met: {}", unmet.join("; "))) }
 }
 
-fn is_approver(approver: &Value, reviewer: &Value) -> bool {
-    let text = |v: &Value, key: &str| v.str_at(&[key]).unwrap_or_default().to_owned();
-    let (name, who) = (text(approver, "name"), text(reviewer, "name"));
-    if name.is_empty() {
-        return false;
-    }
-    match approver.str_at(&["kind"]) {
-        Some("Group") => list(reviewer, &["groups"]).iter().any(|g| g.as_str() == Some(&name)),
-        Some("ServiceAccount") => {
-            let short = who.strip_prefix("system:serviceaccount:");
-            who == name || short.is_some_and(|s| s == name || s.replace(':', "/") == name)
-        }
-        _ => who == name,
+fn is_approver(Approver { kind, name }: &Approver, reviewer: &Actor) -> bool {
+    let account = reviewer.name.strip_prefix("system:serviceaccount:");
+    match kind.as_str() {
+        _ if name.is_empty() => false,
+        "Group" => reviewer.groups.contains(name),
+        "ServiceAccount" if account.is_some_and(|it| it == name || it.replace(':', "/") == *name) => true,
+        _ => reviewer.name == *name,
     }
 }
 

@@ -1,25 +1,23 @@
 //! When a permit expires, in any phase.
 
-use super::Phase;
-use super::record::phase;
+use crate::api::permit::{Permit, Phase};
 use jiff::{SignedDuration, Timestamp};
-use kinds::read::Read;
-use object::{Value, duration};
+use object::duration;
 
 /// How long a permit that is not active may stay in one phase.
 const IDLE: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Returns when a permit expires. Only an expired permit, or an active one without a duration, has no deadline.
-pub(super) fn deadline(permit: &Value) -> Option<Timestamp> {
-    let status = permit.sub("status");
-    match phase(permit) {
+pub(super) fn deadline(permit: &Permit) -> Option<Timestamp> {
+    let status = &permit.status;
+    match status.phase {
         Phase::New | Phase::Expired => None,
-        Phase::Active => time(status.sub("active"), "until"),
+        Phase::Active => time(&status.active.until),
         _ => {
-            let entered = status.list("transitions").last().and_then(|transition| time(transition, "timestamp"));
-            let since = entered.or(time(permit.sub("metadata"), "creationTimestamp")).max(start_time(permit));
+            let entered = status.transitions.last().and_then(|transition| time(&transition.timestamp));
+            let since = entered.or(time(&permit.metadata.creation_timestamp)).max(time(&status.request.start_time));
             let idle = since.and_then(|since| since.checked_add(IDLE).ok());
-            let granted = activation_start(permit).and_then(|start| after(permit, "duration", start));
+            let granted = activation_start(permit).and_then(|start| after(&status.request.duration, start));
             idle.into_iter().chain(granted).min()
         }
     }
@@ -27,26 +25,21 @@ pub(super) fn deadline(permit: &Value) -> Option<Timestamp> {
 
 /// Returns when an unfinished activation began, at the earliest. Targets enter the inventory before they are written, so
 /// this holds after a crash too.
-pub(super) fn activation_start(permit: &Value) -> Option<Timestamp> {
-    let status = permit.sub("status");
-    status.list("processedItems").first()?;
-    let approval = status.list("transitions").iter().find(|step| step.text("type") == Phase::Approved.name());
-    approval.and_then(|approval| time(approval, "timestamp")).max(start_time(permit))
+pub(super) fn activation_start(Permit { status, .. }: &Permit) -> Option<Timestamp> {
+    status.processed_items.first()?;
+    let approval = status.transitions.iter().find(|transition| transition.phase == Phase::Approved);
+    approval.and_then(|approval| time(&approval.timestamp)).max(time(&status.request.start_time))
 }
 
-/// Returns the earliest time of the activation.
-pub(super) fn start_time(permit: &Value) -> Option<Timestamp> {
-    time(permit.sub("status").sub("request"), "startTime")
-}
-
-/// Adds the duration in a field of `status.request` to `start`. Returns `None` if it is absent or zero.
-pub(super) fn after(permit: &Value, field: &str, start: Timestamp) -> Option<Timestamp> {
-    let length = duration::extended(permit.str_at(&["status", "request", field])?).ok().filter(|d| !d.is_zero())?;
+/// Adds a duration to `start`. Returns `None` if it is empty or zero.
+pub(super) fn after(length: &str, start: Timestamp) -> Option<Timestamp> {
+    let length = duration::extended(length).ok().filter(|length| !length.is_zero())?;
     start.checked_add(SignedDuration::try_from(length).ok()?).ok()
 }
 
-fn time(parent: &Value, field: &str) -> Option<Timestamp> {
-    parent.text(field).parse().ok()
+/// Parses a timestamp.
+pub(crate) fn time(text: &str) -> Option<Timestamp> {
+    text.parse().ok()
 }
 
 #[cfg(test)]
@@ -70,6 +63,7 @@ mod tests {
             ("phase: Expired", None),
         ] {
             let permit = object::yaml::parse(format!("status: {{{status}, {history}}}").as_bytes()).unwrap();
+            let permit: Permit = runtime::internal::typed::read(&permit).unwrap();
             assert_eq!(deadline(&permit).map(|time| time.to_string()).as_deref(), expected, "{status}");
         }
     }

@@ -9,7 +9,7 @@
 
 pub mod approval;
 pub(crate) mod controller;
-mod deadline;
+pub(crate) mod deadline;
 pub(crate) mod parameters;
 pub mod phase;
 pub mod record;

@@ -1,15 +1,13 @@
 //! The parameters that a template refers to.
 
 use super::template::{PermitTemplate, RESERVED};
-use kinds::read::Read;
-use object::Value;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use template::{Tree, fast};
 
-/// Returns the names of the top-level parameters that a template's objects and context use. `spec` is the template's.
-pub(crate) fn used_parameters(template: &PermitTemplate, spec: &Value) -> BTreeSet<String> {
-    let mut names = context_parameters(spec.sub("context"));
+/// Returns the names of the top-level parameters that a template's objects and context use.
+pub(crate) fn used_parameters(template: &PermitTemplate) -> BTreeSet<String> {
+    let mut names = context_parameters(template);
     for block in &template.blocks {
         let flat = block.targets.iter().flat_map(Tree::root_fields).filter_map(|path| path.first());
         let structured = block.template.iter().flat_map(|text| text.root_fields()).filter_map(|path| match path {
@@ -22,12 +20,22 @@ pub(crate) fn used_parameters(template: &PermitTemplate, spec: &Value) -> BTreeS
     names
 }
 
-fn context_parameters(context: &Value) -> BTreeSet<String> {
+fn context_parameters(template: &PermitTemplate) -> BTreeSet<String> {
     let names = RefCell::new(BTreeSet::new());
-    fast::tree(context, &|path: &str| -> Option<String> {
+    let note = |path: &str| -> Option<String> {
         names.borrow_mut().extend(path.split('.').find(|part| !part.is_empty()).map(str::to_owned));
         None
-    });
+    };
+    for (_, it) in &template.context {
+        fast::tree(
+            &object::Value::Array(vec![
+                it.name.clone().into(),
+                it.namespace.clone().into(),
+                it.selector.clone().unwrap_or_default(),
+            ]),
+            &note,
+        );
+    }
     names.into_inner()
 }
 
@@ -45,7 +53,7 @@ mod tests {
     template: '{{ .params.d }}{{ .context.resources }}'",
         )
         .unwrap();
-        let names = used_parameters(&PermitTemplate::read(&object).unwrap(), object.sub("spec"));
+        let names = used_parameters(&PermitTemplate::read(&object).unwrap());
         assert_eq!(Vec::from_iter(names), ["a", "b", "c", "d"]);
     }
 }

@@ -2,30 +2,7 @@
 
 use std::fmt;
 
-/// Where a permit is in its life.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Phase {
-    /// Nobody looked at it yet.
-    New,
-    /// It is being prepared.
-    Created,
-    /// It waits for review.
-    Requested,
-    /// The system holds it back; it may be reviewed.
-    Pending,
-    /// A reviewer said no.
-    Denied,
-    /// It may become active.
-    Approved,
-    /// Its objects are there.
-    Active,
-    /// A stage failed.
-    Failed,
-    /// The stage that failed is tried again.
-    Retrying,
-    /// It is over.
-    Expired,
-}
+pub use crate::api::permit::Phase;
 
 /// Who moves a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,10 @@
 //! What a permit's status keeps of its life.
 
 use super::phase::Phase;
+use crate::api::permit;
 use jiff::Timestamp;
-use object::{Map, Value, map};
+use object::{Value, map};
+use runtime::internal::typed;
 use runtime::status::rfc3339;
 
 /// The actor of the controller's own steps.
@@ -25,38 +27,29 @@ pub struct Transition<'a> {
     pub time: Timestamp,
 }
 
+impl Transition<'_> {
+    /// Returns the entry of `status.transitions`, which omits the actor's groups.
+    pub(crate) fn stored(&self) -> permit::Transition {
+        permit::Transition {
+            phase: self.phase,
+            timestamp: rfc3339(self.time),
+            event_time: None,
+            actor: permit::Actor { groups: Vec::new(), ..typed::read(self.actor).unwrap_or_default() },
+            reason: self.reason.to_owned(),
+            message: self.message.to_owned(),
+        }
+    }
+}
+
 /// The phase of a permit; unknown ones are none.
 pub fn phase(permit: &Value) -> Phase {
     permit.str_at(&["status", "phase"]).and_then(Phase::of).unwrap_or(Phase::New)
 }
 
-/// Returns whether a permit's spec may change, because its snapshot is going to be rendered again before any review.
-pub(crate) fn is_editable(permit: &Value) -> bool {
-    match phase(permit) {
-        Phase::New | Phase::Created => true,
-        Phase::Failed | Phase::Retrying => permit.str_at(&["status", "failure", "stage"]) != Some("Activation"),
-        _ => false,
-    }
-}
-
 /// The transitions of a status with more of them; nothing that is there changes.
 pub fn with_transitions(status: Option<&Value>, more: &[Transition<'_>]) -> Value {
     let old = status.and_then(|s| s.get("transitions")).and_then(Value::as_array).unwrap_or_default();
-    let more = more.iter().map(|t| {
-        let mut actor = Map::new();
-        for key in ["name", "type"] {
-            if let Some(text) = t.actor.get(key) {
-                actor.insert(key, text.clone());
-            }
-        }
-        let mut entry = map! {
-            "type" => t.phase.name(), "timestamp" => rfc3339(t.time), "actor" => actor, "reason" => t.reason,
-        };
-        if !t.message.is_empty() {
-            entry.insert("message", t.message);
-        }
-        Value::from(entry)
-    });
+    let more = more.iter().map(|transition| typed::write(&transition.stored()));
     Value::Array(old.iter().cloned().chain(more).collect())
 }
 

@@ -1,22 +1,23 @@
-//! What people may do to a permit's status. They only say which phase they want; everything else is built here.
+//! The changes that users may make to a permit's status. A user only names a phase; the rest is built here.
 
 use super::approval;
+use super::deadline::time;
 use super::phase::{Actor, Phase};
-use super::record::{Transition, phase, reason_by, with_transitions};
+use super::record::{Transition, reason_by, with_transitions};
 use super::template::PermitTemplate;
+use crate::api::permit::{Request, Status};
 use jiff::Timestamp;
+use kinds::read::Read;
 use object::{Value, duration, map};
+use runtime::internal::typed;
 use runtime::status::is_ready;
 
-/// What of the request a reviewer may adjust.
-const ADJUSTABLE: [&str; 3] = ["duration", "startTime", "keepFor"];
-
-/// The status that follows from what somebody wrote. `actor` has `name`, `type` and `groups`; `template` is the permit's, if
-/// it still is there.
+/// Returns the status that follows from a user's write. `actor` has `name`, `type` and `groups`; `template` is the
+/// permit's, if it still exists.
 ///
 /// # Errors
 ///
-/// Why it is not possible.
+/// The reason why the write is rejected.
 pub fn review(
     old: &Value,
     new: &Value,
@@ -24,20 +25,20 @@ pub fn review(
     template: Option<&PermitTemplate>,
     now: Timestamp,
 ) -> Result<Value, String> {
-    let nothing = Value::Object(object::Map::new());
-    let (was, wanted) = (old.get("status").unwrap_or(&nothing), new.get("status").unwrap_or(&nothing));
-    let from = phase(old);
-    let Some(to) = wanted.str_at(&["phase"]).and_then(Phase::of) else {
+    let [mut status, written] = [old, new].map(|permit| Value::from(permit.members("status").clone()));
+    if written.str_at(&["phase"]).and_then(Phase::of).is_none() {
         return Err("unknown phase".to_owned());
-    };
+    }
     for key in ["resources", "impersonation", "template", "approvals"] {
-        let path = ["request", key];
-        if wanted.at(&path).filter(|v| !v.is_null()) != was.at(&path).filter(|v| !v.is_null()) {
+        if written.sub("request").sub(key) != status.sub("request").sub(key) {
             return Err(format!("status.request.{key} is written by the controller only"));
         }
     }
+    let parse = |status: &Value| typed::read::<Status>(status).map_err(|error| format!("status.{error}"));
+    let (was, wanted) = (parse(&status)?, parse(&written)?);
+    let (from, to) = (was.phase, wanted.phase);
     if from == to {
-        return if was == wanted { Ok(was.clone()) } else { Err("only lifecycle transitions are allowed".to_owned()) };
+        return if status == written { Ok(status) } else { Err("only lifecycle transitions are allowed".to_owned()) };
     }
     if !matches!(to, Phase::Approved | Phase::Denied | Phase::Active | Phase::Expired | Phase::Retrying) {
         return Err(format!("phase {to} is set by the controller only"));
@@ -45,97 +46,77 @@ pub fn review(
     if !from.may_become(to, Actor::User) {
         return Err(format!("invalid transition from {from} to {to}"));
     }
-    let mut status = was.clone();
     // A merge patch without a message still carries that of the earlier review.
-    let message = ["review", "message"];
-    let said = wanted.str_at(&message).filter(|text| Some(*text) != was.str_at(&message)).unwrap_or_default();
-    let verdict = |status: &mut Value, verdict: &str| {
-        let mut review = map! { "reviewer" => actor.clone(), "verdict" => verdict };
-        if !said.is_empty() {
-            review.insert("message", said);
-        }
-        status.set_at(&["review"], review.into());
-    };
-    let what = match to {
+    let message = if wanted.review.message == was.review.message { "" } else { wanted.review.message.as_str() };
+    let reason = match to {
         Phase::Approved => {
-            adjust(&mut status, wanted, template, now)?;
+            adjust(&mut status, &was.request, &wanted.request, template, now)?;
             if !is_ready(old) {
                 return Err("the request is not ready for review".to_owned());
             }
             let mut permit = old.clone();
             permit.set_at(&["status"], status.clone());
-            let rules = was.at(&["request", "approvals"]).cloned().unwrap_or_default();
-            approval::check(&rules, &permit, Some(actor))?;
-            verdict(&mut status, "Approved");
-            "Approved"
+            approval::check_rules(&was.request.approvals, &permit, Some(actor))?;
+            reason_by("Approved", actor)
         }
-        Phase::Denied => {
-            verdict(&mut status, "Denied");
-            status.set_at(&["transitions"], denied(was, actor, said, now));
-            status.set_at(&["phase"], to.name().into());
-            return Ok(status);
-        }
+        Phase::Denied => "DeniedByReviewer".to_owned(),
+        // Only the controller activates a permit, as soon as its time has come.
         Phase::Active => {
-            // The controller activates what is approved as soon as its time has come; that is not for others to change.
-            let start = was.str_at(&["request", "startTime"]).and_then(|t| t.parse::<Timestamp>().ok());
-            return match start.filter(|start| *start > now) {
-                Some(start) => Err(format!("the request starts at {start}")),
-                None => Ok(status),
-            };
+            let start = time(&was.request.start_time).filter(|start| *start > now);
+            return start.map_or(Ok(status), |start| Err(format!("the request starts at {start}")));
         }
-        Phase::Retrying => {
-            if was.get("failure").is_none_or(Value::is_null) {
-                return Err("there is nothing to retry".to_owned());
-            }
-            // As the original spells it.
-            "RetryPermited"
-        }
-        _ => "Expired",
+        Phase::Retrying if was.failure.is_none() => return Err("there is nothing to retry".to_owned()),
+        // This is Capsule's spelling.
+        Phase::Retrying => reason_by("RetryPermited", actor),
+        _ => reason_by("Expired", actor),
     };
-    let reason = reason_by(what, actor);
-    let step = Transition { phase: to, actor, reason: &reason, message: said, time: now };
-    status.set_at(&["transitions"], with_transitions(Some(was), &[step]));
+    if matches!(to, Phase::Approved | Phase::Denied) {
+        let mut review = map! { "reviewer" => actor.clone(), "verdict" => to.name() };
+        if !message.is_empty() {
+            review.insert("message", message);
+        }
+        status.set_at(&["review"], review.into());
+    }
+    let transitions =
+        with_transitions(Some(&status), &[Transition { phase: to, actor, reason: &reason, message, time: now }]);
+    status.set_at(&["transitions"], transitions);
     status.set_at(&["phase"], to.name().into());
     Ok(status)
 }
 
-fn denied(was: &Value, actor: &Value, message: &str, time: Timestamp) -> Value {
-    let step = Transition { phase: Phase::Denied, actor, reason: "DeniedByReviewer", message, time };
-    with_transitions(Some(was), &[step])
-}
-
-/// Takes over what a reviewer adjusted, within the limits.
-fn adjust(status: &mut Value, wanted: &Value, template: Option<&PermitTemplate>, now: Timestamp) -> Result<(), String> {
-    for key in ADJUSTABLE {
-        let path = ["request", key];
-        let text = wanted.str_at(&path).filter(|t| !t.is_empty());
-        if text == status.str_at(&path) {
-            continue;
+/// Copies a reviewer's adjustments of the request into a status, if they are within the limits.
+fn adjust(
+    status: &mut Value,
+    was: &Request,
+    wanted: &Request,
+    template: Option<&PermitTemplate>,
+    now: Timestamp,
+) -> Result<(), String> {
+    let mut adopt = |key, old: &str, new: &str| {
+        let is_adjusted = !new.is_empty() && new != old;
+        if is_adjusted {
+            status.set_at(&["request", key], new.into());
         }
-        let Some(text) = text else { continue };
-        match key {
-            "duration" => match template {
-                Some(template) => template.check_duration(Some(text))?,
-                // Without the template there is no limit but what was asked for.
-                None => {
-                    let asked = status.str_at(&path).map(duration::go).transpose()?.unwrap_or_default();
-                    let now = duration::go(text)?;
-                    if now.is_zero() || !asked.is_zero() && now > asked {
-                        return Err("duration: must not exceed the requested duration".to_owned());
-                    }
-                }
-            },
-            "keepFor" => drop(duration::extended(text).map_err(|e| format!("keepFor: {e}"))?),
-            _ => {
-                let start: Timestamp =
-                    text.parse().map_err(|_| "startTime: must be an RFC 3339 timestamp".to_owned())?;
-                if start < now {
-                    return Err("startTime: must not be in the past".to_owned());
-                }
+        is_adjusted
+    };
+    if adopt("duration", &was.duration, &wanted.duration) {
+        if let Some(template) = template {
+            template.check_duration(Some(&wanted.duration))?;
+        } else {
+            let limit = if was.duration.is_empty() { Default::default() } else { duration::go(&was.duration)? };
+            let length = duration::go(&wanted.duration)?;
+            if length.is_zero() || !limit.is_zero() && length > limit {
+                return Err("duration: must not exceed the requested duration".to_owned());
             }
         }
-        let text = text.to_owned();
-        status.set_at(&path, text.into());
+    }
+    if adopt("startTime", &was.start_time, &wanted.start_time)
+        && time(&wanted.start_time).ok_or("startTime: must be an RFC 3339 timestamp")? < now
+    {
+        return Err("startTime: must not be in the past".to_owned());
+    }
+    if adopt("keepFor", &was.keep_for, &wanted.keep_for) {
+        duration::extended(&wanted.keep_for).map_err(|error| format!("keepFor: {error}"))?;
     }
     Ok(())
 }

@@ -1,10 +1,13 @@
 //! ResourcePermitTemplate and GlobalResourcePermitTemplate: what their objects say.
 
-use crate::resources::block::{self, Reference, list};
-use crate::resources::condition::{ApplyCondition, ApprovalCondition, Mode};
+use crate::api::permit::{self, Approvals, TemplateBlock};
+use crate::api::resources::{Policy, filled};
+use crate::resources::block::{self, Reference};
+use crate::resources::condition::ApprovalCondition;
 use crate::resources::identity::Account;
 use object::selector::Labels;
 use object::{Value, duration};
+use runtime::internal::typed;
 use runtime::json_schema::check_schema;
 use std::time::Duration;
 use template::{Functions, Template, Tree};
@@ -55,61 +58,56 @@ impl PermitTemplate {
     ///
     /// The first problem, with its path.
     pub fn read(object: &Value) -> Result<Self, String> {
-        let nothing = Value::Null;
-        let spec = object.get("spec").unwrap_or(&nothing);
-        let text = |key: &str| spec.str_at(&[key]).filter(|t| !t.is_empty());
-        let mut blocks = Vec::new();
-        for (i, block) in list(spec, &["resources"]).iter().enumerate() {
-            blocks.push(read_block(block, &format!("spec.resources[{i}]"))?);
-        }
+        Self::compile(&block::parse(object)?)
+    }
+
+    /// Runs [`PermitTemplate::read`] for a parsed template.
+    pub(crate) fn compile(permit::Template { metadata, spec, .. }: &permit::Template) -> Result<Self, String> {
+        let blocks = spec.resources.iter().enumerate().map(|(i, it)| read_block(it, &format!("spec.resources[{i}]")));
+        let blocks: Vec<_> = blocks.collect::<Result<_, _>>()?;
         if blocks.is_empty() {
             return Err("spec.resources: Required value".to_owned());
         }
-        let context = block::context(spec).map_err(|e| format!("spec.{e}"))?;
+        let context = block::references(&spec.context).map_err(|e| format!("spec.{e}"))?;
         if context.iter().any(|(index, _)| index == RESERVED) {
             return Err(format!("spec.context.resources: the index {RESERVED:?} is reserved"));
         }
-        let schema = spec.get("paramSchema").filter(|s| !s.is_null()).cloned();
+        let schema = spec.param_schema.as_deref().cloned();
         if let Some(schema) = &schema {
             check_schema(schema).map_err(|e| format!("spec.{e}"))?;
             names_are_apart(schema, &context)?;
         }
-        let read = |key: &str| text(key).map(|t| duration::go(t).map_err(|e| format!("spec.{key}: {e}"))).transpose();
-        let (default, max) = (read("defaultDuration")?, read("maxDuration")?);
+        let read = |key, text: &str| filled(text).map(|it| duration::go(&it).map_err(|e| format!("spec.{key}: {e}")));
+        let default = read("defaultDuration", &spec.default_duration).transpose()?;
+        let max = read("maxDuration", &spec.max_duration).transpose()?;
         if default.zip(max).is_some_and(|(default, max)| default > max) {
             return Err("spec.defaultDuration: must not exceed maxDuration".to_owned());
         }
-        if let Some(keep) = text("keepFor") {
-            duration::extended(keep).map_err(|e| format!("spec.keepFor: {e}"))?;
+        if !spec.keep_for.is_empty() {
+            duration::extended(&spec.keep_for).map_err(|e| format!("spec.keepFor: {e}"))?;
         }
-        let approvals = spec.get("approvals").cloned().unwrap_or_default();
-        for (i, approver) in list(&approvals, &["approvers"]).iter().enumerate() {
-            if approver.str_at(&["name"]).is_none_or(str::is_empty) {
-                return Err(format!("spec.approvals.approvers[{i}].name: Required value"));
-            }
+        let approvals: Approvals = typed::read(&spec.approvals).map_err(|e| format!("spec.approvals.{e}"))?;
+        if let Some(i) = approvals.approvers.iter().position(|approver| approver.name.is_empty()) {
+            return Err(format!("spec.approvals.approvers[{i}].name: Required value"));
         }
-        for (i, condition) in list(&approvals, &["conditions"]).iter().enumerate() {
-            ApprovalCondition::new(condition.as_str().unwrap_or_default())
+        for (i, condition) in approvals.conditions.iter().enumerate() {
+            ApprovalCondition::new(condition)
                 .map_err(|e| format!("spec.approvals.conditions[{i}]: Invalid value: {e}"))?;
         }
-        let namespaces = match spec.get("namespaceSelectors").and_then(Value::as_array) {
-            None => None,
-            Some(all) => {
-                let all: Result<Vec<Labels>, String> = all.iter().map(Labels::from_object).collect();
-                Some(all.map_err(|e| format!("spec.namespaceSelectors: {e}"))?)
-            }
-        };
+        let selectors = spec.namespace_selectors.as_ref();
+        let namespaces: Option<Result<_, String>> =
+            selectors.map(|all| all.iter().map(|it| Labels::from_object(it)).collect());
         Ok(PermitTemplate {
             blocks,
             context,
             schema,
-            default_duration: text("defaultDuration").map(str::to_owned),
+            default_duration: filled(&spec.default_duration),
             max_duration: max,
-            keep_for: text("keepFor").map(str::to_owned),
-            auto: approvals.get("auto").and_then(Value::as_bool).unwrap_or(false),
-            approvals,
-            account: account(spec, object.namespace()),
-            namespaces,
+            keep_for: filled(&spec.keep_for),
+            auto: approvals.auto,
+            approvals: spec.approvals.0.clone(),
+            account: Account::of(&spec.impersonation, &metadata.namespace),
+            namespaces: namespaces.transpose().map_err(|e| format!("spec.namespaceSelectors: {e}"))?,
         })
     }
 
@@ -154,36 +152,20 @@ impl PermitTemplate {
     }
 }
 
-/// Returns whether the status of a template, which lists the namespaces that its selectors match, allows a namespace.
-pub(crate) fn is_available(template: &Value, namespace: &str) -> bool {
-    let is_selective = template.at(&["spec", "namespaceSelectors"]).and_then(Value::as_array).is_some();
-    let is_current = template.at(&["status", "observedGeneration"]) == template.at(&["metadata", "generation"]);
-    let is_listed = list(template, &["status", "namespaces"]).iter().any(|name| name.as_str() == Some(namespace));
-    !is_selective || is_current && is_listed
-}
-
-fn read_block(block: &Value, path: &str) -> Result<PermitBlock, String> {
-    let policy = block.get("policy").cloned().unwrap_or_default();
-    if let Some(condition) = policy.str_at(&["condition"]) {
-        ApplyCondition::new(condition, Mode::Stored)
-            .map_err(|e| format!("{path}.policy.condition: Invalid value: {e}"))?;
-    }
+fn read_block(block: &TemplateBlock, path: &str) -> Result<PermitBlock, String> {
+    let policy: Policy = typed::read(&block.policy).map_err(|e| format!("{path}.policy.{e}"))?;
+    block::condition(&policy).map_err(|e| format!("{path}.{e}"))?;
     let mut targets = Vec::new();
-    for (i, target) in list(block, &["targets"]).iter().enumerate() {
+    for (i, target) in block.targets.iter().enumerate() {
         let name = format!("targets[{i}]");
         targets.push(Tree::parse(&name, target, Functions::Sprig).map_err(|e| format!("{path}.{name}: {e}"))?);
     }
-    let template = match block.str_at(&["template"]).filter(|t| !t.is_empty()) {
-        Some(text) => {
-            let parsed = Template::parse("template", text, Functions::Sprig);
-            Some(parsed.map_err(|e| format!("{path}.template: {e}"))?)
-        }
-        None => None,
-    };
+    let template = filled(&block.template).map(|text| Template::parse("template", &text, Functions::Sprig));
+    let template = template.transpose().map_err(|e| format!("{path}.template: {e}"))?;
     if targets.is_empty() && template.is_none() {
         return Err(format!("{path}: targets or template must be set"));
     }
-    Ok(PermitBlock { policy, targets, template })
+    Ok(PermitBlock { policy: block.policy.0.clone(), targets, template })
 }
 
 fn names_are_apart(schema: &Value, context: &[(String, Reference)]) -> Result<(), String> {
@@ -194,13 +176,6 @@ fn names_are_apart(schema: &Value, context: &[(String, Reference)]) -> Result<()
         }
     }
     Ok(())
-}
-
-fn account(spec: &Value, namespace: &str) -> Option<Account> {
-    let text = |key| spec.str_at(&["impersonation", key]).filter(|t| !t.is_empty());
-    let name = text("name")?;
-    let namespace = if namespace.is_empty() { text("namespace")? } else { namespace };
-    Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
-//! The controllers of ResourcePermitTemplate and GlobalResourcePermitTemplate: whether they are right, and where they count.
+//! The controller of both kinds of permit templates: it reports whether they are valid, and where they are available.
 
 use super::template::PermitTemplate;
-use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES};
+use crate::resources::conditions;
 use crate::shared::Shared;
-use client::{Error, Patch, PatchParams};
-use object::{Value, map};
-use runtime::runner::Reconciler;
+use client::{Cache, Queue};
+use object::Value;
+use runtime::internal::controller::{Controller, Error, Handle, is_declared_change};
 use runtime::status::{self, Condition};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,53 +14,49 @@ pub(crate) struct PermitTemplates {
     shared: Arc<Shared>,
 }
 
-impl PermitTemplates {
-    pub fn new(shared: Arc<Shared>) -> Self {
-        PermitTemplates { shared }
-    }
-}
-
-impl Reconciler for PermitTemplates {
+impl Controller for PermitTemplates {
     const NAME: &'static str = "permit-templates";
+    type State = ();
 
-    fn sources(&self) -> Vec<&client::Cache> {
+    fn sources(&self) -> Vec<&Cache> {
         vec![&self.shared.permit_templates, &self.shared.global_permit_templates]
     }
 
-    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
-        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-        let resource = if namespace.is_empty() { &GLOBAL_PERMIT_TEMPLATES } else { &PERMIT_TEMPLATES };
-        let api = self.shared.client.api(resource);
-        let Some(object) = api.find(namespace, name).await? else { return Ok(None) };
-        let read = PermitTemplate::read(&object);
-        let condition = match &read {
-            Ok(_) => Condition::ready(),
-            Err(error) => Condition::failed(error.as_str()),
+    async fn reconcile(&self, handle: &Handle, (): &mut ()) -> Result<Option<Duration>, Error> {
+        let build = |object: &Value| {
+            let template = PermitTemplate::read(object);
+            let condition = template.as_ref().map_or_else(Condition::failed, |_| Condition::ready());
+            let mut wanted = conditions(object, &[condition], status::generation(object), self.shared.now());
+            wanted.insert("observedGeneration", status::generation(object));
+            if object.namespace().is_empty() {
+                // An invalid template is available nowhere.
+                wanted.insert("namespaces", template.map(|it| self.namespaces(&it)).unwrap_or_default());
+            }
+            status::difference(object.get("status"), wanted)
         };
-        let (generation, now) = (status::generation(&object), self.shared.now());
-        let old = object.at(&["status", "conditions"]);
-        let mut wanted = map! {
-            "observedGeneration" => generation,
-            "conditions" => status::with_conditions(old, &[condition], generation, now),
-        };
-        if namespace.is_empty() {
-            wanted.insert("namespaces", self.namespaces(read.as_ref().ok()));
-        }
-        if let Some(patch) = status::difference(object.get("status"), wanted) {
-            api.patch(namespace, name, &Patch::Merge(patch), &PatchParams::status()).await?;
-        }
-        Ok(None)
+        handle.patch_status(build).await.map(|()| None)
     }
 }
 
 impl PermitTemplates {
-    /// The namespaces that may use a template; nothing for one that is not right, so that no access outlives its grounds.
-    fn namespaces(&self, template: Option<&PermitTemplate>) -> Vec<Value> {
-        let Some(template) = template else { return Vec::new() };
+    /// Creates the controller, and queues the templates with selectors whenever a namespace changes.
+    pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
+        let (global, queue) = (Arc::downgrade(&shared.global_permit_templates), queue.clone());
+        shared.tenancy.namespaces.subscribe(move |change| {
+            if let Some(global) = global.upgrade().filter(|_| is_declared_change(change)) {
+                for template in global.list().iter().filter(|it| it.at(&["spec", "namespaceSelectors"]).is_some()) {
+                    queue.add(template.name().to_owned());
+                }
+            }
+        });
+        PermitTemplates { shared }
+    }
+
+    fn namespaces(&self, template: &PermitTemplate) -> Vec<Value> {
         if template.namespaces.is_none() {
             return vec!["*".into()];
         }
         let all = self.shared.tenancy.every_namespace();
-        all.iter().filter(|n| template.is_for(n)).map(|n| n.name().into()).collect()
+        all.iter().filter(|namespace| template.is_for(namespace)).map(|namespace| namespace.name().into()).collect()
     }
 }

@@ -1,27 +1,31 @@
 //! The controller of TenantResource and GlobalTenantResource.
 
+use super::failures::Unrenderable;
 use super::inventory::{Inventory, Limits};
 use super::pass::{Inputs, Pass, Stop, Totals, releaser, spare_foreign};
-use super::record::{Record, Store, is_current, lacks_pages, read_inventory};
+use super::record::{Store, is_current, read_inventory, set_finalizer, write_status};
+use super::successors::Declarations;
 use super::{Replication, Scope, held};
+use crate::api::replication::Stored;
+use crate::api::resources::{Metadata, condition};
 use crate::api::subject::split_account;
 use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
 use crate::resources::executor::Executor;
 use crate::resources::identity::Account;
-use crate::resources::{boundary, inventory, pages};
+use crate::resources::{boundary, conditions, inventory, pages};
 use crate::shared::pending::Request;
 use crate::shared::{REPLICATION_PREFIX, Shared};
-use client::{Api, Error, ListParams, Patch, PatchParams, Resource};
+use client::{Cache, ListParams, Resource};
 use keeper::internal::Slice;
+use keeper::internal::prune::DELETION_HELD;
 use keeper::{Extent, Family, Item, Naming, Outcome, Parent, Run};
-use kinds::read::Read;
 use object::{Map, Value, map};
 use parking_lot::Mutex;
-use runtime::internal::resync_after;
-use runtime::runner::Reconciler;
+use runtime::internal::controller::{Controller, Error, Handle, Live, ignore_gone};
+use runtime::internal::{resync_after, typed};
 use runtime::status::{self, Condition, is_deleted};
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -37,46 +41,63 @@ pub(crate) struct Replications {
     limits: Limits,
     /// The paged inventories, by the key of their parent and with its UID. Only this controller writes them.
     paged: Mutex<HashMap<String, (String, Inventory)>>,
-    /// When each parent is due for its next whole pass.
-    resyncs: Mutex<HashMap<String, Instant>>,
 }
 
-/// One reconciliation of a parent that is neither deleted nor cordoned.
+/// The start of a replication's latest pass over all namespaces.
+pub(crate) struct WholePass {
+    metadata: Metadata,
+    /// When the next one is due.
+    due: Instant,
+}
+
+/// One reconciliation of a parent that was read from the server.
 struct Job<'a> {
-    key: &'a str,
-    declared: &'a Replication,
-    record: &'a Record<'a>,
-    request: Request,
+    shared: &'a Shared,
+    handle: Handle,
+    stored: Stored,
+    parent: Parent,
     /// The reason why the inventory cannot grow, other than its limit.
-    obstacle: Option<&'a Error>,
+    obstacle: &'a OnceLock<String>,
 }
 
-impl Reconciler for Replications {
+impl Controller for Replications {
     const NAME: &'static str = "replications";
+    type State = Option<WholePass>;
 
-    fn sources(&self) -> Vec<&client::Cache> {
+    fn sources(&self) -> Vec<&Cache> {
         vec![&self.shared.tenant_resources, &self.shared.global_tenant_resources]
     }
 
-    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+    async fn reconcile(&self, cached: &Handle, last: &mut Self::State) -> Result<Option<Duration>, Error> {
         if let Some(delay) = self.shared.await_lists() {
             return Ok(Some(delay));
         }
-        let result = match self.run(key, self.shared.pending.take(key), None).await {
-            Err(error) if lacks_pages(&error) => Box::pin(self.run(key, Request::whole(), Some(&error))).await,
-            result => result,
-        };
+        let (key, obstacle) = (cached.key(), OnceLock::new());
+        let mut result = self.run(cached, last, self.shared.pending.take(&key), &obstacle).await;
+        if result.is_err() && obstacle.get().is_some() {
+            result = Box::pin(self.run(cached, last, Request::whole(), &obstacle)).await;
+        }
         // A namespace that is requested before the next attempt must not narrow it.
         if result.is_err() {
-            self.shared.pending.whole(key);
+            *last = None;
         }
         result
+    }
+
+    async fn absent(&self, key: &str) -> Result<Option<Duration>, Error> {
+        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
+        let kind = if namespace.is_empty() { &GLOBAL_TENANT_RESOURCES } else { &TENANT_RESOURCES };
+        if Live::read(&self.shared.client.api(kind), namespace, name).await?.is_none() {
+            self.shared.pending.take(key);
+            self.discard(key).await?;
+        }
+        Ok(None)
     }
 }
 
 impl Replications {
     pub fn new(shared: Arc<Shared>, limits: Limits) -> Self {
-        Replications { shared, limits, paged: Mutex::default(), resyncs: Mutex::default() }
+        Replications { shared, limits, paged: Mutex::default() }
     }
 
     /// Passes all inventories to the keeper, and deletes the pages that no parent needs.
@@ -95,7 +116,7 @@ impl Replications {
         }
     }
 
-    async fn load_all(&self, kind: &Resource) -> Result<(), Error> {
+    async fn load_all(&self, kind: &Resource) -> Result<(), client::Error> {
         let Shared { client, keeper, .. } = &*self.shared;
         let mut params = ListParams { limit: PAGE, ..ListParams::default() };
         loop {
@@ -104,7 +125,8 @@ impl Replications {
                 list => list?,
             };
             for object in &list.items {
-                let (parent, inventory) = (parent(object), read_inventory(client, object).await?);
+                let stored: Stored = typed::read(object).unwrap_or_default();
+                let (parent, inventory) = (parent(object, &stored), read_inventory(client, object).await?);
                 keeper.set_restricted(&parent.key, boundary::is_restricted(object));
                 keeper.load(&parent, &inventory.items().cloned().collect::<Vec<_>>());
                 keeper.expect(&parent.key);
@@ -135,236 +157,233 @@ impl Replications {
             Some((_, inventory)) if !verify || is_current(client, object, &inventory).await? => return Ok(inventory),
             _ => {}
         }
-        read_inventory(client, object).await
+        Ok(read_inventory(client, object).await?)
     }
 
     /// Forgets a parent that is gone, and deletes its pages.
-    async fn forget(&self, key: &str) -> Result<Option<Duration>, Error> {
+    async fn discard(&self, key: &str) -> Result<(), Error> {
         let parent = format!("{REPLICATION_PREFIX}{key}");
         self.shared.acts_as(&parent, &Executor::Manager);
         self.shared.keeper.forget(&parent);
-        self.resyncs.lock().remove(key);
         let retained = self.paged.lock().remove(key);
         if let Some((uid, _)) = retained {
             pages::delete(&self.shared.client, pages::of_parent(&uid), |_| false).await?;
         }
-        Ok(None)
+        Ok(())
     }
 
-    fn api(&self, namespace: &str) -> Api {
-        let kind = if namespace.is_empty() { &GLOBAL_TENANT_RESOURCES } else { &TENANT_RESOURCES };
-        self.shared.client.api(kind)
-    }
-
-    async fn run(&self, key: &str, request: Request, obstacle: Option<&Error>) -> Result<Option<Duration>, Error> {
-        let (namespace, name) = key.split_once('/').unwrap_or(("", key));
-        let api = self.api(namespace);
-        let Some(object) = api.find(namespace, name).await? else { return self.forget(key).await };
-        let object = self.shared.trust.enforce(api.resource(), object).await?;
-        let record = Record::new(&api, &object);
-        self.shared.keeper.set_restricted(&format!("{REPLICATION_PREFIX}{key}"), boundary::is_restricted(&object));
-        if is_deleted(&object) {
-            return self.clean_up(key, &record).await;
+    async fn run(
+        &self,
+        cached: &Handle,
+        last: &mut Option<WholePass>,
+        mut request: Request,
+        obstacle: &OnceLock<String>,
+    ) -> Result<Option<Duration>, Error> {
+        // The cache lacks the inventory, and a prune must not rest on it anyway.
+        let (shared, api) = (&*self.shared, cached.api());
+        let object = shared.trust.enforce(api.resource(), cached.confirm().await?.into_value()).await?;
+        let stored: Stored = typed::read(&object).map_err(Error::permanent)?;
+        let job = &Job { shared, parent: parent(&object, &stored), handle: Handle::new(api, object), stored, obstacle };
+        let Job { handle, stored, .. } = job;
+        let metadata = &stored.metadata;
+        shared.keeper.set_restricted(&job.parent.key, boundary::is_restricted(handle.seen()));
+        if is_deleted(handle.seen()) {
+            return self.clean_up(job).await;
         }
-        if !status::is_observed(&object) {
-            record.status(self.conditions(&object, &[Condition::reconciling()])).await?;
+        if !stored.is_observed() {
+            write_status(handle, job.conditions(&[Condition::reconciling()])).await?;
         }
-        let mut declared = match Replication::read(&object) {
+        let mut declared = match Replication::compile(stored) {
             Ok(declared) => declared,
-            Err(error) => return record.status(self.failure(&object, &error)).await.map(|()| None),
+            Err(error) => return job.fail(error).await.map(|()| None),
         };
         if declared.cordoned {
-            return record.status(self.conditions(&object, &[Condition::cordoned(true)])).await.map(|()| None);
+            return write_status(handle, job.conditions(&[Condition::cordoned(true)])).await.map(|()| None);
         }
-        declared.account = self.shared.defaults().resolve(declared.account.as_ref(), namespace);
-        let request = self.widen(key, request, &declared, &object);
-        if request.is_whole {
-            let seed = u64::try_from(self.shared.now().as_second()).unwrap_or_default();
-            let due = Instant::now().checked_add(keeper::jittered(declared.resync, key, seed));
-            self.resyncs.lock().extend(due.map(|due| (key.to_owned(), due)));
-        }
-        let started = Instant::now();
-        let retry = self.work(Job { key, declared: &declared, record: &record, request, obstacle }).await?;
-        if retry.is_some() {
-            self.shared.pending.whole(key);
-        }
-        if object.annotation(REQUESTED_AT).is_some() {
-            let nothing = map! { "metadata" => map! { "annotations" => map! { REQUESTED_AT => Value::Null } } };
-            api.patch(namespace, name, &Patch::Merge(nothing.into()), &PatchParams::default()).await?;
-        }
-        let due = self.resyncs.lock().get(key).copied();
-        let resync = resync_after(due.map_or(declared.resync, |due| due.saturating_duration_since(started)));
-        Ok(Some(retry.map_or(resync, |retry| retry.min(resync))))
-    }
-
-    /// Turns a request for some namespaces into one for all where that is necessary or cheap.
-    fn widen(&self, key: &str, mut request: Request, declared: &Replication, object: &Value) -> Request {
+        declared.account = shared.defaults().resolve(declared.account.as_ref(), &metadata.namespace);
+        let (started, requested) = (Instant::now(), handle.seen().annotation(REQUESTED_AT));
+        let is_recent = |WholePass { metadata: known, due }: &WholePass| {
+            *due > started && (&known.labels, &known.annotations) == (&metadata.labels, &metadata.annotations)
+        };
+        // A request for some namespaces is widened where that is necessary or cheap.
         request.is_whole |= declared.scope != Scope::Namespace
-            || !status::is_observed(object)
-            || object.annotation(REQUESTED_AT).is_some()
-            || request.is_change && !pages::is_paged(object)
-            || self.resyncs.lock().get(key).is_none_or(|due| *due <= Instant::now());
-        request
+            || !stored.is_observed()
+            || requested.is_some()
+            || request.is_change && !stored.status.is_paged()
+            || !last.as_ref().is_some_and(is_recent);
+        if request.is_whole {
+            let seed = u64::try_from(shared.now().as_second()).unwrap_or_default();
+            let due = started.checked_add(keeper::jittered(declared.resync, &handle.key(), seed));
+            *last = due.map(|due| WholePass { metadata: metadata.clone(), due });
+        }
+        let resync = last.as_ref().map_or(declared.resync, |last| last.due.saturating_duration_since(started));
+        let retry = self.work(job, &declared, request).await?;
+        if retry.is_some() {
+            *last = None;
+        }
+        let removal: Value =
+            map! { "metadata" => map! { "annotations" => map! { REQUESTED_AT => Value::Null } } }.into();
+        let is_served = |latest: &Value| requested.is_some() && latest.annotation(REQUESTED_AT) == requested;
+        ignore_gone(handle.patch(|latest| is_served(latest).then(|| removal.clone())).await)?;
+        Ok(retry.into_iter().chain([resync_after(resync)]).min())
     }
 
     /// Reconciles the objects of a parent, and writes its status. Returns when to retry before the next resync.
-    async fn work(&self, job: Job<'_>) -> Result<Option<Duration>, Error> {
-        let (shared, Job { declared, record, .. }) = (&*self.shared, &job);
-        let object = record.object;
+    async fn work(&self, job: &Job<'_>, declared: &Replication, request: Request) -> Result<Option<Duration>, Error> {
+        let (shared, handle, object) = (job.shared, &job.handle, job.handle.seen());
         let executor = Executor::of(object, declared.account.clone(), &shared.tenancy);
         // Admission in other replicas lets only a recorded account write protected objects.
-        record.status(map! { "serviceAccount" => account_value(shared, &executor) }).await?;
-        let inventory = self.inventory(object, job.request.is_whole).await?;
+        write_status(handle, map! { "serviceAccount" => account_value(shared, &executor) }).await?;
+        let inventory = self.inventory(object, request.is_whole).await?;
         let selected =
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
-        let store = Store::new(record, inventory, self.limits, &tenants);
-        let retry = match self.apply(&job, &executor, &store, tenants).await {
+        let store = Store::new(handle, job.obstacle, inventory, self.limits, &tenants);
+        let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
-            Err(Stop::Failed { message, retry }) => {
-                record.status(self.failure(object, &message)).await.map(|()| retry)?
-            }
+            Err(Stop::Failed { message, retry }) => job.fail(message).await.map(|()| retry)?,
             Err(Stop::Superseded) => Some(Duration::from_secs(1)),
             Err(Stop::Error(error)) => return Err(error),
         };
         let inventory = store.inventory.into_inner();
-        record.set_finalizer(inventory.len() > 0).await?;
+        set_finalizer(handle, inventory.len() > 0).await?;
         self.retain(object, inventory);
         Ok(retry)
     }
 
+    /// Releases all items of a deleted parent, and then removes its finalizer.
+    async fn clean_up(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
+        let (shared, Job { handle, stored, parent, .. }, object) = (job.shared, job, job.handle.seen());
+        let inventory = self.inventory(object, true).await?;
+        let items: Vec<Item> = inventory.items().cloned().collect();
+        let store = Store::new(handle, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        // The account that applied the objects is tried first.
+        let account = Account::of(&stored.status.service_account, "").filter(|it| !shared.is_controller(&it.user()));
+        let executor = Executor::of(object, account, &shared.tenancy);
+        let mut outcome = Outcome::default();
+        if !items.is_empty() {
+            let journal = store.journal(&items);
+            let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
+            inventory::honor_orphans(&stored.spec, &mut inventory);
+            spare_foreign(shared, object, &executor, &mut inventory);
+            shared.acts_as(&parent.key, &executor);
+            let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+            let (releaser, holds) = (releaser(shared, object, &executor), Default::default());
+            let successors = Declarations::new(shared, object, parent.family);
+            let slice = Slice { releaser: releaser.as_deref(), ..Slice::releasing(&holds, &successors) };
+            (outcome, _) =
+                shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
+            journal.replace(&outcome.items, &holds);
+            store.save(job.conditions(&[verdict(&outcome, None)])).await?;
+        }
+        self.retain(object, store.inventory.into_inner());
+        if outcome.items.is_empty() {
+            set_finalizer(handle, false).await?;
+            return self.discard(&handle.key()).await.map(|()| None);
+        }
+        // If it lacks permissions, the user can unblock the deletion by specifying another account.
+        let own = Account::of(&stored.spec.service_account, object.namespace());
+        let account = shared.defaults().resolve(own.as_ref(), object.namespace());
+        let current = account_value(shared, &Executor::of(object, account, &shared.tenancy));
+        if outcome.release_failures > 0 && current != account_value(shared, &executor) {
+            return write_status(handle, map! { "serviceAccount" => current }).await.map(|()| Some(Duration::ZERO));
+        }
+        Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(10))))
+    }
+}
+
+impl Job<'_> {
     async fn apply(
         &self,
-        job: &Job<'_>,
+        declared: &Replication,
+        Request { is_whole, is_change, namespaces: mut urgent }: Request,
         executor: &Executor,
         store: &Store<'_>,
         tenants: Vec<String>,
     ) -> Result<Option<Duration>, Stop> {
-        let (shared, &Job { key, declared, record, ref request, obstacle }) = (&*self.shared, job);
-        let (object, parent) = (record.object, &parent(record.object));
-        self.check_dependencies(declared)?;
+        let (shared, Job { stored, parent, .. }, object) = (self.shared, self, &**self.handle.seen());
+        let (key, obstacle) = (self.handle.key(), self.obstacle.get());
+        for name in &declared.depends_on {
+            let dependency = shared.replication(&declared.namespace, name);
+            if !dependency.as_deref().is_some_and(status::is_ready) {
+                let state = if dependency.is_some() { "ready" } else { "found" };
+                return Err(Unrenderable(format!("dependency {name} not {state}")).into());
+            }
+        }
         shared.acts_as(&parent.key, executor);
-        let limit = if declared.namespace.is_empty() { self.limits.global_items } else { self.limits.tenant_items };
+        let limit = if declared.namespace.is_empty() { store.limits.global_items } else { store.limits.tenant_items };
         let (capacity, verify) =
             (if obstacle.is_some() { 0 } else { limit }, object.annotation(REQUESTED_AT).is_some());
-        let mut pass = Pass::new(Inputs { shared, declared, object, parent, executor, store, capacity, verify })?;
-        let (size, mut urgent) = (store.inventory.lock().len(), request.namespaces.clone());
-        if request.is_whole {
+        let mut pass =
+            Pass::new(Inputs { shared, declared, object, stored, parent, executor, store, capacity, verify })?;
+        let size = store.inventory.lock().len();
+        if is_whole {
             let requested = || {
-                urgent.append(&mut shared.pending.take_namespaces(key));
+                urgent.append(&mut shared.pending.take_namespaces(&key));
                 std::mem::take(&mut urgent)
             };
             pass.whole(requested).await.map_err(|stop| pass.classify(stop))?;
-            held::expire_decisions(&self.api(object.namespace()), object).await?;
         } else {
             let is_incomplete = pass.some(urgent).await.map_err(|stop| pass.classify(stop))?;
             // Only a whole pass knows whether the other namespaces are ready, and who needs a cluster-scoped object.
             let has_shared_items = store.inventory.lock().in_namespace("").next().is_some();
-            if is_incomplete || request.is_change && (has_shared_items || !status::is_ready(object)) {
-                shared.enqueue(key);
+            if is_incomplete || is_change && (has_shared_items || !status::is_ready(object)) {
+                shared.enqueue(&key);
             }
         }
         let Totals { outcome, rejected, is_newly_granted } = &pass.totals;
         let overflow = (*rejected > 0).then(|| match obstacle {
-            Some(error) => format!("{rejected} new resources were not applied: {error}"),
+            Some(reason) => format!("{rejected} new resources were not applied: {reason}"),
             None => {
                 format!("{rejected} new resources were not applied, because the inventory would exceed {limit} objects")
             }
         });
         let condition = pass.collector.failures.report(verdict(outcome, overflow));
-        self.report(object, &condition, outcome);
+        self.report(&condition);
+        for target in &outcome.fought_over {
+            shared.warn(object, "FoughtOver", &format!("another actor keeps reverting {target}"));
+        }
         let is_ready = condition.status == Some(true);
         let mut fields = Map::new();
-        if request.is_whole || !is_ready {
-            fields = self.conditions(object, &[condition, Condition::cordoned(false)]);
-            held::report(shared, object, store.inventory.lock().items(), &mut fields);
+        if is_whole || !is_ready {
+            let held = held::report(shared, object, &stored.status.conditions, &store.inventory.lock());
+            let is_held = held.is_some();
+            fields = self.conditions(&Vec::from_iter([condition, Condition::cordoned(false)].into_iter().chain(held)));
+            if let Some(all) = fields.get_mut("conditions").and_then(Value::as_array_mut).filter(|_| !is_held) {
+                all.retain(|condition| condition.str_at(&["type"]) != Some(DELETION_HELD));
+            }
         }
         if declared.namespace.is_empty() {
             fields.insert("selectedTenants", tenants);
         }
-        fields.insert("observedGeneration", status::generation(object));
+        fields.insert("observedGeneration", stored.metadata.generation);
         store.save(fields).await?;
+        if is_whole {
+            held::expire_decisions(&self.handle).await?;
+        }
         let has_new_room = *rejected > 0 && store.inventory.lock().len() < size;
         let retry = (has_new_room || *is_newly_granted && !is_ready).then_some(AUTHORIZATION_DELAY);
         Ok(outcome.retry_after.into_iter().chain(retry).chain(pass.collector.retry_after()).min())
     }
 
-    /// Releases all items of a deleted parent, and then removes its finalizer.
-    async fn clean_up(&self, key: &str, record: &Record<'_>) -> Result<Option<Duration>, Error> {
-        let (shared, object) = (&*self.shared, record.object);
-        let tenants: Vec<String> =
-            object.sub("status").strings("selectedTenants").into_iter().map(Into::into).collect();
-        let store = Store::new(record, self.inventory(object, true).await?, self.limits, &tenants);
-        let items: Vec<Item> = store.inventory.lock().items().cloned().collect();
-        // The account that applied the objects is tried first.
-        let account = Account::of_replication(object).filter(|account| !shared.is_controller(&account.user()));
-        let (parent, executor) = (parent(object), Executor::of(object, account, &shared.tenancy));
-        let mut outcome = Outcome::default();
-        if !items.is_empty() {
-            let journal = store.journal(&items);
-            let mut inventory = inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, items).await?;
-            inventory::honor_orphans(object.sub("spec"), &mut inventory);
-            spare_foreign(shared, object, &executor, &mut inventory);
-            shared.acts_as(&parent.key, &executor);
-            let run = Run { parent: &parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
-            let releaser = releaser(shared, object, &executor);
-            let releaser = releaser.as_deref();
-            let slice = Slice { is_retained: &|_| false, guard: None, total: 0, room: 0, releaser };
-            (outcome, _) =
-                shared.keeper.reconcile_slice(&executor.client(&shared.client), run, &journal, &slice).await?;
-            journal.replace(&outcome.items);
-            store.save(self.conditions(object, &[verdict(&outcome, None)])).await?;
-        }
-        self.retain(object, store.inventory.into_inner());
-        if outcome.items.is_empty() {
-            record.set_finalizer(false).await?;
-            return self.forget(key).await;
-        }
-        // If it lacks permissions, the user can unblock the deletion by specifying another account.
-        if outcome.release_failures > 0
-            && let Ok(declared) = Replication::read(object)
-        {
-            let account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
-            let current = account_value(shared, &Executor::of(object, account, &shared.tenancy));
-            if current != account_value(shared, &executor) {
-                record.status(map! { "serviceAccount" => current }).await?;
-                return Ok(Some(Duration::ZERO));
-            }
-        }
-        Ok(Some(outcome.retry_after.unwrap_or(Duration::from_secs(10))))
+    fn conditions(&self, changed: &[Condition]) -> Map {
+        conditions(&self.handle.latest(), changed, self.stored.metadata.generation, self.shared.now())
     }
 
-    fn check_dependencies(&self, declared: &Replication) -> Result<(), String> {
-        declared.depends_on.iter().try_for_each(|name| match self.shared.replication(&declared.namespace, name) {
-            None => Err(format!("dependency {name} not found")),
-            Some(other) if !status::is_ready(&other) => Err(format!("dependency {name} not ready")),
-            Some(_) => Ok(()),
-        })
-    }
-
-    fn conditions(&self, object: &Value, changed: &[Condition]) -> Map {
-        let old = object.at(&["status", "conditions"]);
-        let conditions = status::with_conditions(old, changed, status::generation(object), self.shared.now());
-        map! { "conditions" => conditions }
-    }
-
-    fn failure(&self, object: &Value, message: &str) -> Map {
+    /// Reports that the replication cannot be rendered.
+    async fn fail(&self, message: String) -> Result<(), Error> {
         let condition = Condition::failed(message);
-        self.report(object, &condition, &Outcome::default());
-        let mut status = self.conditions(object, &[condition, Condition::cordoned(false)]);
-        status.insert("observedGeneration", status::generation(object));
-        status
+        self.report(&condition);
+        let mut fields = self.conditions(&[condition, Condition::cordoned(false)]);
+        fields.insert("observedGeneration", self.stored.metadata.generation);
+        write_status(&self.handle, fields).await
     }
 
-    /// Records Events for a new failure and for objects that keep drifting.
-    fn report(&self, object: &Value, condition: &Condition, outcome: &Outcome) {
-        let known = status::condition(object, "Ready").and_then(|c| c.str_at(&["message"]));
-        if condition.status == Some(false) && known != Some(&condition.message) {
-            self.shared.warn(object, "ReconcileFailed", &condition.message);
-        }
-        for target in &outcome.fought_over {
-            let message = format!("another actor keeps reverting {target}");
-            self.shared.warn(object, "FoughtOver", &message);
+    /// Records an Event for a new failure.
+    fn report(&self, ready: &Condition) {
+        let known = condition(&self.stored.status.conditions, "Ready");
+        if ready.status == Some(false) && known.is_none_or(|known| known.message != ready.message) {
+            self.shared.warn(self.handle.seen(), "ReconcileFailed", &ready.message);
         }
     }
 }
@@ -388,7 +407,7 @@ fn account_value(shared: &Shared, executor: &Executor) -> Value {
 }
 
 /// Describes a replication to the keeper.
-fn parent(object: &Value) -> Parent {
+fn parent(object: &Value, stored: &Stored) -> Parent {
     let (namespace, name) = (object.namespace(), object.name());
     let is_global = namespace.is_empty();
     let reference = map! {
@@ -404,6 +423,6 @@ fn parent(object: &Value) -> Parent {
         },
         owner_reference: is_global.then(|| reference.into()),
         service_account: None,
-        prune_without_policy: object.at(&["spec", "pruningOnDelete"]).and_then(Value::as_bool).unwrap_or(true),
+        prune_without_policy: stored.spec.prunes(),
     }
 }

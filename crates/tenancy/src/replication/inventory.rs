@@ -3,6 +3,7 @@
 //! An item is assigned to a page by the largest size that it can reach, so it never moves to another. Each write of a
 //! page therefore stands alone, and a crash between two of them loses no item.
 
+use keeper::internal::{Hold, Holds};
 use keeper::{Item, ObjectKey};
 use object::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,8 @@ const HEAD: u32 = 0;
 const MESSAGE: usize = 1000;
 /// The bytes that an item gains when it is applied for the first time.
 const APPLIED: usize = 120;
+/// The part of these that its policy takes.
+const POLICY: usize = 80;
 
 /// The sizes that govern inventories.
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +55,7 @@ pub fn key(item: &Item) -> Key {
 
 struct Entry {
     item: Item,
+    hold: Option<Hold>,
     page: u32,
     /// The size of the item once it has been applied.
     bytes: usize,
@@ -91,21 +95,21 @@ pub struct Inventory {
 
 impl Inventory {
     /// Creates an inventory from `status.processedItems`.
-    pub fn new(head: Vec<Item>, is_paged: bool) -> Self {
+    pub fn new(head: Vec<(Item, Option<Hold>)>, is_paged: bool) -> Self {
         let mut inventory = Inventory { is_paged, ..Inventory::default() };
         inventory.add_stored(HEAD, "", head);
         inventory
     }
 
     /// Adds a page that was read from the server.
-    pub fn add_stored(&mut self, number: u32, version: &str, items: Vec<Item>) {
+    pub fn add_stored(&mut self, number: u32, version: &str, items: Vec<(Item, Option<Hold>)>) {
         version.clone_into(&mut self.pages.entry(number).or_default().version);
-        for mut item in items {
+        for (mut item, hold) in items {
             // Inventories written by Capsule have no slots.
             while self.get(&key(&item)).is_some() {
                 item.slot = item.slot.wrapping_add(1);
             }
-            self.insert(Entry::new(item, number));
+            self.insert(Entry::new(item, hold, number));
         }
     }
 
@@ -136,6 +140,16 @@ impl Inventory {
         self.entries.values().flat_map(BTreeMap::values).map(|entry| &entry.item)
     }
 
+    /// Returns the held deletions, ordered by namespace.
+    pub fn held(&self) -> impl Iterator<Item = (&ObjectKey, &Hold)> {
+        self.entries.values().flatten().filter_map(|(key, entry)| Some((&key.0, entry.hold.as_ref()?)))
+    }
+
+    /// Returns the held deletions among some items.
+    pub fn holds(&self, keys: &BTreeSet<Key>) -> Holds {
+        keys.iter().filter_map(|key| Some((key.0.clone(), self.get(key)?.hold.clone()?))).collect()
+    }
+
     /// Returns the resource versions of the stored pages, by number.
     pub fn versions(&self) -> BTreeMap<u32, &str> {
         let stored = self.pages.iter().filter(|(_, page)| !page.version.is_empty());
@@ -144,7 +158,7 @@ impl Inventory {
 
     /// Replaces the items with the keys in `slice` by `items`, and sets `slice` to the keys of these. `room` is the number
     /// of bytes that the status has for items.
-    pub fn replace(&mut self, slice: &mut BTreeSet<Key>, items: &[Item], room: usize, limits: &Limits) {
+    pub fn replace(&mut self, slice: &mut BTreeSet<Key>, items: &[Item], holds: &Holds, room: usize, limits: &Limits) {
         let before = std::mem::replace(slice, items.iter().map(key).collect());
         for gone in before.difference(slice) {
             self.remove(gone);
@@ -154,10 +168,11 @@ impl Inventory {
             if self.is_paged {
                 shorten(&mut item.state.message);
             }
-            if self.get(&key).is_some_and(|entry| entry.item == item) {
+            let hold = holds.get(&key.0).cloned();
+            if self.get(&key).is_some_and(|entry| entry.item == item && entry.hold == hold) {
                 continue;
             }
-            let mut entry = Entry::new(item, HEAD);
+            let mut entry = Entry::new(item, hold, HEAD);
             entry.page = match self.remove(&key) {
                 Some(old) => old.page,
                 None => self.find_page(entry.reserved, room, limits),
@@ -174,9 +189,9 @@ impl Inventory {
             return;
         }
         let old = std::mem::replace(self, Inventory { is_paged, ..Inventory::default() });
-        for Entry { mut item, .. } in old.entries.into_values().flat_map(BTreeMap::into_values) {
+        for Entry { mut item, hold, .. } in old.entries.into_values().flat_map(BTreeMap::into_values) {
             shorten(&mut item.state.message);
-            let mut entry = Entry::new(item, HEAD);
+            let mut entry = Entry::new(item, hold, HEAD);
             entry.page = self.find_page(entry.reserved, room, limits);
             self.changed.insert(entry.page);
             self.insert(entry);
@@ -212,7 +227,7 @@ impl Inventory {
             items.len() > count
         });
         Item::sort(&mut items);
-        items.iter().map(Item::to_value).collect()
+        items.iter().map(|item| stored(item, self.get(&key(item)).and_then(|entry| entry.hold.as_ref()))).collect()
     }
 
     /// Returns the first page with enough space. The head never holds all items of a paged inventory, because it takes
@@ -254,11 +269,23 @@ impl Inventory {
 }
 
 impl Entry {
-    fn new(item: Item, page: u32) -> Self {
-        let bytes = json::to_vec(&item.to_value()).len() + 1 + if item.state.ready.is_none() { APPLIED } else { 0 };
+    fn new(item: Item, hold: Option<Hold>, page: u32) -> Self {
+        let growth = match item.state.policy {
+            _ if item.state.ready.is_some() => 0,
+            Some(_) => APPLIED - POLICY,
+            None => APPLIED,
+        };
+        let bytes = json::to_vec(&stored(&item, hold.as_ref())).len() + 1 + growth;
         let reserved = bytes.saturating_sub(item.state.message.len()) + MESSAGE;
-        Entry { item, page, bytes, reserved }
+        Entry { item, hold, page, bytes, reserved }
     }
+}
+
+/// Returns the entry of `processedItems`.
+fn stored(item: &Item, hold: Option<&Hold>) -> Value {
+    let mut entry = item.to_value();
+    hold.iter().for_each(|hold| hold.write(&mut entry));
+    entry
 }
 
 /// Cuts a message to [`MESSAGE`] bytes of JSON.
@@ -295,7 +322,7 @@ mod tests {
     fn put(inventory: &mut Inventory, namespace: &str, items: &[Item]) -> Vec<Change> {
         let limits = Limits { page_bytes: 12_000, ..Limits::default() };
         let mut slice = inventory.in_namespace(namespace).map(key).collect();
-        inventory.replace(&mut slice, items, ROOM, &limits);
+        inventory.replace(&mut slice, items, &Holds::new(), ROOM, &limits);
         inventory.arrange(ROOM, &limits);
         inventory.take_changes()
     }

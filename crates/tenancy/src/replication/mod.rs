@@ -6,26 +6,20 @@ mod held;
 pub(crate) mod inventory;
 mod pass;
 mod record;
+pub(crate) mod successors;
 pub mod targets;
+pub(crate) mod triggers;
 
-use crate::resources::block::{Block, list};
+pub use crate::api::replication::Scope;
+
+use crate::api::replication::Stored;
+use crate::resources::block::{Block, parse, selector};
 use crate::resources::identity::Account;
 use crate::shared::REPLICATION_PREFIX;
 use keeper::{Desired, Identity, Keeper};
 use object::selector::Labels;
 use object::{Value, duration};
 use std::time::Duration;
-
-/// Over what a parent is rendered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Scope {
-    /// Every namespace of every selected tenant.
-    Namespace,
-    /// Every selected tenant.
-    Tenant,
-    /// Once.
-    None,
-}
 
 /// What a TenantResource or GlobalTenantResource declares.
 #[derive(Debug)]
@@ -59,40 +53,28 @@ impl Replication {
     ///
     /// What cannot be read, with its path.
     pub fn read(object: &Value) -> Result<Self, String> {
-        let nothing = Value::Null;
-        let spec = object.get("spec").unwrap_or(&nothing);
-        let namespace = object.namespace();
-        let mut blocks = Vec::new();
-        for (i, block) in list(spec, &["resources"]).iter().enumerate() {
-            blocks.push(Block::read(block, spec).map_err(|e| format!("spec.resources[{i}].{e}"))?);
-        }
-        let tenants = match spec.get("tenantSelector").filter(|s| !s.is_null()) {
-            Some(selector) => Labels::from_object(selector).map_err(|e| format!("spec.tenantSelector: {e}"))?,
-            None => Labels::default(),
-        };
-        Ok(Replication {
-            namespace: namespace.to_owned(),
-            name: object.name().to_owned(),
-            scope: match spec.str_at(&["scope"]).filter(|_| namespace.is_empty()) {
-                Some("Tenant") => Scope::Tenant,
-                Some("None") => Scope::None,
-                _ => Scope::Namespace,
-            },
-            tenants,
-            blocks,
-            resync: resync(spec).map_err(|e| format!("spec.resyncPeriod: {e}"))?,
-            cordoned: spec.get("cordoned").and_then(Value::as_bool).unwrap_or(false),
-            depends_on: depends_on(object).map(str::to_owned).collect(),
-            account: account(spec, namespace),
-            prune_without_policy: spec.get("pruningOnDelete").and_then(Value::as_bool).unwrap_or(true),
-        })
+        Self::compile(&parse(object)?)
     }
-}
 
-fn resync(spec: &Value) -> Result<Duration, String> {
-    match spec.str_at(&["resyncPeriod"]).filter(|t| !t.is_empty()) {
-        Some(text) => duration::go(text).map(|d| d.max(Duration::from_secs(1))),
-        None => Ok(Duration::from_secs(60)),
+    /// Runs [`Replication::read`] for a parsed object.
+    pub(crate) fn compile(Stored { metadata, spec, .. }: &Stored) -> Result<Self, String> {
+        let blocks = spec.resources.iter().enumerate().map(|(i, block)| {
+            Block::compile(block, spec.default_policy()).map_err(|e| format!("spec.resources[{i}].{e}"))
+        });
+        let blocks = blocks.collect::<Result<_, _>>()?;
+        let period = if spec.resync_period.is_empty() { "60s" } else { &spec.resync_period };
+        Ok(Replication {
+            namespace: metadata.namespace.clone(),
+            name: metadata.name.clone(),
+            scope: spec.scope.filter(|_| metadata.namespace.is_empty()).unwrap_or(Scope::Namespace),
+            tenants: selector(spec.tenant_selector.as_ref()).map_err(|e| format!("spec.tenantSelector: {e}"))?,
+            blocks,
+            resync: duration::go(period).map_err(|e| format!("spec.resyncPeriod: {e}"))?.max(Duration::from_secs(1)),
+            cordoned: spec.cordoned,
+            depends_on: spec.depends_on.iter().map(|dependency| dependency.name.clone()).collect(),
+            account: Account::of(&spec.service_account, &metadata.namespace),
+            prune_without_policy: spec.prunes(),
+        })
     }
 }
 
@@ -100,15 +82,6 @@ fn resync(spec: &Value) -> Result<Duration, String> {
 pub fn depends_on(object: &Value) -> impl Iterator<Item = &str> {
     let all = object.at(&["spec", "dependsOn"]).and_then(Value::as_array).unwrap_or_default();
     all.iter().filter_map(|d| d.str_at(&["name"]))
-}
-
-/// The service account of a specification. That of a TenantResource is in its own namespace; that of a
-/// GlobalTenantResource counts only if it is whole.
-fn account(spec: &Value, namespace: &str) -> Option<Account> {
-    let text = |key| spec.str_at(&["serviceAccount", key]).filter(|t| !t.is_empty());
-    let name = text("name")?;
-    let namespace = if namespace.is_empty() { text("namespace")? } else { namespace };
-    Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
 }
 
 /// Disables `force` for an object that a parent whose key `is_above` accepts also declares.

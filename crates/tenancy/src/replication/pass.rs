@@ -3,20 +3,25 @@
 //! A replication that fits its status needs one batch. A paged one has small batches, and serves the namespaces that are
 //! requested meanwhile between them.
 
+use super::failures::Unrenderable;
+use super::inventory::key;
 use super::record::Store;
+use super::successors::Declarations;
 use super::targets::{Collector, MOST_BYTES, MOST_TARGETS};
 use super::{Replication, Scope, is_global, spare};
+use crate::api::replication::Stored;
 use crate::resources::boundary::declares;
 use crate::resources::executor::Executor;
 use crate::resources::inventory::without_deleted_namespaces;
 use crate::resources::territory::TenantTerritory;
 use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
-use client::{Client, Error};
+use client::Client;
 use keeper::internal::{Cleanup, Remainder, Slice};
 use keeper::{Cluster, Deletion, Desired, Extent, Item, Outcome, Parent, Run, tracking};
 use kinds::read::Read;
 use object::{Map, Value, json};
+use runtime::internal::controller::Error;
 use runtime::status::{generation, is_deleted};
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -43,8 +48,14 @@ impl From<Error> for Stop {
     }
 }
 
-impl From<String> for Stop {
-    fn from(message: String) -> Self {
+impl From<client::Error> for Stop {
+    fn from(error: client::Error) -> Self {
+        Stop::Error(error.into())
+    }
+}
+
+impl From<Unrenderable> for Stop {
+    fn from(Unrenderable(message): Unrenderable) -> Self {
         Stop::Failed { message, retry: None }
     }
 }
@@ -54,6 +65,7 @@ pub struct Inputs<'a> {
     pub shared: &'a Shared,
     pub declared: &'a Replication,
     pub object: &'a Value,
+    pub stored: &'a Stored,
     pub parent: &'a Parent,
     pub executor: &'a Executor,
     pub store: &'a Store<'a>,
@@ -97,10 +109,10 @@ struct Batch {
 
 impl<'a> Pass<'a> {
     /// Starts a pass. Fails for a TenantResource outside all tenants.
-    pub fn new(inputs: Inputs<'a>) -> Result<Self, String> {
-        let Inputs { shared, declared, object, executor, store, .. } = inputs;
+    pub fn new(inputs: Inputs<'a>) -> Result<Self, Unrenderable> {
+        let Inputs { shared, declared, object, stored, executor, store, .. } = inputs;
         let client = executor.client(&shared.client);
-        let collector = Collector::of_stored(declared, object, shared, client.clone())?;
+        let collector = Collector::of_stored(declared, object, &stored.spec, shared, client.clone())?;
         let kind = |item: &Item| (item.identity.kind.api_version(), item.identity.kind.kind.to_string());
         let cluster_kinds = store.inventory.lock().in_namespace("").map(kind).collect();
         let (totals, applied, deferred) = Default::default();
@@ -114,7 +126,9 @@ impl<'a> Pass<'a> {
             let batch = self.render(&mut namespaces).await?;
             self.apply(batch).await?;
         }
-        Ok(!self.deferred.is_empty() || self.applied.values().flatten().any(|item| item.hold().is_none()))
+        let unwanted: BTreeSet<_> = self.applied.values().flatten().map(key).collect();
+        let holds = self.inputs.store.inventory.lock().holds(&unwanted);
+        Ok(!self.deferred.is_empty() || unwanted.iter().any(|(object, ..)| !holds.contains_key(object)))
     }
 
     /// Applies all targets, and releases the other items. The caller saves the last changes of the inventory. `urgent`
@@ -176,7 +190,9 @@ impl<'a> Pass<'a> {
             batch.namespaces.insert(namespace);
         }
         if self.deferred.iter().map(|(.., bytes)| bytes).sum::<usize>() > MOST_DEFERRED_BYTES {
-            return Err(format!("the cluster-scoped resources exceed {} MiB", MOST_DEFERRED_BYTES >> 20).into());
+            return Err(
+                Unrenderable(format!("the cluster-scoped resources exceed {} MiB", MOST_DEFERRED_BYTES >> 20)).into()
+            );
         }
         Ok(batch)
     }
@@ -218,7 +234,7 @@ impl<'a> Pass<'a> {
     /// Applies the last batch and the cluster-scoped targets, and prunes for all batches. The deletion guard so sees the
     /// whole prune.
     async fn finish(&mut self, Batch { mut desired, .. }: Batch, total: usize) -> Result<(), Stop> {
-        self.collector.require_success()?;
+        self.collector.require_success().map_err(Unrenderable)?;
         desired.extend(self.deferred.drain(..).map(|(_, target, _)| target));
         let mut items: Vec<Item> = {
             let inventory = self.inputs.store.inventory.lock();
@@ -237,9 +253,12 @@ impl<'a> Pass<'a> {
         extent: Extent,
         total: usize,
     ) -> Result<Vec<Item>, Stop> {
-        let Inputs { shared, declared, object, parent, executor, store, capacity, verify } = self.inputs;
+        let Inputs { shared, declared, object, parent, executor, store, capacity, verify, .. } = self.inputs;
         if object.label(tracking::MANAGED_BY).is_some() && desired.iter().any(|target| declares(&target.object)) {
-            return Err("a generated replication cannot create further replications or permits".to_owned().into());
+            return Err(Unrenderable(
+                "a generated replication cannot create further replications or permits".to_owned(),
+            )
+            .into());
         }
         if !declared.namespace.is_empty() {
             let is_above = |key: &str| is_global(key) || !key.starts_with(REPLICATION_PREFIX);
@@ -251,12 +270,13 @@ impl<'a> Pass<'a> {
         let releaser = releaser(shared, object, executor);
         let room = capacity.saturating_sub(store.inventory.lock().len());
         let is_retained = |item: &Item| failures.covers(item);
-        let slice =
-            Slice { is_retained: &is_retained, guard: Some(&guard), total, room, releaser: releaser.as_deref() };
+        let (holds, successors) = (&journal.holds, &Declarations::new(shared, object, parent.family));
+        let (guard, releaser) = (Some(&guard), releaser.as_deref());
+        let slice = Slice { is_retained: &is_retained, guard, holds, successors, total, room, releaser };
         let run = Run { parent, inventory, desired, extent, verify };
-        let (outcome, Remainder { unwanted, rejected }) =
+        let (outcome, Remainder { unwanted, rejected, holds }) =
             shared.keeper.reconcile_slice(&self.client, run, &journal, &slice).await?;
-        journal.replace(&outcome.items);
+        journal.replace(&outcome.items, &holds);
         self.totals.rejected += rejected;
         let sum = &mut self.totals.outcome;
         sum.apply_failures += outcome.apply_failures;
@@ -267,11 +287,9 @@ impl<'a> Pass<'a> {
     }
 
     fn is_superseded(&self) -> bool {
-        let object = self.inputs.object;
-        self.inputs.shared.replication(object.namespace(), object.name()).is_none_or(|cached| {
-            cached.meta_str("uid") != object.meta_str("uid")
-                || generation(&cached) > generation(object)
-                || is_deleted(&cached)
+        let known = &self.inputs.stored.metadata;
+        self.inputs.shared.replication(&known.namespace, &known.name).is_none_or(|cached| {
+            cached.meta_str("uid") != known.uid || generation(&cached) > known.generation || is_deleted(&cached)
         })
     }
 }

@@ -1,7 +1,8 @@
 //! Everything that a TenantResource or GlobalTenantResource declares, rendered.
 
-use super::failures::Failures;
+use super::failures::{Failures, Unrenderable};
 use super::{Replication, Scope};
+use crate::api::replication::Spec;
 use crate::index::{TENANT_LABEL, Tenancy, is_terminating};
 use crate::resources::block::{Block, Generator};
 use crate::resources::load::{Loader, redactor_of};
@@ -71,11 +72,11 @@ pub async fn collect(
     only: Option<&BTreeSet<String>>,
 ) -> Result<Collected, String> {
     let mut collector = Collector::new(parent, metadata.clone(), tenancy, client, clock, moment)?;
-    collector.outside_namespaces().await?;
+    collector.outside_namespaces().await.map_err(|error| error.0)?;
     let mut namespaces = if parent.scope == Scope::Namespace { collector.namespaces() } else { Vec::new() };
     namespaces.retain(|name| only.is_none_or(|only| only.contains(name)));
     for name in namespaces {
-        collector.namespace(&name).await?;
+        collector.namespace(&name).await.map_err(|error| error.0)?;
         check_size(collector.desired.len(), collector.bytes)?;
     }
     let selected = if parent.namespace.is_empty() { tenancy.select(&parent.tenants) } else { Vec::new() };
@@ -161,12 +162,13 @@ impl<'a> Collector<'a> {
     pub fn of_stored(
         parent: &'a Replication,
         object: &Value,
+        spec: &Spec,
         shared: &'a Shared,
         client: Client,
     ) -> Result<Self, String> {
         let metadata = object::map! { "metadata" => object.sub("metadata").clone() }.into();
         let collector = Self::new(parent, metadata, &shared.tenancy, client, &shared.clock, Moment::at(shared.now()))?;
-        let lacks_policy = object.sub("spec").list("resources").iter().map(|block| !block.has("policy")).collect();
+        let lacks_policy = spec.resources.iter().map(|block| block.policy.is_none()).collect();
         Ok(Collector { lacks_policy, trust: Some(&shared.trust), ..collector })
     }
 
@@ -179,7 +181,7 @@ impl<'a> Collector<'a> {
     }
 
     /// Renders for a namespace, unless it is terminating or its tenant is not selected.
-    pub async fn namespace(&mut self, name: &str) -> Result<(), String> {
+    pub async fn namespace(&mut self, name: &str) -> Result<(), Unrenderable> {
         let Some(namespace) = self.tenancy.namespace(name).filter(|it| !is_terminating(it)) else { return Ok(()) };
         let label = namespace.label(TENANT_LABEL).unwrap_or_default();
         let tenant = match &self.own_tenant {
@@ -197,7 +199,7 @@ impl<'a> Collector<'a> {
     }
 
     /// Renders a parent whose scope is `None` or `Tenant`.
-    pub async fn outside_namespaces(&mut self) -> Result<(), String> {
+    pub async fn outside_namespaces(&mut self) -> Result<(), Unrenderable> {
         match self.parent.scope {
             Scope::Namespace => Ok(()),
             Scope::None => self.turn(&Turn { tenant: None, tenant_name: NO_TENANT, namespace: None }, |_| true).await,
@@ -207,7 +209,7 @@ impl<'a> Collector<'a> {
                     self.turn(&Turn { tenant: Some(&data), tenant_name: tenant.name(), namespace: None }, |_| true)
                         .await?;
                     if self.bytes > MOST_BYTES_OF_TENANTS {
-                        return Err(format!("the rendered resources exceed {} MiB", MOST_BYTES_OF_TENANTS >> 20));
+                        return Err(format!("the rendered resources exceed {} MiB", MOST_BYTES_OF_TENANTS >> 20).into());
                     }
                 }
                 Ok(())
@@ -241,7 +243,7 @@ impl<'a> Collector<'a> {
     }
 
     /// Renders all blocks for one namespace or tenant. If one fails, records the failure and discards the others.
-    async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), String> {
+    async fn turn(&mut self, turn: &Turn<'_>, selects: impl Fn(&Labels) -> bool) -> Result<(), Unrenderable> {
         let (parent, started) = (self.parent, Instant::now());
         self.start = (self.desired.len(), self.bytes);
         let mut copied = HashSet::new();
@@ -249,11 +251,11 @@ impl<'a> Collector<'a> {
             if !selects(&block.namespaces) {
                 continue;
             }
-            let Err(error) = self.block(number, block, turn, &mut copied).await else { continue };
+            let Err(Unrenderable(error)) = self.block(number, block, turn, &mut copied).await else { continue };
             let error = format!("spec.resources[{number}]: {error}");
             self.wasted += started.elapsed();
             if self.wasted > FAILURE_BUDGET {
-                return Err(error);
+                return Err(error.into());
             }
             self.desired.truncate(self.start.0);
             self.bytes = self.start.1;
@@ -277,7 +279,7 @@ impl<'a> Collector<'a> {
         block: &Block,
         turn: &Turn<'_>,
         copied: &mut HashSet<(String, String)>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Unrenderable> {
         let names = turn.names();
         let namespace = names.namespace;
         let (tenancy, tenant, parent) = (self.tenancy, names.tenant, self.parent);
@@ -313,7 +315,7 @@ impl<'a> Collector<'a> {
                 let (version, kind) = (reference.api_version.as_str(), reference.kind.as_str());
                 let typed: Value = object::map! { "apiVersion" => version, "kind" => kind }.into();
                 if !is_global && self.loader.is_namespaced(&typed).await? == Some(false) {
-                    return Err(format!("cluster-scoped kind {version}/{kind} is not allowed"));
+                    return Err(format!("cluster-scoped kind {version}/{kind} is not allowed").into());
                 }
                 // Without a namespace, a TenantResource copies from its own and a GlobalTenantResource from all.
                 for source in self.loader.load(reference, &names, &parent.namespace, &may_read).await?.iter() {
@@ -330,7 +332,8 @@ impl<'a> Collector<'a> {
         }
         for mut target in rendered {
             render::add_metadata(&mut target.object, block, &names);
-            self.place(&mut target, turn).await?;
+            let is_namespaced = self.loader.is_namespaced(&target.object).await?;
+            self.place(&mut target, is_namespaced, turn)?;
             if !is_global && self.parent.account.is_none() {
                 boundary::within_rights(&target.object, &block.policy)
                     .map_err(|e| format!("{}: {e}", target.origin))?;
@@ -366,25 +369,18 @@ impl<'a> Collector<'a> {
         Data::Members(members)
     }
 
-    /// Sees to it that an object is where its parent may write.
-    async fn place(&self, target: &mut Rendered, turn: &Turn<'_>) -> Result<(), String> {
-        let origin = &target.origin;
-        let object = &mut target.object;
-        for key in ["apiVersion", "kind"] {
-            if object.str_at(&[key]).is_none_or(str::is_empty) {
-                return Err(format!("{origin}: {key} is missing"));
-            }
+    /// Puts an object into a namespace that its parent may write to.
+    fn place(&self, target: &mut Rendered, namespaced: Option<bool>, turn: &Turn<'_>) -> Result<(), String> {
+        let Rendered { origin, object } = target;
+        let [version, kind] = ["apiVersion", "kind"].map(|key| object.text(key).to_owned());
+        let required = [("apiVersion", version.as_str()), ("kind", kind.as_str()), ("metadata.name", object.name())];
+        if let Some((field, _)) = required.iter().find(|(_, text)| text.is_empty()) {
+            return Err(format!("{origin}: {field} is missing"));
         }
-        if object.name().is_empty() {
-            return Err(format!("{origin}: metadata.name is missing"));
-        }
-        let kind = object.str_at(&["kind"]).unwrap_or_default().to_owned();
-        let namespaced = self.loader.is_namespaced(object).await?;
         match (namespaced, turn.namespace) {
-            (Some(false), _) if !self.parent.namespace.is_empty() => Err(format!(
-                "{origin}: cluster-scoped kind {}/{kind} is not allowed",
-                object.str_at(&["apiVersion"]).unwrap_or_default()
-            )),
+            (Some(false), _) if !self.parent.namespace.is_empty() => {
+                Err(format!("{origin}: cluster-scoped kind {version}/{kind} is not allowed"))
+            }
             (Some(false), _) => {
                 object.remove_at(&["metadata", "namespace"]);
                 Ok(())

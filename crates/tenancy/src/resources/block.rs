@@ -1,9 +1,14 @@
 //! A block of `spec.resources`: what it says, read once for each version of its parent.
 
 use super::condition::{ApplyCondition, Mode};
+use crate::api::replication as stored;
+use crate::api::resources::{self, Context, filled};
 use keeper::Policy;
 use object::selector::Labels;
 use object::{Map, Value};
+use runtime::internal::typed::{self, Raw};
+use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use template::{Functions, MissingKey, Template};
 
@@ -63,14 +68,17 @@ impl Reference {
     ///
     /// It names no kind.
     pub fn read(value: &Value) -> Result<Self, String> {
-        let text = |key: &str| value.str_at(&[key]).filter(|t| !t.is_empty()).map(str::to_owned);
+        Self::compile(&parse(value)?)
+    }
+
+    fn compile(reference: &resources::Reference) -> Result<Self, String> {
         Ok(Reference {
-            api_version: text("apiVersion").unwrap_or_else(|| "v1".to_owned()),
-            kind: text("kind").ok_or("kind: Required value")?,
-            name: text("name"),
-            namespace: text("namespace"),
-            selector: value.get("selector").filter(|s| !s.is_null()).cloned(),
-            optional: value.get("optional").and_then(Value::as_bool).unwrap_or(true),
+            api_version: filled(&reference.api_version).unwrap_or_else(|| "v1".to_owned()),
+            kind: filled(&reference.kind).ok_or("kind: Required value")?,
+            name: filled(&reference.name),
+            namespace: filled(&reference.namespace),
+            selector: reference.selector.as_deref().cloned(),
+            optional: reference.optional.unwrap_or(true),
         })
     }
 }
@@ -81,27 +89,26 @@ impl Reference {
 ///
 /// A reference names no kind, or two have one index.
 pub fn context(parent: &Value) -> Result<Vec<(String, Reference)>, String> {
+    references(&parse::<stored::Block>(parent)?.context)
+}
+
+/// Runs [`context`] for a parsed context.
+pub(crate) fn references(context: &Context) -> Result<Vec<(String, Reference)>, String> {
     let mut all: Vec<(String, Reference)> = Vec::new();
-    for (i, value) in list(parent, &["context", "resources"]).iter().enumerate() {
-        let index = value.str_at(&["index"]).filter(|t| !t.is_empty()).map_or_else(|| i.to_string(), str::to_owned);
+    for (i, reference) in context.resources.iter().enumerate() {
+        let index = filled(&reference.index).unwrap_or_else(|| i.to_string());
         if all.iter().any(|(known, _)| *known == index) {
             return Err(format!("context.resources[{i}].index: Duplicate value: {}", object::go::quote(&index)));
         }
-        let reference = Reference::read(value).map_err(|e| format!("context.resources[{i}].{e}"))?;
-        all.push((index, reference));
+        all.push((index, Reference::compile(reference).map_err(|e| format!("context.resources[{i}].{e}"))?));
     }
     Ok(all)
 }
 
-/// The policy of a block without one, from the fields of older versions.
+/// Returns the policy of a block without one, from the deprecated fields. If the spec is malformed, it is `Orphan`.
 pub fn legacy_policy(spec: &Value) -> Policy {
-    let flag = |path: &[&str], default| spec.at(path).and_then(Value::as_bool).unwrap_or(default);
-    Policy {
-        creation: if flag(&["settings", "adopt"], false) { keeper::Creation::Merge } else { keeper::Creation::Owner },
-        protect: true,
-        force: flag(&["settings", "force"], false),
-        deletion: if flag(&["pruningOnDelete"], true) { keeper::Deletion::Remove } else { keeper::Deletion::Orphan },
-    }
+    let orphan = Policy { deletion: keeper::Deletion::Orphan, ..Policy::default() };
+    typed::read::<stored::Spec>(spec).map_or(orphan, |spec| spec.default_policy())
 }
 
 /// A policy with its condition.
@@ -113,15 +120,13 @@ pub type Conditional = (Policy, Option<Arc<ApplyCondition>>);
 ///
 /// The condition does not compile; the error begins with `policy.condition`.
 pub fn policy(block: &Value) -> Result<Option<Conditional>, String> {
-    let Some(value) = block.get("policy").filter(|p| !p.is_null()) else { return Ok(None) };
-    let condition = match value.get("condition").and_then(Value::as_str) {
-        None => None,
-        Some(text) => {
-            let condition = ApplyCondition::new(text, Mode::Stored);
-            Some(Arc::new(condition.map_err(|e| format!("policy.condition: Invalid value: {e}"))?))
-        }
-    };
-    Ok(Some((Policy::read(value), condition)))
+    parse::<stored::Block>(block)?.policy.map(|policy| Ok((policy.rules(), condition(&policy)?))).transpose()
+}
+
+/// Compiles the condition of a policy.
+pub(crate) fn condition(policy: &resources::Policy) -> Result<Option<Arc<ApplyCondition>>, String> {
+    let compiled = policy.condition.as_ref().map(|text| ApplyCondition::new(text, Mode::Stored).map(Arc::new));
+    compiled.transpose().map_err(|e| format!("policy.condition: Invalid value: {e}"))
 }
 
 impl Block {
@@ -131,45 +136,50 @@ impl Block {
     ///
     /// What cannot be read, with its path in the block.
     pub fn read(block: &Value, spec: &Value) -> Result<Self, String> {
-        let (policy, condition) = policy(block)?.unwrap_or_else(|| (legacy_policy(spec), None));
-        let namespaces = match block.get("namespaceSelector").filter(|s| !s.is_null()) {
-            Some(selector) => Labels::from_object(selector).map_err(|e| format!("namespaceSelector: {e}"))?,
-            None => Labels::default(),
-        };
+        Self::compile(&parse(block)?, legacy_policy(spec))
+    }
+
+    /// Compiles a parsed block. `default` is its policy if it has none.
+    pub(crate) fn compile(block: &stored::Block, default: Policy) -> Result<Self, String> {
         let mut namespaced_items = Vec::new();
-        for (i, item) in list(block, &["namespacedItems"]).iter().enumerate() {
-            namespaced_items.push(Reference::read(item).map_err(|e| format!("namespacedItems[{i}].{e}"))?);
+        for (i, item) in block.namespaced_items.iter().enumerate() {
+            namespaced_items.push(Reference::compile(item).map_err(|e| format!("namespacedItems[{i}].{e}"))?);
         }
         let mut generators = Vec::new();
-        for (i, generator) in list(block, &["generators"]).iter().enumerate() {
+        for (i, generator) in block.generators.iter().enumerate() {
             let name = format!("generators[{i}]");
-            let text = generator.str_at(&["template"]).unwrap_or_default();
-            let template =
-                Template::parse(&name, text, Functions::Sprig).map_err(|e| format!("{name}.template: {e}"))?;
-            let missing_key = match generator.str_at(&["missingKey"]) {
-                Some("invalid") => MissingKey::Invalid,
-                Some("error") => MissingKey::Error,
-                _ => MissingKey::Zero,
+            let template = Template::parse(&name, &generator.template, Functions::Sprig);
+            let missing_key = match generator.missing_key {
+                stored::MissingKey::Invalid => MissingKey::Invalid,
+                stored::MissingKey::Error => MissingKey::Error,
+                stored::MissingKey::Zero => MissingKey::Zero,
             };
-            generators.push(Generator { template, missing_key });
+            generators
+                .push(Generator { template: template.map_err(|e| format!("{name}.template: {e}"))?, missing_key });
         }
-        let metadata =
-            |key| block.at(&["additionalMetadata", key]).and_then(Value::as_object).cloned().unwrap_or_default();
+        let map = |all: &BTreeMap<String, String>| -> Map {
+            all.iter().map(|(key, text)| (key.as_str(), Value::from(text.as_str()))).collect()
+        };
         Ok(Block {
-            policy,
-            condition,
-            namespaces,
+            policy: block.policy.as_ref().map_or(default, resources::Policy::rules),
+            condition: block.policy.as_ref().map_or(Ok(None), condition)?,
+            namespaces: selector(block.namespace_selector.as_ref()).map_err(|e| format!("namespaceSelector: {e}"))?,
             namespaced_items,
-            raw_items: list(block, &["rawItems"]).to_vec(),
+            raw_items: block.raw_items.iter().map(|item| item.0.clone()).collect(),
             generators,
-            context: context(block)?,
-            labels: metadata("labels"),
-            annotations: metadata("annotations"),
+            context: references(&block.context)?,
+            labels: map(&block.additional_metadata.labels),
+            annotations: map(&block.additional_metadata.annotations),
         })
     }
 }
 
-/// A list at a path, empty where there is none.
-pub(crate) fn list<'a>(value: &'a Value, path: &[&str]) -> &'a [Value] {
-    value.at(path).and_then(Value::as_array).unwrap_or_default()
+/// Compiles a label selector. An absent one selects everything.
+pub(crate) fn selector(stored: Option<&Raw>) -> Result<Labels, String> {
+    stored.map_or_else(|| Ok(Labels::default()), |selector| Labels::from_object(selector))
+}
+
+/// Parses a value for the functions that report problems as text.
+pub(crate) fn parse<'a, T: Deserialize<'a>>(value: &'a Value) -> Result<T, String> {
+    typed::read(value).map_err(|error| error.to_string())
 }

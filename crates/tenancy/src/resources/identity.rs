@@ -1,7 +1,9 @@
 //! Who does the work for a parent.
 
+use crate::api::resources::{AccountReference, filled};
 use client::Client;
 use object::Value;
+use runtime::internal::typed;
 
 /// A reference to a ServiceAccount.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -18,11 +20,18 @@ impl Account {
         format!("system:serviceaccount:{}:{}", self.namespace, self.name)
     }
 
-    /// Returns the ServiceAccount in the status of a TenantResource or GlobalTenantResource.
-    pub(crate) fn of_replication(object: &Value) -> Option<Self> {
-        let text = |key| object.str_at(&["status", "serviceAccount", key]).filter(|t| !t.is_empty());
-        let (namespace, name) = text("namespace").zip(text("name"))?;
-        Some(Account { namespace: namespace.to_owned(), name: name.to_owned() })
+    /// Resolves a reference, unless it is incomplete. A `home` namespace that is not empty takes precedence.
+    pub(crate) fn of(reference: &AccountReference, home: &str) -> Option<Self> {
+        Some(Account {
+            namespace: filled(home).or_else(|| filled(&reference.namespace))?,
+            name: filled(&reference.name)?,
+        })
+    }
+
+    /// Returns the ServiceAccount in the status of a replication or permit, without parsing the rest.
+    pub(crate) fn recorded(parent: &Value) -> Option<Self> {
+        let replication = parent.at(&["status", "serviceAccount"]);
+        Account::of(&typed::read(replication.or(parent.at(&["status", "request", "impersonation"]))?).ok()?, "")
     }
 }
 

@@ -10,3 +10,11 @@ pub mod load;
 pub(crate) mod pages;
 pub mod render;
 pub(crate) mod territory;
+
+use object::{Map, Value, map};
+use runtime::status::{Condition, with_conditions};
+
+/// Returns the status field `conditions` of an object, with some conditions replaced.
+pub(crate) fn conditions(object: &Value, changed: &[Condition], generation: i64, now: jiff::Timestamp) -> Map {
+    map! { "conditions" => with_conditions(object.at(&["status", "conditions"]), changed, generation, now) }
+}

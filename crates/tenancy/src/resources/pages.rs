@@ -5,19 +5,20 @@
 //!
 //! A page has no owner reference, because the garbage collector would delete it before its items are released.
 
+use crate::api::replication::Status;
 use crate::api::{INVENTORY_PAGES, discovery};
 use crate::generated::ignore_gone;
 use client::{Client, DeleteParams, Error, ListParams};
 use kinds::read::Read;
 use object::{Value, map};
+use runtime::internal::typed;
 
 /// The label that holds the UID of a page's parent.
 pub const PARENT: &str = "tenancy.stanchion.dev/parent";
 
 /// Returns whether a parent's inventory continues in pages.
 pub fn is_paged(parent: &Value) -> bool {
-    let status = parent.sub("status");
-    usize::try_from(status.int("size")).is_ok_and(|size| size > status.list("processedItems").len())
+    typed::read(parent.sub("status")).is_ok_and(|status: Status| status.is_paged())
 }
 
 /// Returns the number of a page.

@@ -1,7 +1,9 @@
 //! Defaults and validation of `resources` blocks.
 
-use crate::resources::block::{legacy_policy, policy};
+use crate::api::replication::Stored;
+use crate::resources::block::{legacy_policy, parse};
 use crate::resources::condition::{ApplyCondition, Mode};
+use keeper::{Deletion, Policy};
 use kinds::read::{Read, list_mut};
 use object::Value;
 
@@ -9,12 +11,13 @@ use object::Value;
 /// follows an edit of those fields, as long as the same write leaves the blocks alone.
 pub(super) fn add_policies(object: &mut Value, old: Option<&Value>) -> bool {
     let Some(spec) = object.get_mut("spec") else { return false };
-    let derived = legacy_policy(spec).to_value();
+    let derived = legacy_policy(spec);
     let old = old.map(|old| old.sub("spec")).filter(|old| old.get("resources") == spec.get("resources"));
     // An Orphan policy may have been written explicitly, so it is never replaced with Remove.
-    let outdated = old.map(|old| legacy_policy(old).to_value()).filter(|outdated| {
-        *outdated != derived && (outdated.text("deletion"), derived.text("deletion")) != ("Orphan", "Remove")
+    let outdated = old.map(legacy_policy).filter(|outdated| {
+        *outdated != derived && (outdated.deletion, derived.deletion) != (Deletion::Orphan, Deletion::Remove)
     });
+    let (derived, outdated) = (derived.to_value(), outdated.map(Policy::to_value));
     let mut changed = false;
     for block in list_mut(spec, "resources") {
         if !block.has("policy") || block.get("policy") == outdated.as_ref() {
@@ -27,11 +30,10 @@ pub(super) fn add_policies(object: &mut Value, old: Option<&Value>) -> bool {
 
 /// Checks the policies and compiles the conditions.
 pub(super) fn validate(object: &Value) -> Result<(), String> {
-    for (i, block) in object.sub("spec").list("resources").iter().enumerate() {
-        let place = |e: String| format!("spec.resources[{i}].{e}");
-        policy(block).map_err(place)?;
-        if let Some(text) = block.str_at(&["policy", "condition"]) {
-            ApplyCondition::new(text, Mode::New).map_err(|e| place(format!("policy.condition: Invalid value: {e}")))?;
+    for (i, block) in parse::<Stored>(object)?.spec.resources.iter().enumerate() {
+        if let Some(text) = block.policy.as_ref().and_then(|policy| policy.condition.as_ref()) {
+            let invalid = |e| format!("spec.resources[{i}].policy.condition: Invalid value: {e}");
+            ApplyCondition::new(text, Mode::New).map_err(invalid)?;
         }
     }
     Ok(())

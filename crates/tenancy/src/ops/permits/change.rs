@@ -1,10 +1,10 @@
 //! The change that a permit makes to one object.
 
 use super::review::Secrets;
-use crate::ops::optional_text;
+use crate::api::resources::Policy;
 use crate::ops::review::{Preview, for_display};
 use inspect::internal::{LineDiff, ObjectKey, mask_pair};
-use kinds::read::Read;
+use keeper::{Creation, Deletion};
 use object::{Value, map};
 
 /// The effect of a permit on one object.
@@ -53,20 +53,21 @@ pub struct BlockPolicy {
 }
 
 impl BlockPolicy {
-    fn read(policy: &Value) -> Self {
+    fn read(policy: &Policy) -> Self {
+        let rules = policy.rules();
         BlockPolicy {
-            may_exist: policy.text("creation") == "Merge",
-            is_orphaned: policy.text("deletion") == "Orphan",
-            is_protected: policy.sub("protect").as_bool().unwrap_or(true),
-            is_forced: policy.flag("force"),
-            condition: optional_text(policy, "condition"),
+            may_exist: rules.creation == Creation::Merge,
+            is_orphaned: rules.deletion == Deletion::Orphan,
+            is_protected: rules.protect,
+            is_forced: rules.force,
+            condition: policy.condition.clone(),
         }
     }
 }
 
 impl Change {
     /// Describes the preview of a target of the block with this index and policy.
-    pub(super) fn new(block: usize, policy: &Value, target: &Value, preview: Preview, secrets: Secrets) -> Self {
+    pub(super) fn new(block: usize, policy: &Policy, target: &Value, preview: Preview, secrets: Secrets) -> Self {
         let (object, mut notes) = (ObjectKey::of(target), Vec::new());
         let whole = || diff(None, target, secrets);
         let (effect, diff) = match preview {

@@ -2,15 +2,14 @@
 
 use super::decision::transition;
 use crate::api::PERMITS;
+use crate::api::permit::Permit;
 use crate::permit::Phase;
-use crate::permit::record::phase;
 use crate::permit::render::{missing_parameter, render};
 use crate::permit::template::PermitTemplate;
+use crate::resources::block::parse;
 use crate::resources::render::Moment;
 use client::{Client, DeleteParams, Patch, PatchParams, Result};
-use kinds::read::Read;
 use object::{Map, Value};
-use runtime::status::condition;
 
 /// Renders a template for a permit that a dry run returned, and returns the problem if a parameter is missing.
 /// A template with a context is not checked, because the requester may be unable to read it.
@@ -22,8 +21,8 @@ pub fn check_parameters(template: &Value, permit: &Value) -> Option<String> {
 
 /// Returns whether the controller could not render a new permit with its parameters.
 pub fn is_unrenderable(permit: &Value) -> bool {
-    let reason = condition(permit, "Ready").map(|ready| ready.text("reason"));
-    phase(permit) == Phase::Created && reason == Some("TemplateRenderingFailed")
+    let status = parse::<Permit>(permit).unwrap_or_default().status;
+    status.phase == Phase::Created && status.ready().is_some_and(|ready| ready.reason == "TemplateRenderingFailed")
 }
 
 /// Deletes this version of a permit. A caller who may not delete permits expires it instead.

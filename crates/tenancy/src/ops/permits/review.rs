@@ -5,9 +5,12 @@ use super::decision::{Verdict, obstacle};
 use super::summary::{Summary, summary};
 use super::templates::Approvals;
 use crate::api::PERMITS;
+use crate::api::permit::{Permit, Transition};
+use crate::api::resources::filled;
+use crate::ops::array;
 use crate::ops::review::{preview, request_digest};
-use crate::ops::{array, optional_text};
-use client::{Client, Result};
+use crate::resources::block::parse;
+use client::{Client, Error, Result};
 use confidential::{Scope, has_sealed_values};
 use kinds::read::Read;
 use object::{Value, map};
@@ -47,15 +50,17 @@ pub struct Review {
 /// The permit cannot be read, or a request fails for another reason than a lack of permission.
 pub async fn review(client: &Client, namespace: &str, name: &str, secrets: Secrets) -> Result<Review> {
     let permit = client.api(&PERMITS).get(namespace, name).await?;
+    let Permit { metadata, status, .. } = parse(&permit).map_err(Error::Content)?;
     let mut changes = Vec::new();
-    for (index, block) in permit.sub("status").sub("request").list("resources").iter().enumerate() {
-        for target in block.list("targets") {
+    for (index, block) in status.request.resources.iter().enumerate() {
+        let policy = map! { "policy" => block.policy.rules().to_value() }.into();
+        for target in &block.targets {
             let keys = if has_sealed_values(target) { sealing::visible_keys(client).await? } else { Vec::new() };
-            let scope = Scope::Permit { uid: permit.meta_str("uid") };
+            let scope = Scope::Permit { uid: &metadata.uid };
             let unsealed = keys.iter().find_map(|key| key.unseal_secret(scope, target).ok());
-            let target = unsealed.as_ref().unwrap_or(target);
-            let preview = preview(client, &permit, block, target).await?;
-            let mut change = Change::new(index, block.sub("policy"), target, preview, secrets);
+            let target = unsealed.as_ref().unwrap_or(&target.0);
+            let preview = preview(client, &permit, &policy, target).await?;
+            let mut change = Change::new(index, &block.policy, target, preview, secrets);
             change
                 .notes
                 .extend(has_sealed_values(target).then(|| "its values are sealed, and cannot be compared".to_owned()));
@@ -68,7 +73,7 @@ pub async fn review(client: &Client, namespace: &str, name: &str, secrets: Secre
         shown.remove_at(&["metadata", "annotations"]);
         inspect::internal::mask(&mut shown);
     }
-    let (given, visible) = (permit.sub("spec").members("params"), shown.sub("spec").members("params"));
+    let [given, visible] = [&permit, &shown].map(|permit| permit.sub("spec").members("params"));
     let masked = given.iter().filter(|(name, value)| visible.get(name) != Some(*value));
     let masked_parameters = masked.map(|(name, _)| name.to_owned()).collect();
     Ok(Review {
@@ -86,10 +91,11 @@ pub async fn review(client: &Client, namespace: &str, name: &str, secrets: Secre
 impl Review {
     /// Returns the review as JSON.
     pub fn to_value(&self) -> Value {
-        let (status, request) = (self.permit.sub("status"), self.permit.sub("status").sub("request"));
-        let account = request.sub("impersonation");
-        let runs_as = optional_text(account, "name").map(|name| format!("{}/{name}", account.text("namespace")));
-        let parameters = self.permit.sub("spec").members("params").iter().map(|(name, value)| {
+        let Permit { spec, status, .. } = parse(&self.permit).unwrap_or_default();
+        let (request, account) = (&status.request, &status.request.impersonation);
+        let runs_as = filled(&account.name).map(|name| format!("{}/{name}", account.namespace));
+        let parameters = spec.params.iter().filter_map(|params| params.as_object()).flat_map(|params| params.iter());
+        let parameters = parameters.map(|(name, value)| {
             let is_masked = self.masked_parameters.iter().any(|masked| masked == name);
             map! { "name" => name, "value" => value.clone(), "masked" => is_masked }
         });
@@ -100,10 +106,10 @@ impl Review {
             "resourceVersion" => self.summary.resource_version.as_str(),
             "digest" => self.digest.as_str(),
             "runsAs" => runs_as,
-            "keepFor" => optional_text(request, "keepFor"),
-            "approvals" => Approvals::read(request.sub("approvals")).to_value(),
+            "keepFor" => filled(&request.keep_for),
+            "approvals" => Approvals::of(&request.approvals).to_value(),
             "parameters" => parameters.collect::<Vec<_>>(),
-            "history" => array(status.list("transitions"), history_entry),
+            "history" => array(&status.transitions, history_entry),
             "objects" => array(&self.changes, Change::to_value),
             "actions" => map! {
                 "approve" => action(&self.cannot_approve),
@@ -115,11 +121,10 @@ impl Review {
     }
 }
 
-fn history_entry(transition: &Value) -> Value {
+fn history_entry(Transition { phase, timestamp, actor, reason, message, .. }: &Transition) -> Value {
     map! {
-        "phase" => transition.text("type"), "time" => transition.text("timestamp"),
-        "actor" => transition.sub("actor").text("name"), "reason" => transition.text("reason"),
-        "message" => transition.text("message"),
+        "phase" => phase.name(), "time" => timestamp.as_str(), "actor" => actor.name.as_str(),
+        "reason" => reason.as_str(), "message" => message.as_str(),
     }
     .into()
 }

@@ -1,13 +1,11 @@
 //! One row in a list of permits.
 
-use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMITS};
-use crate::ops::optional_text;
-use crate::permit::Phase;
-use crate::permit::record::phase;
+use crate::api::PERMITS;
+use crate::api::permit::{Permit, Phase};
+use crate::api::resources::filled;
 use inspect::internal::ObjectKey;
-use kinds::read::Read;
 use object::{Value, duration, map};
-use runtime::status::condition;
+use runtime::internal::typed;
 
 /// The facts that identify a permit and its state. It has no parameters and no rendered objects.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,33 +26,32 @@ pub struct Summary {
     problem: Option<String>,
 }
 
-/// Summarizes a permit.
-pub fn summary(permit: &Value) -> Summary {
-    let (spec, status, phase) = (permit.sub("spec"), permit.sub("status"), phase(permit));
-    let (template, requester) = (spec.sub("template"), spec.sub("requester"));
-    let requested = |field| optional_text(status.sub("request"), field).or_else(|| optional_text(spec, field));
-    let template_namespace =
-        if template.text("kind") == GLOBAL_PERMIT_TEMPLATES.kind { "" } else { permit.namespace() };
-    let expiry = status.list("transitions").iter().rfind(|step| step.text("type") == Phase::Expired.name());
-    let failure = condition(permit, "Ready").filter(|ready| ready.text("status") == "False");
-    let api_version = PERMITS.api_version();
+/// Summarizes a permit. If it is malformed, the summary has its name and the problem.
+pub fn summary(object: &Value) -> Summary {
+    let parsed = typed::read::<Permit>(object);
+    let malformed = parsed.as_ref().err().map(ToString::to_string);
+    let permit = parsed.unwrap_or_default();
+    let (Permit { metadata, spec, status }, api_version) = (&permit, PERMITS.api_version());
+    let requested = |recorded: &str, given: &Option<String>| filled(recorded).or_else(|| filled(given.as_ref()?));
+    let failure = status.ready().filter(|ready| ready.status == "False");
     Summary {
-        key: ObjectKey::new(&api_version, &PERMITS.kind, permit.namespace(), permit.name()),
-        uid: permit.meta_str("uid").to_owned(),
-        resource_version: permit.meta_str("resourceVersion").to_owned(),
-        phase,
-        template: ObjectKey::new(&api_version, template.text("kind"), template_namespace, template.text("name")),
+        key: ObjectKey::new(&api_version, &PERMITS.kind, object.namespace(), object.name()),
+        uid: metadata.uid.clone(),
+        resource_version: metadata.resource_version.clone(),
+        phase: status.phase,
+        template: ObjectKey::new(&api_version, &spec.template.kind, permit.template_namespace(), &spec.template.name),
         requester: map! {
-            "name" => requester.text("name"), "type" => requester.text("type"), "groups" => requester.strings("groups"),
+            "name" => spec.requester.name.as_str(), "type" => spec.requester.kind.as_str(),
+            "groups" => spec.requester.groups.clone(),
         }
         .into(),
-        reason: spec.text("reason").to_owned(),
-        duration: requested("duration").filter(|text| !duration::go(text).is_ok_and(|length| length.is_zero())),
-        created: permit.meta_str("creationTimestamp").to_owned(),
-        start: optional_text(status.sub("active"), "from").or_else(|| requested("startTime")),
-        end: expiry
-            .map_or_else(|| optional_text(status.sub("active"), "until"), |step| optional_text(step, "timestamp")),
-        problem: failure.map(|ready| ready.text("message").to_owned()),
+        reason: spec.reason.clone(),
+        duration: requested(&status.request.duration, &spec.duration)
+            .filter(|text| !duration::go(text).is_ok_and(|length| length.is_zero())),
+        created: metadata.creation_timestamp.clone(),
+        start: filled(&status.active.from).or_else(|| requested(&status.request.start_time, &spec.start_time)),
+        end: filled(status.expiry().map_or(&status.active.until, |expiry| &expiry.timestamp)),
+        problem: malformed.or_else(|| failure.map(|ready| ready.message.clone())),
     }
 }
 

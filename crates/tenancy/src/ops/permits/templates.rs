@@ -1,11 +1,14 @@
 //! The templates that a requester can use.
 
+use crate::api::permit::{self, Template};
+use crate::api::resources::filled;
 use crate::api::subject::Subject;
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES, discovery};
 use crate::ops::part::Part;
 use crate::ops::{array, optional_text};
 use crate::permit::parameters::used_parameters;
-use crate::permit::template::{PermitTemplate, is_available};
+use crate::permit::template::PermitTemplate;
+use crate::resources::block::parse;
 use client::{Client, ListParams, Result};
 use inspect::internal::ObjectKey;
 use kinds::read::Read;
@@ -69,7 +72,8 @@ pub struct Approvals {
 /// A request fails for another reason than a lack of permission.
 pub async fn templates(client: &Client, namespace: &str) -> Result<Templates> {
     let summarize = |all: Vec<Value>| -> Vec<TemplateSummary> {
-        all.iter().filter(|template| is_available(template, namespace)).map(TemplateSummary::of).collect()
+        let is_available = |object: &&Value| parse::<Template>(object).is_ok_and(|it| it.is_available(namespace));
+        all.iter().filter(is_available).map(TemplateSummary::of).collect()
     };
     let namespaced = Part::of(discovery::list(client, &PERMIT_TEMPLATES, namespace, ListParams::default()).await)?;
     let global = Part::of(discovery::list(client, &GLOBAL_PERMIT_TEMPLATES, "", ListParams::default()).await)?;
@@ -100,10 +104,10 @@ impl Templates {
 impl TemplateSummary {
     /// Summarizes a template of either kind.
     pub fn of(object: &Value) -> Self {
-        let (spec, template) = (object.sub("spec"), PermitTemplate::read(object));
-        let schema = spec.sub("paramSchema");
+        let (spec, template) = (parse::<Template>(object).unwrap_or_default().spec, PermitTemplate::read(object));
+        let schema = spec.param_schema.unwrap_or_default();
         let (declared, required) = (schema.members("properties"), schema.strings("required"));
-        let mut names = template.as_ref().map(|template| used_parameters(template, spec)).unwrap_or_default();
+        let mut names = template.as_ref().map(used_parameters).unwrap_or_default();
         names.extend(declared.keys().chain(required.iter().copied()).map(str::to_owned));
         let parameters = names.into_iter().map(|name| {
             let is_required = required.contains(&name.as_str());
@@ -115,10 +119,10 @@ impl TemplateSummary {
         });
         TemplateSummary {
             key: ObjectKey::of(object),
-            default_duration: optional_text(spec, "defaultDuration"),
-            max_duration: optional_text(spec, "maxDuration"),
-            keep_for: optional_text(spec, "keepFor"),
-            approvals: Approvals::read(spec.sub("approvals")),
+            default_duration: filled(&spec.default_duration),
+            max_duration: filled(&spec.max_duration),
+            keep_for: filled(&spec.keep_for),
+            approvals: Approvals::of(&parse(&spec.approvals).unwrap_or_default()),
             parameters: parameters.collect(),
             problem: template.err(),
         }
@@ -147,12 +151,11 @@ impl Parameter {
 }
 
 impl Approvals {
-    pub(super) fn read(approvals: &Value) -> Self {
-        let approvers = approvals.list("approvers").iter().map(Subject::read);
+    pub(super) fn of(approvals: &permit::Approvals) -> Self {
         Approvals {
-            is_automatic: approvals.flag("auto"),
-            approvers: approvers.map(|subject| (subject.kind, subject.name)).collect(),
-            conditions: approvals.strings("conditions").into_iter().map(str::to_owned).collect(),
+            is_automatic: approvals.auto,
+            approvers: approvals.approvers.iter().map(|it| (it.kind.clone(), it.name.clone())).collect(),
+            conditions: approvals.conditions.clone(),
         }
     }
 

@@ -1,172 +1,154 @@
-//! What comes before review: from a permit and its template to a snapshot that was tried out.
+//! The preflight: renders a permit's template into a snapshot, dry-runs it and submits it for review.
 
-use super::{Step, Trouble, desired, parent, recorded_account};
+use super::targets::desired;
+use super::{Step, Trouble, parent};
+use crate::api::permit::{Actor, Phase, RenderedBlock, Transition};
 use crate::api::{GLOBAL_PERMIT_TEMPLATES, PERMIT_TEMPLATES, PERMITS};
+use crate::permit::approval;
 use crate::permit::record::system;
 use crate::permit::render::{Params, render};
 use crate::permit::template::PermitTemplate;
-use crate::permit::{Phase, approval};
 use crate::replication::{is_global, spare};
-use crate::resources::block;
-use crate::resources::boundary::{Reach, declares};
+use crate::resources::block::parse;
+use crate::resources::boundary::{Reach, declares, is_restricted};
 use crate::resources::executor::Executor;
+use crate::resources::identity::Account;
 use crate::resources::load::{Loader, redactor_of};
 use crate::resources::render::Moment;
 use crate::tenant::identity;
-use client::resources::SERVICE_ACCOUNTS;
-use client::{Client, Error};
-use keeper::{Extent, Policy, Run, tracking};
+use client::Client;
+use client::resources::{NAMESPACES, SERVICE_ACCOUNTS};
+use keeper::{Extent, Run, tracking};
 use object::{Map, Value, json, map};
-use runtime::internal::confinement::is_confined;
+use runtime::internal::confinement::{CONFINED, is_confined};
+use runtime::internal::controller::Live;
 use runtime::runner::compute;
 use runtime::status::rfc3339;
 use std::time::Duration;
 
-/// How large what a permit makes may be, as JSON, in bytes: the permit's status holds it.
+/// The largest snapshot, in bytes of JSON. It has to fit into the status.
 const LARGEST: usize = 1 << 20;
 
 impl Step<'_> {
-    /// The template, if there is one that is right.
-    async fn template(&self) -> Result<Result<(Value, PermitTemplate), Trouble>, Error> {
-        let text = |key: &str| self.permit.str_at(&["spec", "template", key]).unwrap_or_default();
-        let is_global = text("kind") == &*GLOBAL_PERMIT_TEMPLATES.kind;
-        let resource = if is_global { &GLOBAL_PERMIT_TEMPLATES } else { &PERMIT_TEMPLATES };
-        let wait = |message: String| Ok(Err(Trouble::Wait { reason: "TemplateResolutionFailed", message }));
-        let namespace = if is_global { "" } else { self.permit.namespace() };
-        let Some(object) = self.shared.client.api(resource).find(namespace, text("name")).await? else {
-            return wait(format!("{} {:?} not found", text("kind"), text("name")));
-        };
-        let object = self.shared.trust.enforce(resource, object).await?;
-        match PermitTemplate::read(&object) {
-            Err(error) => wait(error),
-            Ok(template) => {
-                let namespace = self.shared.tenancy.namespace(self.permit.namespace());
-                if !namespace.is_some_and(|n| template.is_for(&n)) {
-                    return wait(format!(
-                        "template {:?} is not available in namespace {:?}",
-                        object.name(),
-                        self.permit.namespace()
-                    ));
-                }
-                Ok(Ok((object, template)))
-            }
+    /// Reads the template, and checks that the permit's namespace may use it. Both are live reads.
+    async fn template(&self) -> Result<(Value, PermitTemplate), Trouble> {
+        let (client, reference, home) = (&self.shared.client, &self.permit.spec.template, self.object.namespace());
+        let (namespace, name) = (self.permit.template_namespace(), &reference.name);
+        let resource = if namespace.is_empty() { &GLOBAL_PERMIT_TEMPLATES } else { &PERMIT_TEMPLATES };
+        let unresolved = |message| Trouble::wait("TemplateResolutionFailed", message);
+        let found = Live::read(&client.api(resource), namespace, name).await?;
+        let found = found.ok_or_else(|| unresolved(format!("{} {name:?} not found", reference.kind)))?;
+        let object = self.shared.trust.enforce(resource, found.into_value()).await?;
+        let template = PermitTemplate::read(&object).map_err(unresolved)?;
+        if template.namespaces.is_some()
+            && !Live::read(&client.api(&NAMESPACES), "", home).await?.is_some_and(|it| template.is_for(&it))
+        {
+            return Err(unresolved(format!("template {name:?} is not available in namespace {home:?}")));
         }
+        // The tenant of the namespace decides on the executor and its reach.
+        if self.shared.tenancy.namespace(home).is_none() {
+            return Err(Trouble::Error(super::Error::transient(format!("namespace {home} is not cached yet"))));
+        }
+        Ok((object, template))
     }
 
-    /// Renders the snapshot and tries it out.
-    pub(super) async fn prepare(&self, from: Phase) -> Result<Option<Duration>, Error> {
-        let (object, template) = match self.template().await? {
-            Ok(found) => found,
-            Err(trouble) => return self.trouble(from, trouble, Map::new()).await,
-        };
-        let spec = |key: &str| self.permit.at(&["spec", key]).filter(|v| !v.is_null()).cloned();
+    /// Runs the preflight. `fields` receives what the status shows even if it fails.
+    pub(super) async fn prepare(&self, fields: &mut Map) -> Result<Option<Duration>, Trouble> {
+        let (shared, spec, namespace) = (self.shared, &self.permit.spec, self.object.namespace());
+        let (object, template) = self.template().await?;
+        let unrendered = |message| Trouble::wait("TemplateRenderingFailed", message);
+        let length = spec.duration.as_deref().or(template.default_duration.as_deref());
+        template.check_duration(length).map_err(|error| Trouble::wait("TemplateResolutionFailed", error))?;
+        let params = spec.params.as_deref().cloned().unwrap_or_else(|| Map::new().into());
+        template.check_params(&params).map_err(unrendered)?;
+
         let is_global = object.namespace().is_empty();
-        let account = self.shared.defaults().resolve(template.account.as_ref(), object.namespace());
-        let account =
-            account.filter(|_| !is_global || template.account.is_some() || self.shared.defaults().global.is_some());
-        let length = spec("duration").or_else(|| template.default_duration.as_deref().map(Value::from));
-        let mut request = map! {
-            "template" => map! {
-                "kind" => self.permit.str_at(&["spec", "template", "kind"]).unwrap_or_default(),
-                "name" => object.name(), "resourceVersion" => object.meta_str("resourceVersion"),
-            },
-            "approvals" => template.approvals.clone(),
-            "impersonation" => account.as_ref().map(|a| Value::from(map! { "name" => a.name.as_str(), "namespace" => a.namespace.as_str() })),
-            "duration" => length.clone(),
-            "keepFor" => template.keep_for.clone(),
-            "startTime" => spec("startTime").unwrap_or_else(|| rfc3339(self.now).into()),
-        };
-        let fail = |reason, message: String| Trouble::Wait { reason, message };
-        if let Err(error) = template.check_duration(length.as_ref().and_then(Value::as_str)) {
-            return self.trouble(from, fail("TemplateResolutionFailed", error), Map::new()).await;
-        }
-        let params = spec("params").unwrap_or_else(|| Value::Object(Map::new()));
-        if let Err(error) = template.check_params(&params) {
-            return self.trouble(from, fail("TemplateRenderingFailed", error), Map::new()).await;
-        }
-        let mut executor = Executor::of(self.permit, account.clone(), &self.shared.tenancy);
+        let account = shared.defaults().resolve(template.account.as_ref(), object.namespace());
+        let mut executor = Executor::of(self.object, account.clone(), &shared.tenancy);
         if executor == Executor::Manager && !is_global && is_confined(&object) {
-            self.writer.confine().await?;
-            executor = Executor::tenant(&self.shared.tenancy, self.permit.namespace());
+            let patch: Value = map! { "metadata" => map! { "labels" => map! { CONFINED => "true" } } }.into();
+            self.handle.patch(|latest| (!is_confined(latest)).then(|| patch.clone())).await?;
+            executor = Executor::tenant(&shared.tenancy, namespace);
         }
-        if identity::prepare(self.shared, &executor).await? {
+        if identity::prepare(shared, &executor).await? {
             // A failed dry run is final, so the API server gets time to honor the new RoleBindings.
             return Ok(Some(Duration::from_millis(200)));
         }
-        self.shared.acts_as(&parent(self.permit).key, &executor);
-        if recorded_account(self.permit) != account {
-            // Admission lets only a recorded account try out what is protected, in whichever replica it is asked.
-            let impersonation = request.get("impersonation").cloned().unwrap_or_default();
-            self.writer.status(map! { "request" => map! { "impersonation" => impersonation } }).await?;
+        shared.acts_as(&parent(self.object).key, &executor);
+        let impersonation: Value =
+            account.as_ref().map(|it| map! { "name" => it.name.as_str(), "namespace" => it.namespace.as_str() }).into();
+        if Account::recorded(self.object) != account {
+            // Admission in other replicas lets only a recorded account dry-run a protected object.
+            self.set_status(map! { "request" => map! { "impersonation" => impersonation.clone() } }).await?;
         }
-        let client = executor.client(&self.shared.client);
+
+        let client = executor.client(&shared.client);
         let mut loader = Loader::new(client.clone());
-        let namespace = self.permit.namespace();
-        let reach = (!is_global && account.is_none()).then(|| Reach::from(&self.shared.tenancy, namespace));
+        let reach = (!is_global && account.is_none()).then(|| Reach::from(&shared.tenancy, namespace));
         let may_read = |place: &str| reach.is_none_or(|reach| reach.includes(place));
-        let context = match loader.context(&template.context, &Params(&params), namespace, &may_read).await {
-            Ok(context) => context,
-            Err(error) => {
-                let later = self.trouble(from, fail("TemplateContextFailed", error), Map::new()).await?;
-                return Ok(loader.retry_after().or(later));
-            }
-        };
-        let mut snapshot = compute(|| render(&template, self.permit, &context, &Moment::at(self.now)));
+        let context = loader.context(&template.context, &Params(&params), namespace, &may_read).await;
+        let retry = loader.retry_after();
+        let context = context.map_err(|message| Trouble::Wait { reason: "TemplateContextFailed", message, retry })?;
+        let mut snapshot = compute(|| render(&template, self.object, &context, &Moment::at(self.now)));
         if snapshot.blocks.iter().map(|block| json::to_string(block).len()).sum::<usize>() > LARGEST {
-            let message = format!("the rendered objects are larger than {} MiB together", LARGEST >> 20);
-            return self.trouble(from, fail("TemplateRenderingFailed", message), Map::new()).await;
+            return Err(unrendered(format!("the rendered objects are larger than {} MiB together", LARGEST >> 20)));
         }
-        let out_of_reach = self.out_of_reach(&snapshot.blocks, reach, &loader).await;
-        snapshot.problems.extend(out_of_reach);
+        let blocks: Vec<RenderedBlock> =
+            snapshot.blocks.iter().map(parse).collect::<Result<_, _>>().map_err(unrendered)?;
+        snapshot.problems.extend(self.out_of_reach(&blocks, reach, &loader).await);
         let redactor = redactor_of(&context);
-        let recorded = if redactor.has_read_secret() {
-            self.seal(&snapshot.blocks, &redactor).await
-        } else {
-            Ok(snapshot.blocks.clone())
+        if redactor.has_read_secret() {
+            self.seal(&mut snapshot.blocks, &redactor).await?;
+        }
+        let request = map! {
+            "template" => map! {
+                "kind" => spec.template.kind.as_str(), "name" => object.name(),
+                "resourceVersion" => object.meta_str("resourceVersion"),
+            },
+            "approvals" => template.approvals.clone(),
+            "impersonation" => impersonation,
+            "duration" => length,
+            "keepFor" => template.keep_for.clone(),
+            "startTime" => spec.start_time.clone().unwrap_or_else(|| rfc3339(self.now)),
+            "resources" => snapshot.blocks,
         };
-        match recorded {
-            Err(Error::Content(message)) => {
-                return self.trouble(from, Trouble::Wait { reason: "SealingFailed", message }, Map::new()).await;
-            }
-            recorded => request.insert("resources", recorded?),
-        };
-        let more = map! { "request" => request.clone() };
+        fields.insert("request", request);
         if !snapshot.problems.is_empty() {
-            let trouble = fail("TemplateRenderingFailed", redactor.redact(&snapshot.problems.join("; ")));
-            return self.trouble(from, trouble, more).await;
+            let (message, retry) = (redactor.redact(&snapshot.problems.join("; ")), loader.retry_after());
+            return Err(Trouble::Wait { reason: "TemplateRenderingFailed", message, retry });
         }
-        if let Some(account) = &account {
-            let api = self.shared.client.api(&SERVICE_ACCOUNTS);
-            if api.find(&account.namespace, &account.name).await?.is_none() {
-                let message = format!("service account {}/{} not found", account.namespace, account.name);
-                let trouble = Trouble::Fail { reason: "ImpersonationFailed", message };
-                return self.trouble(from, trouble, more).await;
+
+        if let Some(Account { namespace, name }) = &account
+            && shared.client.api(&SERVICE_ACCOUNTS).find(namespace, name).await?.is_none()
+        {
+            let message = format!("service account {namespace}/{name} not found");
+            return Err(Trouble::Fail { reason: "ImpersonationFailed", message });
+        }
+        match self.dry_run(&client, &blocks, reach.is_some()).await {
+            Err(Trouble::Fail { message, .. }) => {
+                return Err(Trouble::Fail { reason: "ResourceDryRunFailed", message: redactor.redact(&message) });
             }
-        }
-        if let Err(message) = self.preflight(&client, &snapshot.blocks, reach.is_some()).await? {
-            let message = redactor.redact(&message);
-            return self.trouble(from, Trouble::Fail { reason: "ResourceDryRunFailed", message }, more).await;
+            other => other?,
         }
         // The record is bound to the stored form, which has the defaults of the CRD.
-        if self.shared.trust.guards(namespace).await? {
-            let Some(stored) = self.writer.snapshot(&request).await? else { return Ok(None) };
-            self.shared.trust.vouch(&PERMITS, &stored).await?;
+        if shared.trust.guards(namespace).await? {
+            self.set_status(fields.clone()).await?;
+            shared.trust.vouch(&PERMITS, &self.handle.latest()).await?;
         }
-        self.submit(from, &template, request).await
+        self.submit(&template, fields.clone()).await.map(|()| None)
     }
 
-    /// What of the rendered objects the permit may not make, by its nature or without an account.
-    async fn out_of_reach(&self, blocks: &[Value], reach: Option<Reach<'_>>, loader: &Loader) -> Vec<String> {
+    /// Returns the problems with objects that the permit may not create, at all or without a ServiceAccount.
+    async fn out_of_reach(&self, blocks: &[RenderedBlock], reach: Option<Reach<'_>>, loader: &Loader) -> Vec<String> {
         let mut problems = Vec::new();
         for (i, block) in blocks.iter().enumerate() {
-            let policy = block.get("policy").map(Policy::read).unwrap_or_default();
-            for target in block::list(block, &["targets"]) {
+            for target in &block.targets {
                 let checked = match (reach, loader.is_namespaced(target).await) {
-                    _ if self.permit.label(tracking::MANAGED_BY).is_some() && declares(target) => {
+                    _ if self.object.label(tracking::MANAGED_BY).is_some() && declares(target) => {
                         Err("a generated permit cannot create further replications or permits".to_owned())
                     }
                     (None, _) => Ok(()),
-                    (Some(reach), Ok(namespaced)) => reach.check(target, namespaced, &policy),
+                    (Some(reach), Ok(namespaced)) => reach.check(target, namespaced, &block.policy.rules()),
                     (Some(_), Err(error)) => Err(error),
                 };
                 problems.extend(checked.err().map(|error| format!("resources[{i}]: {error}")));
@@ -175,52 +157,30 @@ impl Step<'_> {
         problems
     }
 
-    /// Hands the permit to its reviewers, or approves it.
-    async fn submit(&self, from: Phase, template: &PermitTemplate, request: Map) -> Result<Option<Duration>, Error> {
-        let nobody = Value::Null;
-        let requester = self.permit.at(&["spec", "requester"]).unwrap_or(&nobody);
-        let mut steps = vec![(Phase::Requested, "PendingReview", "", requester)];
-        let system = system();
+    /// Passes the permit to its reviewers, or approves it.
+    async fn submit(&self, template: &PermitTemplate, mut fields: Map) -> Result<(), Trouble> {
+        let actor = Actor { groups: Vec::new(), ..self.permit.spec.requester.clone() };
+        let mut transitions = vec![Transition { actor, ..self.transition(Phase::Requested, "PendingReview", "") }];
         let mut review = map! { "verdict" => "Pending" };
-        let mut more = Map::new();
         if template.auto {
-            match approval::check(&template.approvals, self.permit, None) {
-                Ok(()) => {
-                    steps.push((Phase::Approved, "ApprovedBySystem", "Auto Approved", &system));
-                    review =
-                        map! { "verdict" => "Approved", "reviewer" => system.clone(), "message" => "Auto Approved" };
-                }
-                Err(message) => {
-                    let trouble = Trouble::Fail { reason: "ApprovalConditionsFailed", message };
-                    return self.trouble(from, trouble, map! { "request" => request }).await;
-                }
-            }
+            approval::check(&template.approvals, self.object, None)
+                .map_err(|message| Trouble::Fail { reason: "ApprovalConditionsFailed", message })?;
+            transitions.push(self.transition(Phase::Approved, "ApprovedBySystem", "Auto Approved"));
+            review = map! { "verdict" => "Approved", "reviewer" => system(), "message" => "Auto Approved" };
         }
-        more.insert("request", request);
-        more.insert("review", review);
-        more.insert("failure", Value::Null);
-        self.become_phase(from, &steps, more).await?;
-        Ok(template.auto.then_some(Duration::ZERO))
+        fields.insert("review", review);
+        fields.insert("failure", Value::Null);
+        Ok(self.advance(transitions, fields).await?)
     }
 
-    /// Applies the snapshot without keeping anything.
-    async fn preflight(
-        &self,
-        client: &Client,
-        blocks: &[Value],
-        is_restricted: bool,
-    ) -> Result<Result<(), String>, Error> {
-        let mut desired = match desired(blocks, &self.shared.clock, None, None) {
-            Ok(desired) => desired,
-            Err(error) => return Ok(Err(error)),
-        };
-        if is_restricted {
-            desired.iter_mut().for_each(|desired| spare(&self.shared.keeper, desired, is_global));
+    async fn dry_run(&self, client: &Client, blocks: &[RenderedBlock], has_reach: bool) -> Result<(), Trouble> {
+        let (keeper, parent) = (&self.shared.keeper, parent(self.object));
+        let mut desired = desired(blocks, &self.shared.clock, None, None)?;
+        if has_reach {
+            desired.iter_mut().for_each(|desired| spare(keeper, desired, is_global));
         }
-        let parent = parent(self.permit);
-        self.shared.keeper.set_restricted(&parent.key, crate::resources::boundary::is_restricted(self.permit));
+        keeper.set_restricted(&parent.key, is_restricted(self.object));
         let run = Run { parent: &parent, inventory: Vec::new(), desired, extent: Extent::DryRun, verify: true };
-        let outcome = self.shared.keeper.reconcile(client, run, self.writer).await?;
-        self.verdict(&outcome)
+        self.verdict(&keeper.reconcile(client, run, self).await?)
     }
 }

@@ -1,0 +1,141 @@
+//! Applies and releases the objects of a permit.
+
+use super::{Step, Trouble, parent};
+use crate::api::PERMITS;
+use crate::api::permit::{Permit, RenderedBlock};
+use crate::replication::successors::Declarations;
+use crate::replication::{is_global, spare};
+use crate::resources::executor::Executor;
+use crate::resources::identity::Account;
+use crate::resources::{block, boundary, inventory};
+use crate::tenant::identity;
+use client::{Client, Clock};
+use jiff::Timestamp;
+use keeper::internal::{Holds, Slice};
+use keeper::{Desired, Extent, Identity, Item, Outcome, Run};
+use runtime::internal::controller::Error;
+use runtime::status::rfc3339;
+
+/// The annotation of a target with the end of its permit.
+const ACTIVE_UNTIL: &str = "projectcapsule.dev/active-until";
+
+impl Step<'_> {
+    /// Applies the recorded snapshot, and stores the inventory. With `Extent::Part`, it only heals the objects that were
+    /// applied before, whatever their condition.
+    pub(super) async fn apply(&self, end: Option<Timestamp>, extent: Extent) -> Result<Outcome, Trouble> {
+        let (shared, parent, executor) = (self.shared, parent(self.object), self.executor());
+        if !shared.trust.verify(&PERMITS, self.object, "").await? {
+            return Err(Trouble::unapplied(
+                "the snapshot is not the one that the manager rendered; request a new permit",
+            ));
+        }
+        let stored = stored_items(self.permit);
+        let applied = (extent == Extent::Part).then_some(stored.as_slice());
+        let mut desired = desired(&self.unsealed_blocks().await?, &shared.clock, end, applied)?;
+        if !desired.is_empty() {
+            identity::prepare(shared, &executor).await?;
+        }
+        if boundary::is_restricted(self.object) && !matches!(executor, Executor::Account(_)) {
+            desired.iter_mut().for_each(|desired| spare(&shared.keeper, desired, is_global));
+        }
+        let inventory = self.begin(&executor).await?;
+        let run = Run { parent: &parent, inventory, desired, extent, verify: extent == Extent::Whole };
+        let outcome = shared.keeper.reconcile(&executor.client(&shared.client), run, self).await?;
+        self.set_inventory(&outcome.items).await?;
+        Ok(outcome)
+    }
+
+    /// Deletes or orphans all targets.
+    pub(super) async fn release(&self) -> Result<Outcome, Error> {
+        let executor = self.executor();
+        let outcome = self.release_as(&executor.client(&self.shared.client), self.begin(&executor).await?).await?;
+        if outcome.release_failures == 0 || executor == Executor::Manager {
+            return Ok(outcome);
+        }
+        // Revoking the execution account's permissions must not extend the permit.
+        self.release_as(&self.shared.client, outcome.items).await
+    }
+
+    async fn release_as(&self, client: &Client, inventory: Vec<Item>) -> Result<Outcome, Error> {
+        let (parent, holds) = (&parent(self.object), Holds::new());
+        let successors = Declarations::new(self.shared, self.object, parent.family);
+        let run = Run { parent, inventory, desired: Vec::new(), extent: Extent::Whole, verify: true };
+        Ok(self.shared.keeper.reconcile_slice(client, run, self, &Slice::releasing(&holds, &successors)).await?.0)
+    }
+
+    /// Announces a run to the keeper and to admission, and returns its inventory.
+    async fn begin(&self, executor: &Executor) -> Result<Vec<Item>, Error> {
+        let (shared, key) = (self.shared, parent(self.object).key);
+        shared.keeper.set_restricted(&key, boundary::is_restricted(self.object));
+        shared.acts_as(&key, executor);
+        Ok(inventory::without_deleted_namespaces(&shared.client, &shared.tenancy, stored_items(self.permit)).await?)
+    }
+
+    fn executor(&self) -> Executor {
+        Executor::of(self.object, Account::of(&self.permit.status.request.impersonation, ""), &self.shared.tenancy)
+    }
+
+    /// Returns the problems of a run. A failed permit needs a manual retry, so a brief outage is an error instead.
+    pub(super) fn verdict(&self, outcome: &Outcome) -> Result<(), Trouble> {
+        match problems(outcome) {
+            None => Ok(()),
+            Some(message) if self.shared.keeper.was_interrupted(&parent(self.object), outcome) => {
+                Err(Error::transient(message).into())
+            }
+            Some(message) => Err(Trouble::unapplied(message)),
+        }
+    }
+}
+
+/// Returns the inventory. An item that an earlier release recorded without a policy gets that of the snapshot, because
+/// the keeper would otherwise leave its object in place.
+pub(super) fn stored_items(Permit { status, .. }: &Permit) -> Vec<Item> {
+    let mut items: Vec<Item> = status.processed_items.iter().filter_map(|entry| Item::read(entry)).collect();
+    for item in items.iter_mut().filter(|item| item.state.policy.is_none()) {
+        let declares = |block: &&RenderedBlock| {
+            block.targets.iter().any(|target| Identity::of(target).is_some_and(|target| is_about(item, &target)))
+        };
+        let policy = status.request.resources.iter().find(declares).map(|block| block.policy.rules());
+        item.state.policy = policy.map(|policy| keeper::Policy { protect: item.state.created, ..policy });
+    }
+    items
+}
+
+fn is_about(item: &Item, target: &Identity) -> bool {
+    (&item.identity.kind, &item.identity.name) == (&target.kind, &target.name)
+        && (item.state.cluster_scoped || item.identity.namespace == target.namespace)
+}
+
+/// Joins the messages of the failed targets.
+pub(super) fn problems(outcome: &Outcome) -> Option<String> {
+    let failed = outcome.items.iter().filter(|item| item.state.ready == Some(false));
+    let all: Vec<String> = failed.map(|item| format!("{}: {}", item.identity, item.state.message)).collect();
+    (!all.is_empty()).then(|| all.join("; "))
+}
+
+/// Returns the targets of a snapshot, or only those that are `applied` according to an inventory.
+pub(super) fn desired(
+    blocks: &[RenderedBlock],
+    clock: &Clock,
+    end: Option<Timestamp>,
+    applied: Option<&[Item]>,
+) -> Result<Vec<Desired>, Trouble> {
+    let mut all = Vec::new();
+    for (i, RenderedBlock { policy, targets }) in blocks.iter().enumerate() {
+        let condition = if applied.is_none() { block::condition(policy).map_err(Trouble::unapplied)? } else { None };
+        let (condition, policy) = (condition.map(|condition| condition.into_keeper(clock.clone())), policy.rules());
+        for target in targets {
+            let id = Identity::of(target)
+                .ok_or_else(|| Trouble::unapplied(format!("resources[{i}]: a target has no name")))?;
+            if applied.is_some_and(|items| !items.iter().any(|it| it.state.last_apply.is_some() && is_about(it, &id))) {
+                continue;
+            }
+            let (mut object, condition) = (target.0.clone(), condition.clone());
+            if let Some(end) = end {
+                object.set_at(&["metadata", "annotations", ACTIVE_UNTIL], rfc3339(end).into());
+            }
+            all.push(Desired { object, tenant: "".into(), origin: "".into(), policy, condition, rendered_from: None });
+        }
+    }
+    Ok(all)
+}

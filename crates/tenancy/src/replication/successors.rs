@@ -1,0 +1,164 @@
+//! Finds the replications that declare an object which is about to be deleted.
+//!
+//! The keeper knows a parent's objects only once that parent has been reconciled. An object that a user moves from one
+//! parent to another would be deleted if the first were faster, so the specs of the others are rendered here.
+
+use super::{Replication, Scope, targets};
+use crate::api::replication::Stored;
+use crate::api::{GLOBAL_TENANT_RESOURCES, TENANT_RESOURCES};
+use crate::index::TENANT_LABEL;
+use crate::resources::executor::Executor;
+use crate::resources::render::Moment;
+use crate::shared::Shared;
+use client::{Cache, Change, Error, ListParams};
+use keeper::internal::Successors;
+use keeper::internal::prune::Rules;
+use keeper::{Answer, Family, Identity, Item, ObjectKey};
+use object::Value;
+use parking_lot::Mutex;
+use runtime::internal::controller::{Live, is_declared_change};
+use runtime::internal::typed;
+use runtime::status::{generation, is_deleted, is_observed};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::{Arc, OnceLock};
+
+/// The objects of a rendering, or `None` if it failed.
+type Rendering = Option<Arc<HashSet<ObjectKey>>>;
+
+/// The declarations of all replications, for one prune.
+pub struct Declarations<'a> {
+    shared: &'a Shared,
+    /// The parent that prunes.
+    pruner: &'a Value,
+    family: Family,
+    rules: Rules,
+    /// The metadata of all replications.
+    listed: tokio::sync::OnceCell<Vec<Live>>,
+    /// The other cached replications that have not been reconciled since their last edit.
+    unobserved: OnceLock<Vec<Arc<Value>>>,
+    /// By the UID of the replication and the namespace.
+    renderings: Mutex<HashMap<(String, String), Rendering>>,
+}
+
+impl Successors for Declarations<'_> {
+    fn objection<'a>(&'a self, item: &'a Item, live: &'a Value, is_overdue: bool) -> Answer<'a, Option<String>> {
+        Box::pin(async move {
+            let objection = if self.rules.destroys_data(&item.identity.object(), live) {
+                self.for_data(item).await?
+            } else if is_overdue || self.family == Family::ResourcePermit {
+                // The object may grant access, so no other parent can prolong its life.
+                None
+            } else {
+                self.declarer(self.unobserved.get_or_init(|| self.find_unobserved()), &item.identity).await
+            };
+            if let Some(message) = objection.as_ref().filter(|_| is_overdue) {
+                self.shared.warn(self.pruner, "DeletionWaiting", &format!("{}: {message}", item.identity.object()));
+            }
+            Ok(objection)
+        })
+    }
+}
+
+impl<'a> Declarations<'a> {
+    pub fn new(shared: &'a Shared, pruner: &'a Value, family: Family) -> Self {
+        let (rules, (listed, unobserved, renderings)) = (shared.keeper.guard(pruner).rules, Default::default());
+        Declarations { shared, pruner, family, rules, listed, unobserved, renderings }
+    }
+
+    /// Decides from live reads. The pruner counts too: it may have been edited again, or rendered from an outdated cache.
+    async fn for_data(&self, item: &Item) -> Result<Option<String>, Error> {
+        let (shared, id) = (self.shared, &item.identity);
+        let waiting = |name: &str| Ok(Some(format!("waiting until the manager has seen the latest change of {name}")));
+        for (cache, name) in [(&shared.tenancy.namespaces, &id.namespace), (&shared.tenancy.tenants, &item.tenant)] {
+            if !name.is_empty() && is_outdated(cache, name).await? {
+                return waiting(name);
+            }
+        }
+        let mut parents = Vec::new();
+        for live in self.listed.get_or_try_init(|| self.list()).await? {
+            if is_deleted(live) || !self.reaches(live, id) {
+                continue;
+            }
+            let version = |object: &Value| (object.meta_str("uid").to_owned(), generation(object));
+            match shared.replication(live.namespace(), live.name()).filter(|cached| version(cached) == version(live)) {
+                Some(cached) => parents.push(cached),
+                None => return waiting(&client::cache::key(live)),
+            }
+        }
+        Ok(self.declarer(&parents, id).await)
+    }
+
+    async fn list(&self) -> Result<Vec<Live>, Error> {
+        let (client, params) = (&self.shared.client, ListParams { metadata_only: true, ..ListParams::default() });
+        let mut all = Live::list(&client.api(&TENANT_RESOURCES), "", &params).await?;
+        all.extend(Live::list(&client.api(&GLOBAL_TENANT_RESOURCES), "", &params).await?);
+        Ok(all)
+    }
+
+    fn find_unobserved(&self) -> Vec<Arc<Value>> {
+        let all = [&self.shared.tenant_resources, &self.shared.global_tenant_resources].map(|cache| cache.list());
+        let is_other = |it: &Value| (it.namespace(), it.name()) != (self.pruner.namespace(), self.pruner.name());
+        all.into_iter().flatten().filter(|it| !is_observed(it) && !is_deleted(it) && is_other(it)).collect()
+    }
+
+    /// Returns whether a replication can write where an object is. A namespace that is not cached yet may be anyone's.
+    fn reaches(&self, parent: &Value, id: &Identity) -> bool {
+        let tenancy = &self.shared.tenancy;
+        parent.namespace().is_empty()
+            || tenancy.tenant_of(&id.namespace).is_some_and(|tenant| {
+                tenancy.namespace(parent.namespace()).is_none_or(|home| home.label(TENANT_LABEL) == Some(&tenant))
+            })
+    }
+
+    /// Returns the message about the first of `parents` that declares an object.
+    async fn declarer(&self, parents: &[Arc<Value>], id: &Identity) -> Option<String> {
+        for object in parents {
+            if !self.reaches(object, id) {
+                continue;
+            }
+            let Ok(stored) = typed::read::<Stored>(object) else { continue };
+            let is_mentioned = stored.spec.resources.iter().any(|block| block.mentions(&id.kind.kind, &id.name));
+            if !is_mentioned && stored.spec.resources.iter().all(|block| block.generators.is_empty()) {
+                continue;
+            }
+            let relation = match self.render(object, &stored, &id.namespace).await {
+                Some(objects) if objects.contains(&id.object()) => "declares",
+                None if is_mentioned => "cannot be rendered and may declare",
+                _ => continue,
+            };
+            let kind = if object.namespace().is_empty() { "GlobalTenantResource" } else { "TenantResource" };
+            return Some(format!("waiting for {kind} {}, which {relation} the object", client::cache::key(object)));
+        }
+        None
+    }
+
+    /// Renders a replication for one namespace, or for all if that is empty.
+    async fn render(&self, object: &Value, stored: &Stored, namespace: &str) -> Rendering {
+        let shared = self.shared;
+        let mut declared = Replication::compile(stored).ok()?;
+        let namespace = if declared.scope == Scope::Namespace { namespace } else { "" };
+        let key = (stored.metadata.uid.clone(), namespace.to_owned());
+        if let Some(known) = self.renderings.lock().get(&key).cloned() {
+            return known;
+        }
+        declared.account = shared.defaults().resolve(declared.account.as_ref(), object.namespace());
+        let client = Executor::of(object, declared.account.clone(), &shared.tenancy).client(&shared.client);
+        let (only, moment) = (BTreeSet::from([namespace.to_owned()]), Moment::at(shared.now()));
+        let only = (!namespace.is_empty()).then_some(&only);
+        let collected = targets::collect(&declared, object, &shared.tenancy, client, &shared.clock, moment, only).await;
+        let keys = |all: targets::Collected| {
+            Arc::new(all.desired.iter().filter_map(|target| Some(Identity::of(&target.object)?.object())).collect())
+        };
+        let rendering: Rendering = collected.ok().map(keys);
+        self.renderings.lock().insert(key, rendering.clone());
+        rendering
+    }
+}
+
+/// Returns whether a cluster-scoped object differs from its cached version in more than its status.
+async fn is_outdated(cache: &Cache, name: &str) -> Result<bool, Error> {
+    let Some(api) = cache.api() else { return Ok(false) };
+    let new = Live::read(api, "", name).await?.map(|live| Arc::new(live.into_value()));
+    let change = Change { old: cache.get("", name), new };
+    Ok((change.old.is_some() || change.new.is_some()) && is_declared_change(&change))
+}

@@ -1,0 +1,80 @@
+//! Queues replications after changes of their dependencies, tenants, namespaces and default ServiceAccounts.
+
+use super::depends_on;
+use crate::index::TENANT_LABEL;
+use crate::resources::identity::Defaults;
+use crate::shared::Shared;
+use client::cache::key;
+use client::{Cache, Change};
+use object::Value;
+use runtime::internal::controller::is_declared_change;
+use runtime::status::is_ready;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Subscribes to the caches.
+pub fn subscribe(shared: &Arc<Shared>) {
+    let follow = |cache: &Cache, react: fn(&Shared, &Change)| {
+        let shared = Arc::downgrade(shared);
+        cache.subscribe(move |change| shared.upgrade().iter().for_each(|shared| react(shared, change)));
+    };
+    follow(&shared.tenant_resources, on_dependency);
+    follow(&shared.global_tenant_resources, on_dependency);
+    follow(&shared.tenancy.tenants, on_tenant);
+    follow(&shared.tenancy.namespaces, on_namespace);
+    follow(&shared.configurations, on_configuration);
+    // Subscribing has reported every namespace as new.
+    shared.pending.reset();
+}
+
+fn on_dependency(shared: &Shared, change: &Change) {
+    if change.old.as_deref().is_some_and(is_ready) != change.new.as_deref().is_some_and(is_ready) {
+        let siblings = match change.object().namespace() {
+            "" => shared.global_tenant_resources.list(),
+            namespace => shared.tenant_resources.in_namespace(namespace),
+        };
+        let dependents = siblings.iter().filter(|it| depends_on(it).any(|name| name == change.object().name()));
+        dependents.for_each(|dependent| shared.enqueue(&key(dependent)));
+    }
+}
+
+fn on_tenant(shared: &Shared, change: &Change) {
+    // Templates read these parts of the status.
+    let differs = |field: &&str| {
+        let [old, new] = [&change.old, &change.new].map(|it| it.as_ref().and_then(|it| it.at(&["status", field])));
+        old != new
+    };
+    if is_declared_change(change) || ["owners", "classes", "promotions"].iter().any(differs) {
+        let tenant = change.object().name();
+        let namespaces = shared.tenancy.all_namespaces(tenant);
+        enqueue(shared, tenant, &namespaces.iter().map(|it| it.name().to_owned()).collect(), true);
+    }
+}
+
+fn on_namespace(shared: &Shared, change: &Change) {
+    if is_declared_change(change) {
+        let name = change.object().name();
+        for tenant in change.old.iter().chain(&change.new).filter_map(|it| it.label(TENANT_LABEL)) {
+            enqueue(shared, tenant, &BTreeSet::from([name.to_owned()]), change.old.is_some());
+        }
+        // The namespace may have left the tenant of its own TenantResources, or changed their executor.
+        shared.tenant_resources.in_namespace(name).iter().for_each(|own| shared.enqueue(&key(own)));
+    }
+}
+
+fn on_configuration(shared: &Shared, change: &Change) {
+    if Defaults::read(change.old.as_deref()) != Defaults::read(change.new.as_deref()) {
+        for cache in [&shared.tenant_resources, &shared.global_tenant_resources] {
+            cache.list().iter().for_each(|replication| shared.enqueue(&key(replication)));
+        }
+    }
+}
+
+/// Requests work in some namespaces from the replications that may cover a tenant.
+fn enqueue(shared: &Shared, tenant: &str, namespaces: &BTreeSet<String>, is_change: bool) {
+    let request = |parent: &Value| shared.enqueue_namespaces(&key(parent), namespaces.clone(), is_change);
+    shared.global_tenant_resources.list().iter().for_each(|global| request(global));
+    for namespace in shared.tenancy.all_namespaces(tenant) {
+        shared.tenant_resources.in_namespace(namespace.name()).iter().for_each(|own| request(own));
+    }
+}
