@@ -2,7 +2,6 @@
 
 use super::Budget;
 use super::ledger::{self, ATTEMPTS, Ledger};
-use super::pace::Pauses;
 use super::reservation::Claim;
 use super::usage::Unmeasured;
 use crate::api::amounts::{Amounts, get};
@@ -20,10 +19,6 @@ use tokio::time::Instant;
 
 /// How long a ledger counts as blocking after its reservations have kept a write out.
 const BLOCKING: Duration = Duration::from_secs(3);
-/// How long the lists that confirm a rejection may take. The ledger is locked meanwhile.
-const LIST_TIMEOUT: Duration = Duration::from_secs(1);
-/// After lists that took longer than this, a budget's rejections go unconfirmed for ten times as long.
-const CHEAP_LIST: Duration = Duration::from_millis(100);
 
 /// What a request does with its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,8 +57,6 @@ pub struct Batches {
     waiting: Arc<Mutex<HashMap<String, Vec<Waiting>>>>,
     /// When reservations last kept a write out.
     blocked: Arc<Mutex<HashMap<String, Instant>>>,
-    /// The budgets that are too large to be listed for every rejection.
-    listing: Arc<Pauses>,
 }
 
 struct Waiting {
@@ -114,7 +107,7 @@ impl Batches {
         let mut queue = self.waiting.lock().remove(&key).unwrap_or_default();
         while let Some(budget) = queue.first().map(|first| first.budget.clone()) {
             let mut batch: Vec<Waiting> = queue.extract_if(.., |it| is_same_version(&it.budget, &budget)).collect();
-            let results: Vec<_> = match serve(&shared, &budget, &mut batch, &self.listing).await {
+            let results: Vec<_> = match serve(&shared, &budget, &mut batch).await {
                 Ok(verdicts) => verdicts.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error); batch.len()],
             };
@@ -141,12 +134,7 @@ fn is_same_version(left: &Budget, right: &Budget) -> bool {
 }
 
 /// Returns the verdicts of the requests that remain in `batch`, once the ledger has their changes.
-async fn serve(
-    shared: &Shared,
-    budget: &Budget,
-    batch: &mut Vec<Waiting>,
-    listing: &Pauses,
-) -> Result<Vec<Verdict>, Error> {
+async fn serve(shared: &Shared, budget: &Budget, batch: &mut Vec<Waiting>) -> Result<Vec<Verdict>, Error> {
     let mut remembered = Ledger::remembered(shared, budget);
     for _ in 0..ATTEMPTS {
         batch.retain(|it| !(it.reply.is_closed() && matches!(it.action, Action::Check | Action::Reserve)));
@@ -164,15 +152,7 @@ async fn serve(
                 continue;
             }
             let (measured, unmeasured) = ledger.recount(shared, budget, is_covered).await?;
-            let is_listed = measured.is_listed;
             verdicts = decide(measured, &budget.hard, &unmeasured, &requests, shared.now());
-            let is_full = verdicts.iter().any(|it| matches!(it, Verdict::Exceeded { is_only_reserved: false, .. }));
-            if is_full
-                && !is_listed
-                && let Some(listed) = confirm(shared, budget, &ledger, listing).await
-            {
-                verdicts = decide(listed, &budget.hard, &unmeasured, &requests, shared.now());
-            }
         }
         let done = requests.iter().zip(&verdicts).filter(|(_, verdict)| matches!(verdict, Verdict::Done));
         let changes = done.filter(|((claim, action), _)| apply(&mut ledger, claim, *action, shared.now())).count();
@@ -182,21 +162,6 @@ async fn serve(
         }
     }
     Err(ledger::contended(shared, budget))
-}
-
-/// Measures with lists, because the watches may not have reported a deletion yet. Returns `None` if that is too expensive
-/// or fails. The rejection then stands.
-async fn confirm(shared: &Shared, budget: &Budget, ledger: &Ledger, listing: &Pauses) -> Option<Ledger> {
-    if listing.remaining(&budget.owner).is_some() {
-        return None;
-    }
-    let started = Instant::now();
-    let listed = tokio::time::timeout(LIST_TIMEOUT, ledger.listed(shared, budget)).await;
-    if started.elapsed() > CHEAP_LIST {
-        listing.start(&budget.owner, 10 * started.elapsed());
-    }
-    let (listed, _) = listed.ok()?.ok()?;
-    (listed.state.unmeasured == ledger.state.unmeasured).then_some(listed)
 }
 
 /// Decides on requests in their order, each on the result of those before it.

@@ -128,8 +128,6 @@ pub(super) struct Ledger {
     stored: Option<Arc<StoredLedger>>,
     /// Whether `used` was measured for the present limits and namespaces.
     is_current: bool,
-    /// Whether `used` comes from a list that this copy has made.
-    pub is_listed: bool,
     pub state: State,
 }
 
@@ -158,7 +156,7 @@ impl Ledger {
     pub fn parse(stored: Option<Arc<StoredLedger>>) -> Self {
         let mut state = stored.as_ref().map(|stored| stored.state.clone()).unwrap_or_default();
         state.reserved = sum(&state.reservations);
-        Ledger { stored, is_current: false, is_listed: false, state }
+        Ledger { stored, is_current: false, state }
     }
 
     /// Returns the resource version that was read.
@@ -188,17 +186,12 @@ impl Ledger {
         } else if is_covered {
             Usage::default()
         } else {
-            return self.listed(shared, budget).await;
+            // A list may be ahead of the leader's watches, so it must not drop stored reservations.
+            let mut listed = self.clone();
+            let usage = listed.measure(shared, budget, None).await?;
+            return Ok((listed, usage.unmeasured));
         };
         Ok((self.clone(), usage.unmeasured))
-    }
-
-    /// Returns a copy that is measured with lists, and the resources that it lacks. A list may be ahead of the leader's
-    /// watches, so the copy must not be stored.
-    pub async fn listed(&self, shared: &Shared, budget: &Budget) -> Result<(Self, Vec<Unmeasured>), Error> {
-        let mut listed = self.clone();
-        let usage = listed.measure(shared, budget, None).await?;
-        Ok((listed, usage.unmeasured))
     }
 
     /// Measures from watches, or else from lists, and drops the reservations that are settled.
@@ -209,7 +202,6 @@ impl Ledger {
         watches: Option<&Sources<Arc<Watch>>>,
     ) -> Result<Usage, Error> {
         let now = shared.now();
-        self.is_listed = watches.is_none();
         self.state.observed_generation = generation(&budget.owner);
         self.state.namespaces = budget.namespaces(&shared.tenancy);
         let (usage, watches) = match watches {

@@ -18,6 +18,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 /// How long a write waits while only reservations are in its way. It outlasts those of a rejected write.
 const RESERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
+/// How long a write waits for a full budget's ledger to report an earlier deletion. Only a list could show that there was
+/// none, and admission sends no lists.
+const DELETION_TIMEOUT: Duration = Duration::from_millis(100);
 /// How long a write that fits a budget waits for its namespace's share to rise.
 const SHARE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -87,10 +90,13 @@ impl Held<'_> {
         warnings: &mut Warnings,
     ) -> Result<Outcome, Rejection> {
         let mut result = self.batches.submit(self.shared, budget, claim, action).await;
-        let deadline = Instant::now() + RESERVATION_TIMEOUT;
-        while let Ok(Verdict::Exceeded { is_only_reserved: true, version, .. }) = result
-            && Instant::now() < deadline
-        {
+        let started = Instant::now();
+        while let Ok(Verdict::Exceeded { is_only_reserved, version, .. }) = result {
+            let deadline = started + if is_only_reserved { RESERVATION_TIMEOUT } else { DELETION_TIMEOUT };
+            // Namespaces are counted with a list, which is never behind.
+            if Instant::now() >= deadline || !is_only_reserved && budget.counts_namespaces() {
+                break;
+            }
             let _ = timeout_at(deadline, ledger::changed(self.shared, budget, version)).await;
             result = self.batches.submit(self.shared, budget, claim, action).await;
         }

@@ -19,6 +19,7 @@ use runtime::internal::controller::{self, Controller, Handle};
 use runtime::status::is_deleted;
 use std::sync::{Arc, Once};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 /// The delay that combines a burst of changes into one measurement.
@@ -26,8 +27,18 @@ const DEBOUNCE: Duration = Duration::from_millis(50);
 /// How soon a quota is reconciled again while one of its kinds is not served or cannot be watched.
 const RECHECK: Duration = Duration::from_secs(10);
 
-/// Starts the controller.
+/// Starts the controller at the time when the first quota exists.
 pub fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, queue: &Queue, workers: usize) {
+    tasks.spawn(client::internal::in_current_term(run(shared.clone(), queue.clone(), workers)));
+}
+
+async fn run(shared: Arc<Shared>, queue: Queue, workers: usize) {
+    let exists = Arc::new(Notify::new());
+    for cache in shared.quotas.custom.caches() {
+        let exists = exists.clone();
+        cache.subscribe(move |_| exists.notify_one());
+    }
+    exists.notified().await;
     let (quotas, own) = (Arc::downgrade(&shared.quotas.custom), queue.clone());
     shared.tenancy.namespaces.subscribe(move |change| {
         for quota in quotas.upgrade().map(|quotas| quotas.global.list()).unwrap_or_default() {
@@ -38,7 +49,9 @@ pub fn start(tasks: &mut JoinSet<()>, shared: &Arc<Shared>, queue: &Queue, worke
         }
     });
     let quotas = CustomQuotas { shared: shared.clone(), queue: queue.clone(), ledgers: Once::new() };
-    controller::start(tasks, Arc::new(quotas), queue, workers, &shared.metrics);
+    let mut tasks = JoinSet::new();
+    controller::start(&mut tasks, Arc::new(quotas), &queue, workers, &shared.metrics);
+    while tasks.join_next().await.is_some() {}
 }
 
 /// Queues the quotas that measure from a view, after an object in `namespace` has changed.
