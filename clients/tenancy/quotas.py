@@ -2,7 +2,7 @@
 
 import re
 
-from cluster import Cluster, Json, eventually, new, pod
+from cluster import TENANT, Cluster, Json, eventually, new, pod
 from lifecycle import admitted, ingress
 
 
@@ -31,6 +31,22 @@ def test_a_write_that_a_resource_quota_rejects_reserves_nothing(c: Cluster) -> N
     for i in range(4):
         assert "must specify requests.cpu" in c.create(pod(f"careless-1/p{i}"), "careless").message
     assert reservations(c, "careless") == []
+
+
+def test_a_generated_resource_quota_has_the_labels_of_its_namespaces_tenant(c: Cluster) -> None:
+    c.tenant("labelled", 0)
+    c.apply(new("Namespace", "labelled-1", {"team": "labelled"}))
+    selectors, quota = [{"matchLabels": {"team": "labelled"}}], {"hard": {"secrets": "3"}}
+    c.apply(new("GlobalResourceQuota", "labelled", spec={"namespaceSelectors": selectors, "quota": quota}))
+    c.apply(new("ResourcePool", "labelled", spec={"selectors": selectors, "quota": quota}))
+
+    def tenants() -> list[str | None]:
+        return [item["metadata"]["labels"].get("capsule.clastix.io/managed-by") for item in c.get("ResourceQuota", "labelled-1/")["items"]]
+
+    eventually(tenants, [None, None])
+    for tenant in ("labelled", None):
+        assert c.patch("Namespace", "labelled-1", {"metadata": {"labels": {TENANT: tenant}, "ownerReferences": None}}).ok
+        eventually(tenants, [tenant, tenant])
 
 
 def test_deleted_objects_hold_no_quota(c: Cluster) -> None:
