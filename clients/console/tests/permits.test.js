@@ -16,18 +16,10 @@ after(() => fixture.close());
 const phaseOf = async (name) => (await hub.get(`resourcepermit ${name}`)).status.phase;
 const isBound = async (ticket) => (await hub.kubectl(`get rolebinding incident-${ticket} --ignore-not-found`)) !== "";
 
-/** The controller updates a permit once more after each transition, so the first review may be of an outdated version. */
-async function decide(verdict, done, message) {
-  const outdated = page.getByText("Nothing was written");
-  await eventually(async () => {
-    await page.getByRole("button", { name: `${verdict}…` }).click();
-    await page.getByRole("dialog").getByLabel("Message").fill(message);
-    await page.getByRole("button", { name: verdict, exact: true }).click();
-    await outdated.or(page.getByRole("status").getByText(done)).waitFor();
-    if (!(await outdated.isVisible())) return true;
-    await page.getByRole("button", { name: "Cancel" }).click();
-    return false;
-  });
+async function decide(verdict, message) {
+  await page.getByRole("button", { name: `${verdict}…` }).click();
+  await page.getByRole("dialog").getByLabel("Message").fill(message);
+  await page.getByRole("button", { name: verdict, exact: true }).click();
 }
 
 test("a request appears, is approved in the reviewer's name, and is expired", async () => {
@@ -36,21 +28,21 @@ test("a request appears, is approved in the reviewer's name, and is expired", as
   await requestPermit(hub, { name: "fire", ticket: 1, reason: "the shop is down" });
   await page.getByRole("link", { name: /fire/ }).click();
   await page.getByRole("region", { name: "Objects" }).getByText("name: bob").waitFor();
-  await decide("Approve", "Approved fire", "go ahead");
+  await decide("Approve", "go ahead");
   await eventually(() => isBound(1));
   await page.getByRole("link", { name: /fire.*Active.*(29|30)m \d+s left/s }).waitFor();
   await page
     .getByRole("region", { name: "History" })
     .getByRole("row", { name: /Approved alice go ahead/ })
     .waitFor();
-  await decide("Expire", "Expired fire", "done");
+  await decide("Expire", "done");
   await eventually(async () => !(await isBound(1)) && (await phaseOf("fire")) === "Expired");
 });
 
 test("a request is denied", async () => {
   await requestPermit(hub, { name: "whim", ticket: 2 });
   await show("permits/default/whim");
-  await decide("Deny", "Denied whim", "no");
+  await decide("Deny", "no");
   await eventually(async () => (await phaseOf("whim")) === "Denied");
   assert.equal(await isBound(2), false);
 });
