@@ -33,8 +33,12 @@ def step(release: Release) -> Json:
     return dict(release.application()["status"]["workflow"]["steps"][0])
 
 
+def activity(release: Release) -> str:
+    return str(release.application()["status"]["services"][0]["message"])
+
+
 def test_a_rollback_restores_the_revision_without_the_repository(e: Environment) -> None:
-    hooks = hook("pre-upgrade"), hook("pre-rollback")
+    hooks = hook("pre-upgrade"), hook("pre-rollback"), as_hook(new("ConfigMap", "restore-late/late"), "post-rollback")
     release = Release(e.cluster, "restore", e.allowed.publish("restore", "1.0.0", CLAIM, *hooks) | {"version": "1.x"})
     e.cluster.apply(new("ConfigMap", "restore/values", data={"values.yaml": "color: red"}))
     manifest = release.manifest()
@@ -49,7 +53,13 @@ def test_a_rollback_restores_the_revision_without_the_repository(e: Environment)
     assert release.settings() == {"chart": "restore", "version": "1.1.0", "color": "green"}
     del e.allowed.files["/restore-1.0.0.tgz"]
     assert e.cluster.delete("ConfigMap", "restore/pre-upgrade").ok
-    run(release, "rollback", "--wait")
+    # The last hook fails until its namespace exists. A restart repeats the rollback.
+    run(release, "rollback")
+    release.wait("restore-late")
+    eventually(lambda: "app.stanchion.dev/rollback-to" in release.application()["metadata"]["annotations"], False)
+    e.cluster.apply(new("Namespace", "restore-late"))
+    run(release, "restart")
+    release.wait()
     assert (release.settings(), release.password()) == ({"chart": "restore", "version": "1.0.0", "color": "red"}, password)
     assert release.names() & {"pre-upgrade", "pre-rollback"} == {"pre-rollback"}
     assert release.helm("history")[-1]["description"] == "Rollback to 1"
@@ -77,9 +87,14 @@ def test_a_hanging_upgrade_shows_and_can_be_rolled_back(e: Environment) -> None:
     eventually(lambda: bool(release.get("ServiceAccount", "default")))
     release.deploy()
     release.write(values={"color": "red"})
-    eventually(lambda: (phase(release), "helm upgrade shop waits for its hook Pod migrate" in step(release)["message"]), ("runningWorkflow", True))
+    eventually(lambda: (phase(release), activity(release)), ("runningWorkflow", "Unknown: helm upgrade shop waits for its hook Pod migrate"))
     run(release, "rollback", "--wait")
     assert (release.settings()["color"], release.history()[1:]) == ("white", ["failed", "deployed"])
+    # Helm accepts further operations on a release that is orphaned during one.
+    release.write(values={"color": "blue"})
+    eventually(lambda: release.history()[-1], "pending-upgrade")
+    run(release, "delete", "--orphan", "--wait")
+    assert release.history()[-2:] == ["deployed", "failed"]
 
 
 def test_an_outage_of_the_repository_counts_as_no_failure(e: Environment) -> None:
@@ -124,7 +139,7 @@ def test_failing_pods_show_and_an_edited_revision_stays(e: Environment) -> None:
     eventually(lambda: e.cluster.create(web).message, "")
     container = {"name": "main", "image": "web", "imageID": "", "ready": False, "restartCount": 0, "state": {"waiting": {"reason": "ImagePullBackOff"}}}
     assert e.cluster.send("PATCH", f"{path(web)}/status", {"status": {"containerStatuses": [container]}}, media=MERGE).ok
-    eventually(lambda: release.application()["status"]["services"][0]["message"], "Deployment failing/web: container main is in ImagePullBackOff")
+    eventually(lambda: activity(release), "Deployment failing/web: container main is in ImagePullBackOff")
     assert phase(release) == "unhealthy"
     assert release.get("Secret", "sh.helm.release.v1.shop.v1")["data"]["release"] == edited
 

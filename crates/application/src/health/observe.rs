@@ -75,6 +75,11 @@ impl Service {
         Service { basis: Basis::Unknown, ..Service::unhealthy(component, placement, workload, Health::unknown(why)) }
     }
 
+    /// Returns a component that is still being applied. Its step waits, and has no problem to report.
+    pub(crate) fn in_progress(component: &Component, placement: &Placement, activity: &str) -> Self {
+        Service { awaited: Health::bad(""), ..Service::unknown(component, placement, None, activity) }
+    }
+
     /// Marks a failure as final if `is_final` is set.
     pub(crate) fn final_if(self, is_final: bool) -> Self {
         Service { is_final, ..self }

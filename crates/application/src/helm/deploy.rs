@@ -64,7 +64,7 @@ pub(super) fn parse(
 ///
 /// # Errors
 ///
-/// [`Error::Waiting`] while Helm runs. The Application is reconciled again when the operation needs it.
+/// [`Error::Running`] while Helm runs. The Application is reconciled again when the operation needs it.
 pub(crate) async fn deploy(
     arguments: &Value,
     component: &str,
@@ -78,7 +78,10 @@ pub(crate) async fn deploy(
     let client = writer.fleet.client_as(&cluster, writer.actor)?;
     let target = Target { cluster, namespace: request.namespace.clone(), name: request.name.clone() };
     let inventory = Inventory { writer, dispatcher, client, target, component: Some(component), is_adoption: false };
-    let terms = writer.fleet.releases.terms(writer.owner).ok_or("only a workflow can deploy a Helm chart")?;
+    let mut terms = writer.fleet.releases.terms(writer.owner).ok_or("only a workflow can deploy a Helm chart")?;
+    // A rollback that has failed is still a rollback when it is repeated.
+    let failure = dispatcher.lock().await.trackers.current.as_ref().and_then(|it| Failure::of(it, &inventory.target));
+    terms.is_pinned |= failure.is_some_and(|failure| failure.is_rollback);
     writer.fleet.journal.set_first_deployment(writer.owner, false);
     let latest = Step { inventory, request, settings, terms, context }.converge().await?;
     let mut resources = latest.objects()?;
@@ -229,7 +232,7 @@ impl Step<'_, '_, '_> {
         change.operation.attend(&inventory, &self.terms.guard, is_new).await;
         let progress = change.operation.progress.lock();
         let (verb, name) = (change.action.verb(), &self.request.name);
-        progress.outcome.clone().ok_or_else(|| Error::Waiting(format!("helm {verb} {name} {}", progress.activity())))
+        progress.outcome.clone().ok_or_else(|| Error::Running(format!("helm {verb} {name} {}", progress.activity())))
     }
 
     /// Records the result of an operation once it has ended. It stays in memory until then.
@@ -307,7 +310,9 @@ impl Step<'_, '_, '_> {
             inventory.adopt_summary().await?;
         }
         let deployed = wanted.at(&latest);
-        inventory.dispatcher.lock().await.update(Slot::Root, |root| deployed.store(root)).await?;
+        let mut dispatcher = inventory.dispatcher.lock().await;
+        dispatcher.update(Slot::Root, |root| deployed.store(root)).await?;
+        dispatcher.update(Slot::Current, |tracker| Failure::remove(tracker, &inventory.target)).await?;
         inventory.writer.fleet.releases.clear_delay(inventory.writer.owner, &inventory.target);
         Ok(latest)
     }

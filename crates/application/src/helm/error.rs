@@ -18,7 +18,10 @@ pub(crate) enum Error {
     Process(#[from] std::io::Error),
     #[error("waiting for other Helm operations to finish")]
     Busy,
-    /// An operation is running, or is delayed after an outage.
+    /// An operation is running. The text describes what it waits for.
+    #[error("{0}")]
+    Running(String),
+    /// An operation is delayed after an outage.
     #[error("{0}")]
     Waiting(String),
     /// An operation has failed after it had written, and is not repeated.
@@ -33,7 +36,9 @@ impl Error {
     /// Returns whether a workflow step has to wait, rather than count a failure.
     pub fn is_transient(&self) -> bool {
         match self {
-            Error::Busy | Error::Waiting(_) | Error::Download(download::Error::Outage { .. }) => true,
+            Error::Busy | Error::Running(_) | Error::Waiting(_) | Error::Download(download::Error::Outage { .. }) => {
+                true
+            }
             Error::Cluster(error) => keeper::internal::is_transient(error),
             Error::Dispatch(error) => error.is_transient(),
             _ => false,

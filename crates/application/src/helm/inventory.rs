@@ -230,9 +230,9 @@ impl Inventory<'_, '_, '_> {
         for name in damaged {
             let found = api.find(&self.target.namespace, &name).await?.filter(|live| self.owns(live));
             let Some(record) = found.and_then(Record::read) else { continue };
-            self.stop_healing(&self.entry(&record.secret)?.key()).await?;
             let patch = Patch::Merge(map! { "metadata" => map! { "labels" => record.labels() } }.into());
             api.patch(&self.target.namespace, &name, &patch, &PatchParams::default()).await?;
+            self.stop_healing(&self.entry(&record.secret)?.key()).await?;
         }
         Ok(())
     }

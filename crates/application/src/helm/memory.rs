@@ -83,11 +83,6 @@ impl Memory {
         self.edit(owner, |releases| releases.changes.retain(|_, change| change.wanted.version == version));
     }
 
-    /// Returns whether Helm is still running for a component.
-    pub fn is_running(&self, owner: &str, component: &str) -> bool {
-        self.changes(owner).values().any(|it| it.component == component && it.operation.outcome().is_none())
-    }
-
     /// Forgets the results and delays of earlier runs of the workflow.
     pub(super) fn begin_run(&self, owner: &str) {
         self.edit(owner, |releases| {

@@ -99,7 +99,8 @@ impl Operation {
         let (mut handlers, end) = (FuturesUnordered::new(), Instant::now() + TURN);
         let mut is_open = waits || !requests.is_empty();
         if is_open {
-            runtime::internal::release_worker(&format!("namespace/{}", inventory.writer.home()));
+            // A turn is short, so it may occupy the worker if too many reconciliations are waiting.
+            _ = runtime::internal::release_worker(&format!("namespace/{}", inventory.writer.home()));
         }
         loop {
             tokio::select! {

@@ -42,6 +42,9 @@ pub(crate) async fn run_delete_hooks(
     verdicts: &[Verdict],
     dispatcher: &mut Dispatcher<'_>,
 ) -> Result<bool> {
+    if runtime::status::is_deleted(application) {
+        super::upkeep::stop_operations(dispatcher).await;
+    }
     if application.annotation(SKIP_HOOKS) == Some("true") {
         return Ok(false);
     }

@@ -1,12 +1,13 @@
 //! What releases need outside of their workflow steps, besides the healing of their objects.
 
-use client::resources::NAMESPACES;
+use client::resources::{NAMESPACES, SECRETS};
 use keeper::Identity;
 use object::{Value, json, map};
 use tokio::sync::Mutex;
 
+use super::error::Error;
 use super::inventory::Inventory;
-use super::tracked::Release;
+use super::tracked::{Release, Target};
 use super::versions::{Deployed, Failure};
 use super::{sha256, values};
 use crate::dispatch::record::Slot;
@@ -73,7 +74,12 @@ pub(crate) async fn begin_run(
     let is_return = matches!(start, Start::Edit | Start::Selection) && !dispatcher.trackers.history.is_empty();
     let reset = |tracker: &mut Tracker| {
         let withdrawn = releases.iter().filter(|it| is_return && it.target.withdraw(tracker, |_| true)).count();
-        Release::store_all(tracker, &releases) | Failure::clear(tracker) | (withdrawn > 0)
+        let has_reopened = match start {
+            Start::Edit | Start::Selection => Failure::clear(tracker),
+            Start::Restart => Failure::reopen(tracker),
+            Start::Repetition => false,
+        };
+        Release::store_all(tracker, &releases) | has_reopened | (withdrawn > 0)
     };
     dispatcher.update(Slot::Current, reset).await
 }
@@ -92,6 +98,31 @@ pub(crate) async fn attend(dispatcher: &mut Dispatcher<'_>, version: &str) {
             Some(())
         });
     futures_util::future::join_all(work.collect::<Vec<_>>()).await;
+}
+
+/// Kills the operations of an Application that is being deleted. A release that stays must not be left pending, because
+/// Helm would reject every further operation.
+pub(super) async fn stop_operations(dispatcher: &mut Dispatcher<'_>) {
+    let (writer, dispatcher) = (dispatcher.writer, &Mutex::new(dispatcher));
+    let targets: Vec<Target> = writer.fleet.releases.changes(writer.owner).into_keys().collect();
+    for target in targets {
+        writer.fleet.releases.set_change(writer.owner, &target, None);
+        let name = target.name.clone();
+        let marked = async {
+            let client = writer.fleet.client_as(&target.cluster, writer.actor)?;
+            let inventory = Inventory { writer, dispatcher, client, target, component: None, is_adoption: false };
+            if let Some(pending) =
+                inventory.history().await?.latest.filter(|it| it.is_pending() && inventory.owns(&it.secret))
+            {
+                inventory.client.api(&SECRETS).update(&pending.interrupted()?).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        if let Err(error) = marked.await {
+            let warning = format!("release {name}: failed to mark the interrupted revision as failed: {error}");
+            writer.fleet.journal.note_warning(writer.owner, warning);
+        }
+    }
 }
 
 /// Creates the missing namespaces of deployed releases with `createNamespace`. Returns whether it created any.

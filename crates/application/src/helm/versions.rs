@@ -9,7 +9,7 @@ use crate::tracker::Tracker;
 
 /// Annotation of the root tracker: a JSON list of [`Deployed`], oldest first. The trackers of versions are deleted.
 const VERSIONS: &str = "tracker.stanchion.dev/helm-versions";
-/// Annotation of a version's tracker: the [`Failure`] of each release in the current run of the workflow, as JSON.
+/// Annotation of a version's tracker: the [`Failure`] of each release that has not been deployed since, as JSON.
 const FAILURES: &str = "tracker.stanchion.dev/helm-failures";
 /// The size of [`VERSIONS`] above which the oldest records are dropped, in bytes. All annotations share 256 KiB.
 const MAX_SIZE: usize = 96 << 10;
@@ -137,7 +137,7 @@ pub(super) struct Failure {
     pub inputs: String,
     pub message: String,
     pub attempts: u64,
-    /// Whether it is repeated only in a new run of the workflow.
+    /// Whether it is repeated only after a restart or an edit.
     pub is_final: bool,
     pub is_rollback: bool,
 }
@@ -165,6 +165,22 @@ impl Failure {
         let mut all = tracker.json_annotation(FAILURES).unwrap_or_default();
         all.set_at(&[&target.key()], failure.into());
         tracker.set_json_annotation(FAILURES, &all)
+    }
+
+    /// Removes the failure of a release. Returns whether it had one.
+    pub fn remove(tracker: &mut Tracker, target: &Target) -> bool {
+        let mut all = tracker.json_annotation(FAILURES).unwrap_or_default();
+        all.remove_at(&[&target.key()]).is_some() && tracker.set_json_annotation(FAILURES, &all)
+    }
+
+    /// Allows every failed operation to run again. Returns whether that changed the tracker.
+    pub fn reopen(tracker: &mut Tracker) -> bool {
+        let Some(Value::Object(mut all)) = tracker.json_annotation(FAILURES) else { return false };
+        for failure in all.values_mut() {
+            failure.set_at(&["final"], false.into());
+            failure.set_at(&["attempts"], 0_i64.into());
+        }
+        tracker.set_json_annotation(FAILURES, &all.into())
     }
 
     /// Removes all failures. Returns whether there were any.
@@ -203,6 +219,9 @@ mod tests {
         let failure = Failure::of(&version, &all[1].target).unwrap();
         assert_eq!((failure.attempts, failure.is_final, Failure::has_rollback(&version)), (1, true, true));
         assert!(!failure.store(&mut version, &all[1].target));
+        assert!(Failure::reopen(&mut version) && Failure::has_rollback(&version));
+        assert!(Failure::of(&version, &all[1].target).is_some_and(|it| !it.is_final && it.attempts == 0));
+        assert!(Failure::remove(&mut version, &all[1].target) && !Failure::has_rollback(&version));
         assert!(Failure::clear(&mut version) && Failure::of(&version, &all[1].target).is_none());
     }
 

@@ -364,7 +364,10 @@ impl Executor<'_> {
         };
         match (work.await, self.fleet.trouble(&placement.cluster)) {
             (Err(_), Some(why)) => away(why),
-            (Err(error), None) if error.is_transient() => away(error.to_string()),
+            (Err(error), None) if error.is_transient() => match error.activity() {
+                Some(activity) => (Service::in_progress(component, placement, activity), Live::default()),
+                None => away(error.to_string()),
+            },
             (Err(error), None) => {
                 let service = Service::failed(component, placement, &redacted(error.to_string()));
                 (service.final_if(error.is_final()), Live::default())
@@ -406,11 +409,12 @@ impl Executor<'_> {
             .map(|placement| self.deploy_to(placement, &components, (width, variables), writer, &dispatcher));
         let places = join_all(places).await;
         let mut waiting = Vec::new();
-        let mut errors = Vec::new();
+        let (mut errors, mut is_in_progress) = (Vec::new(), false);
         for (brought, left) in places {
             for brought in brought {
                 let name = brought.0.name.clone();
                 match self.note(brought) {
+                    Ok(StepOutcome::Waiting(message)) if message.is_empty() => is_in_progress = true,
                     Ok(StepOutcome::Waiting(message)) => waiting.push(format!("{name}: {message}")),
                     Ok(_) => {}
                     Err(error) => errors.push(error),
@@ -420,13 +424,13 @@ impl Executor<'_> {
         }
         errors.dedup();
         // The step ends only when every Helm operation that it has started has been recorded.
-        if components.iter().any(|component| self.fleet.releases.is_running(writer.owner, &component.name)) {
+        if is_in_progress {
             waiting.append(&mut errors);
         }
         if !errors.is_empty() {
             return Err(errors.join("; ").into());
         }
-        Ok(if waiting.is_empty() {
+        Ok(if waiting.is_empty() && !is_in_progress {
             StepOutcome::Succeeded(Value::Null)
         } else {
             StepOutcome::Waiting(waiting.join(", "))
@@ -576,6 +580,7 @@ async fn as_declared(entries: &[&Entry], writer: Writer<'_>) -> Result<(Vec<Valu
 fn outcome(service: &Service, live: &Live) -> StepOutcome {
     match service.blocker() {
         None => StepOutcome::Succeeded(live.to_value()),
+        Some("") if service.basis == Basis::Unknown => StepOutcome::Waiting(String::new()),
         Some(message) => StepOutcome::Waiting(format!("wait healthy: {message}")),
     }
 }

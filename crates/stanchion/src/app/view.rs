@@ -248,7 +248,13 @@ pub fn progress(application: &Value) -> String {
         let mut bad = list(application, &["status", "conditions"]).iter().filter(is_bad);
         bad.next().map(|condition| text(condition, &["message"]))
     };
+    // A component reports the progress of an operation that its step waits for.
+    let activity = service().filter(|_| phase == "runningWorkflow").map_or("", |service| text(service, &["message"]));
+    let activity = activity.strip_prefix(application::health::UNKNOWN).unwrap_or_default();
     match (step, phase) {
+        (Some(step), _) if text(step, &["message"]).is_empty() && !activity.is_empty() => {
+            format!("{phase}: step {} {activity}", text(step, &["name"]))
+        }
         (Some(step), _) => format!("{phase}: step {} {}", text(step, &["name"]), text(step, &["message"]))
             .trim_end_matches([':', ' '])
             .to_owned(),

@@ -62,9 +62,21 @@ impl Error {
 
     /// Returns whether the call has failed after a side effect, so that the step is not retried.
     pub(super) fn is_final(&self) -> bool {
+        matches!(self.cause(), Error::Helm(helm::Error::Failed(_)))
+    }
+
+    /// Returns what the call is doing, if it continues in the background and nothing is wrong.
+    pub(super) fn activity(&self) -> Option<&str> {
+        match self.cause() {
+            Error::Helm(helm::Error::Running(activity)) => Some(activity),
+            _ => None,
+        }
+    }
+
+    fn cause(&self) -> &Error {
         match self {
-            Error::Component { source, .. } => source.is_final(),
-            error => matches!(error, Error::Helm(helm::Error::Failed(_))),
+            Error::Component { source, .. } => source.cause(),
+            error => error,
         }
     }
 }
