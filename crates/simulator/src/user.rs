@@ -3,10 +3,12 @@
 use crate::Error;
 use crate::id::{Id, items, text};
 use crate::scenario::{Choice, Operation};
-use application::ops::workflow::Control;
+use application::internal::operations::{Applications, Seen};
+use application::multicluster::{Access, Connector};
 use application::ops::{FIELD_MANAGER, rollback, workflow};
-use client::{Api, Client, DeleteParams, Patch, PatchParams, Propagation};
+use client::{Api, Client, DeleteParams, Patch, PatchParams, Propagation, Transport};
 use serde_json::Value;
+use std::sync::Arc;
 use tenancy::internal::ops::{Reviewed, Verdict, decide};
 
 /// An operation that the server has accepted.
@@ -44,7 +46,15 @@ pub async fn perform(client: &Client, operation: &Operation) -> Result<Accepted,
             let mut steps = suspended_steps(&accepted.seen);
             let step =
                 if *choice == Choice::First { steps.next() } else { steps.last() }.ok_or("no step is suspended")?;
-            workflow::control(client, namespace, name, Control::Resume(Some(step))).await?;
+            if *choice == Choice::First {
+                let seen = Seen { uid: uid.into(), resource_version: version.into(), digest: String::new() };
+                Applications::new(client.clone(), Arc::new(NoClusters), "")
+                    .resume(namespace, name, Some(step), Some(&seen))
+                    .await?;
+            } else {
+                let patch = Patch::Merge(convert(&resumed_by_vela(&accepted.seen, step))?);
+                api.patch(namespace, name, &patch, &PatchParams::status()).await?;
+            }
             accepted.step = Some(step.to_owned());
         }
         Operation::Approve(..) => _ = decide(client, &permit, Verdict::Approve, "").await?,
@@ -53,6 +63,25 @@ pub async fn perform(client: &Client, operation: &Operation) -> Result<Accepted,
         Operation::Rollback(_) => _ = rollback::rollback(client, namespace, name, None).await?,
     }
     Ok(accepted)
+}
+
+/// Returns the merge patch that `vela workflow resume --step` sends: the whole object that it read, with its version.
+fn resumed_by_vela(application: &Value, step: &str) -> Value {
+    let mut patch = application.clone();
+    let workflow = &mut patch["status"]["workflow"];
+    workflow["suspend"] = false.into();
+    for resumed in workflow["steps"].as_array_mut().into_iter().flatten().filter(|it| it["name"] == step) {
+        resumed["phase"] = "running".into();
+    }
+    patch
+}
+
+struct NoClusters;
+
+impl Connector for NoClusters {
+    fn connect(&self, _: &Access) -> Result<Arc<dyn Transport>, String> {
+        Err("an approval needs no member cluster".to_owned())
+    }
 }
 
 /// Applies an object with the field manager of `stanchion app up`, so that it also replaces a rollback.

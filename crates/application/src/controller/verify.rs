@@ -53,9 +53,12 @@ impl Controller {
     /// Verifies the Applications in `Memory::unverified`.
     pub(super) async fn verify_existing(self: Arc<Self>, queue: Queue) {
         let started = Instant::now();
-        while started.elapsed() < HEAD_START && !self.fleet.site("").is_ok_and(|site| site.keeper.is_watching()) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let listed = async {
+            while !self.fleet.site("").is_ok_and(|site| site.keeper.is_watching()) {
+                self.fleet.watch_opened.notified().await;
+            }
+        };
+        _ = timeout(HEAD_START, listed).await;
         let keys: Vec<String> = self.memory.lock().unverified.keys().cloned().collect();
         let size = |key: &str| self.cached_application(key).map_or(0, |it| applied(&it).len());
         let mut lister = Lister { controller: &self, pages: HashMap::new(), failed: HashSet::new(), bytes: 0 };

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use super::{Error, described, drift, run_once};
+use crate::api::error::is_overtaken;
 use crate::api::{digest, names};
 use crate::merge::placeholders;
 use crate::merge::three_way::{self, Access, Change};
@@ -12,9 +13,10 @@ use crate::multicluster::{Fleet, Site};
 use crate::policy::{Policies, Propagation, Stage};
 use crate::tracker::Entry;
 use client::{DeleteParams, Patch, PatchParams, WriteParams};
-use keeper::guard::{WriteError, delete_if_unchanged, retry_on_conflict};
+use keeper::guard::delete_if_unchanged;
 use keeper::{Cluster, Deleted, Identity, Kind, Scope};
 use object::{Value, map};
+use runtime::internal::controller::{WriteError, retry_on_conflict};
 use runtime::status::is_deleted;
 
 pub use crate::api::names::MANAGER;
@@ -203,7 +205,7 @@ impl Writer<'_> {
     ) -> Result<(Applied, Option<Value>), WriteError<Error>> {
         let id = &entry.identity;
         let failed = |error: client::Error| {
-            let is_moved = error.is_already_exists() || error.is_conflict() || error.is_not_found();
+            let is_moved = is_overtaken(&error);
             let why = Error::request(id, error);
             if is_moved { WriteError::Conflict(why) } else { WriteError::Other(why) }
         };
@@ -401,7 +403,7 @@ impl Writer<'_> {
         match outcome {
             Err(error) if error.is_not_found() => Ok(true),
             // Somebody changed it meanwhile; the next round looks again.
-            Err(error) if error.is_conflict() => Ok(false),
+            Err(error) if is_overtaken(&error) => Ok(false),
             outcome => outcome.map_err(|error| Error::request(id, error).into()),
         }
     }

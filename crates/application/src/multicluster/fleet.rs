@@ -99,6 +99,8 @@ pub struct Fleet {
     state: Mutex<State>,
     /// Is notified of every change of a managed object.
     pub(crate) listener: OnceLock<Listener>,
+    /// Fires when a watch of managed objects has been opened, which follows the list of its kind.
+    pub(crate) watch_opened: Arc<Notify>,
     /// What limits the Applications.
     pub(crate) limits: OnceLock<super::boundary::Limits>,
     /// What the running reconciliations have observed in the clusters.
@@ -190,6 +192,7 @@ impl Fleet {
             changed: Arc::default(),
             state: Mutex::default(),
             listener: OnceLock::new(),
+            watch_opened: Arc::default(),
             limits: OnceLock::new(),
             journal: Journal::default(),
             releases: crate::helm::Memory::default(),
@@ -464,7 +467,9 @@ async fn follow(fleet: Arc<Fleet>, name: String, site: Site, tell: Arc<dyn Fn(Cl
         }
     };
     let cluster: Arc<dyn Cluster> = match fleet.listener.get() {
-        Some(listener) => Arc::new(Observed { site: site.clone(), listener: listener.clone() }),
+        Some(listener) => {
+            Arc::new(Observed { site: site.clone(), listener: listener.clone(), opened: fleet.watch_opened.clone() })
+        }
         None => site.cluster.clone(),
     };
     let watches = async {

@@ -9,6 +9,7 @@ use client::{DeleteParams, List, Patch, PatchParams, WatchEvent, WriteParams};
 use futures_util::StreamExt;
 use keeper::{Answer, Cluster, Deleted, Events, Identity, Kind, Scope};
 use object::Value;
+use tokio::sync::Notify;
 
 use super::Site;
 
@@ -20,6 +21,7 @@ pub(crate) type Listener = Arc<dyn Fn(&str) + Send + Sync>;
 pub(super) struct Observed {
     pub site: Site,
     pub listener: Listener,
+    pub opened: Arc<Notify>,
 }
 
 impl Observed {
@@ -52,6 +54,7 @@ impl Cluster for Observed {
     fn watch_metadata<'a>(&'a self, kind: &'a Kind, selector: &'a str, version: &'a str) -> Answer<'a, Events> {
         Box::pin(async move {
             let events = self.site.cluster.watch_metadata(kind, selector, version).await?;
+            self.opened.notify_one();
             let (observed, kind) = (self.clone(), kind.clone());
             let events = events.inspect(move |event| {
                 if let Ok(WatchEvent::Modified(object) | WatchEvent::Deleted(object)) = event {

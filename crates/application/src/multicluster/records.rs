@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, HashSet};
 
 use client::{Api, Client, Error, ListParams};
 use object::Value;
+use runtime::internal::controller::{WriteError, retry_on_conflict};
 
+use crate::api::error::is_overtaken;
 use crate::api::kinds::TRACKERS;
 use crate::merge::three_way;
 use crate::tracker::parts::{self, Split};
 use crate::tracker::{Entry, Tracker};
-
-/// How often a tracker is read anew because somebody else wrote it meanwhile.
-const TRIES: u32 = 10;
 
 /// The objects that applications have in a cluster, by application (`NAMESPACE/NAME`), each once.
 ///
@@ -59,30 +58,26 @@ async fn all_held(client: &Client) -> Result<BTreeMap<String, BTreeMap<String, V
 ///
 /// If trackers cannot be read or written; what was changed so far stays so, and doing it again does the rest.
 pub async fn rewrite(client: &Client, cluster: &str, to: Option<&str>) -> Result<usize, Error> {
-    let api = client.api(&TRACKERS);
+    let api = &client.api(&TRACKERS);
     let mut changed = 0;
-    for mut object in list(&api).await? {
-        for attempt in 1.. {
-            let mut tracker = parts::read(&api, &object).await?;
+    for listed in &list(api).await? {
+        let rewritten = retry_on_conflict(|earlier| async move {
+            let object = if earlier == 0 { Some(listed.clone()) } else { api.find("", listed.name()).await? };
+            let Some(object) = object else { return Ok(0) };
+            let mut tracker = parts::read(api, &object).await?;
             if !moved(&mut tracker, cluster, to) {
-                break;
+                return Ok(0);
             }
             let split = Split::of(&tracker)?;
-            split.store_parts(&api).await?;
+            split.store_parts(api).await?;
             match api.update(&split.tracker).await {
-                Ok(_) => {
-                    split.delete_replaced(&api).await;
-                    changed += 1;
-                    break;
-                }
-                Err(error) if error.is_not_found() => break,
-                Err(error) if error.is_conflict() && attempt < TRIES => {
-                    let Some(newer) = api.find("", tracker.name()).await? else { break };
-                    object = newer;
-                }
-                Err(error) => return Err(error),
-            }
-        }
+                Err(error) if is_overtaken(&error) => return Err(WriteError::Conflict(error)),
+                updated => updated?,
+            };
+            split.delete_replaced(api).await;
+            Ok::<usize, WriteError<Error>>(1)
+        });
+        changed += rewritten.await?;
     }
     Ok(changed)
 }

@@ -29,6 +29,7 @@ pub mod workflow;
 
 use client::Client;
 use object::Value;
+use runtime::internal::controller::{WriteError, retry_on_conflict};
 
 use crate::api::kinds::APPLICATIONS;
 use error::OperationError;
@@ -94,13 +95,16 @@ async fn update<T, E: Into<OperationError>, F: Future<Output = Result<T, E>>>(
     name: &str,
     write: impl Fn(Value) -> F,
 ) -> Result<T, OperationError> {
-    let mut attempts = 10;
-    loop {
-        match write(get(client, namespace, name).await?).await.map_err(Into::into) {
-            Err(OperationError::Failed(Error::Request(error))) if error.is_conflict() && attempts > 1 => attempts -= 1,
-            outcome => return outcome,
-        }
-    }
+    let write = &write;
+    retry_on_conflict(|_| async move {
+        let application = get(client, namespace, name).await.map_err(OperationError::from)?;
+        write(application).await.map_err(|error| {
+            let error: OperationError = error.into();
+            let is_conflict = matches!(&error, OperationError::Failed(Error::Request(it)) if it.is_conflict());
+            if is_conflict { WriteError::Conflict(error) } else { WriteError::Other(error) }
+        })
+    })
+    .await
 }
 
 /// Converts a count to a JSON integer.

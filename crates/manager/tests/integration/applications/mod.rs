@@ -13,6 +13,7 @@ mod migration;
 mod model;
 mod placement;
 mod policy_definitions;
+mod races;
 mod referring;
 mod rendering;
 mod replacement;

@@ -1,0 +1,257 @@
+//! A user's request or a failure at one exact point of a reconciliation.
+
+use std::sync::Arc;
+
+use application::api::kinds::APPLICATIONS;
+use application::ops::workflow::{self, Control};
+use bytes::Bytes;
+use client::resources::{CONFIG_MAPS, JOBS};
+use client::{BoxFuture, Client, Error, Response, Transport};
+use object::{Status, Value, json};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, RwLock};
+
+use crate::applications::fixture::{Fixture, Noting, component, condition, spec, with};
+use crate::applications::safety::{finish_job, job};
+
+const STATUS: &str = "/applications/app/status";
+
+/// The controller's connection. A request matches a pattern if its method, path and body contain each part.
+struct Proxy {
+    inner: Noting,
+    /// A pattern, and the number of matching requests that fail.
+    failing: Mutex<(Vec<&'static str>, usize)>,
+    /// Fires with each failure.
+    failed: Notify,
+    /// The pattern of the next request that waits for `gate`.
+    holding: Mutex<Option<Vec<&'static str>>>,
+    held: Notify,
+    gate: RwLock<()>,
+    /// The number of Jobs that the controller has created.
+    jobs: Mutex<usize>,
+}
+
+impl Transport for Proxy {
+    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
+        let text = format!("{} {} {}", request.method(), request.uri(), String::from_utf8_lossy(request.body()));
+        let matches = |pattern: &[&str]| pattern.iter().all(|part| text.contains(part));
+        let (pattern, left) = &mut *self.failing.lock();
+        if *left > 0 && matches(pattern) {
+            *left -= 1;
+            self.failed.notify_one();
+            return Box::pin(std::future::ready(Err(Status::internal("injected fault").into())));
+        }
+        *self.jobs.lock() += usize::from(matches(&["POST /apis/batch/"]) && !text.contains("dryRun"));
+        let is_held = self.holding.lock().take_if(|pattern| matches(pattern)).is_some();
+        Box::pin(async move {
+            if is_held {
+                self.held.notify_one();
+                drop(self.gate.read().await);
+            }
+            self.inner.send(request).await
+        })
+    }
+}
+
+impl Proxy {
+    async fn start() -> (Fixture, Arc<Self>) {
+        let mut f = Fixture::new().await;
+        f.running.abort();
+        let proxy = Arc::new(Proxy {
+            inner: f.connect(),
+            failing: Mutex::default(),
+            failed: Notify::new(),
+            holding: Mutex::default(),
+            held: Notify::new(),
+            gate: RwLock::default(),
+            jobs: Mutex::default(),
+        });
+        f.running = Fixture::start(&Client::new(proxy.clone()));
+        (f, proxy)
+    }
+
+    fn fail(&self, pattern: &[&'static str], times: usize) {
+        *self.failing.lock() = (pattern.to_vec(), times);
+    }
+
+    /// Runs `cause`, and then `meanwhile` just before the controller's first request that matches a pattern.
+    async fn overtake(
+        &self,
+        cause: impl Future<Output = ()>,
+        pattern: &[&'static str],
+        meanwhile: impl Future<Output = ()>,
+    ) {
+        let _gate = self.gate.write().await;
+        *self.holding.lock() = Some(pattern.to_vec());
+        cause.await;
+        self.held.notified().await;
+        meanwhile.await;
+    }
+}
+
+/// Returns the steps that apply a component after an approval.
+fn gated(name: &str) -> String {
+    format!(
+        "{{name: approve-{name}, type: suspend}}, \
+         {{name: {name}, type: apply-component, dependsOn: [approve-{name}], properties: {{component: {name}}}}}"
+    )
+}
+
+async fn resume(f: &Fixture, step: &str) -> Result<(), application::ops::Error> {
+    workflow::control(&f.client, "default", "app", Control::Resume(Some(step))).await
+}
+
+/// Sends what `vela workflow resume` sends for a workflow that waits at its first step.
+async fn resume_with_vela(f: &Fixture) {
+    let mut app = f.get(&APPLICATIONS, "app").await.unwrap();
+    let workflow = app.get_mut("status").unwrap().get_mut("workflow").unwrap();
+    workflow.set_at(&["suspend"], false.into());
+    workflow.get_mut("steps").unwrap().as_array_mut().unwrap()[0].set_at(&["phase"], "running".into());
+    f.edit_part(&APPLICATIONS, "app", &json::to_string(&app), "status").await;
+}
+
+fn phases(app: &Value) -> String {
+    let steps = app.at(&["status", "workflow", "steps"]).and_then(Value::as_array).unwrap_or_default();
+    steps.iter().map(|step| step.str_at(&["phase"]).unwrap()).collect::<Vec<_>>().join(" ")
+}
+
+#[tokio::test]
+async fn an_approval_of_one_run_does_not_release_the_next() {
+    let (f, proxy) = Proxy::start().await;
+    let version = |data| with(&[component("a", "a", data)], &format!("workflow: {{steps: [{}]}}", gated("a")));
+    f.apply("app", "{}", &version("{k: reviewed}")).await;
+    f.phase("app", "workflowSuspending").await;
+    let approve = async {
+        assert!(resume(&f, "approve-a").await.unwrap_err().to_string().contains("belongs to an earlier version"));
+        resume_with_vela(&f).await;
+    };
+    proxy.overtake(f.apply("app", "{}", &version("{k: unreviewed}")), &[STATUS, "app-v2"], approve).await;
+    f.phase("app", "workflowSuspending").await;
+    f.quiet().await;
+    assert_eq!(
+        (phases(&f.get(&APPLICATIONS, "app").await.unwrap()), f.data("a").await),
+        ("suspending".into(), String::new())
+    );
+
+    resume_with_vela(&f).await;
+    f.data_is("a", r#"{"k":"unreviewed"}"#).await;
+}
+
+#[tokio::test]
+async fn an_approval_during_a_status_write_releases_its_step_alone() {
+    let (f, proxy) = Proxy::start().await;
+    let steps = format!("{{name: soak, type: suspend, properties: {{duration: 2s}}}}, {}, {}", gated("a"), gated("b"));
+    let components = ["a", "b"].map(|name| component(name, name, "{k: v}"));
+    let spec = with(&components, &format!("workflow: {{mode: {{steps: DAG}}, steps: [{steps}]}}"));
+    let approve = async { resume(&f, "approve-a").await.unwrap() };
+    proxy.overtake(f.apply("app", "{}", &spec), &[STATUS, r#""name":"soak","phase":"succeeded""#], approve).await;
+    f.data_is("a", r#"{"k":"v"}"#).await;
+    f.quiet().await;
+    assert_eq!(phases(&f.get(&APPLICATIONS, "app").await.unwrap()), "succeeded succeeded succeeded suspending");
+}
+
+#[tokio::test]
+async fn a_job_stays_until_its_outcome_is_stored() {
+    let (f, proxy) = Proxy::start().await;
+    let steps = "{name: job, type: apply-component, properties: {component: job}}, {name: check, type: suspend}";
+    let job = job("once").replace("'true'", "'false'");
+    f.apply("app", "{}", &with(&[job], &format!("workflow: {{steps: [{steps}]}}"))).await;
+    f.phase("app", "workflowSuspending").await;
+    proxy.fail(&["PUT ", "/resourcetrackers/", "succeeded"], 1);
+    finish_job(&f, "once", true).await;
+    proxy.failed.notified().await;
+    f.gone(&JOBS, "once").await;
+    resume(&f, "check").await.unwrap();
+    f.ready("app").await;
+    assert_eq!(*proxy.jobs.lock(), 1);
+}
+
+#[tokio::test]
+async fn a_restart_runs_a_job_once_while_the_status_cannot_be_written() {
+    let (f, proxy) = Proxy::start().await;
+    f.apply("app", "{}", &spec(&[job("once")])).await;
+    f.phase("app", "runningWorkflow").await;
+    finish_job(&f, "once", true).await;
+    f.ready("app").await;
+    f.gone(&JOBS, "once").await;
+
+    let restart = async { workflow::restart(&f.client, "default", "app").await.unwrap() };
+    proxy.overtake(restart, &["POST /apis/batch/"], async { proxy.fail(&[STATUS], usize::MAX) }).await;
+    f.until("the Job runs again", async |f: &Fixture| f.get(&JOBS, "once").await).await;
+    finish_job(&f, "once", true).await;
+    f.gone(&JOBS, "once").await;
+    for _ in 0..3 {
+        proxy.failed.notified().await;
+    }
+    proxy.fail(&[], 0);
+    f.until("the restart has succeeded", async |f: &Fixture| {
+        let app = f.get(&APPLICATIONS, "app").await?;
+        app.at(&["status", "workflowRestartScheduledAt"]).is_none().then_some(())
+    })
+    .await;
+    assert_eq!(*proxy.jobs.lock(), 2);
+}
+
+#[tokio::test]
+async fn health_is_assessed_again_after_a_failed_read() {
+    let (f, proxy) = Proxy::start().await;
+    let claim = "{name: data, type: k8s-objects, properties: {objects: [{apiVersion: v1, kind: PersistentVolumeClaim, \
+        metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
+    let steps = "{name: data, type: apply-component, properties: {component: data}}, {name: check, type: suspend}";
+    f.apply("app", "{}", &with(&[claim.to_owned()], &format!("workflow: {{steps: [{steps}]}}"))).await;
+    f.phase("app", "workflowSuspending").await;
+    f.quiet().await;
+    let is_healthy = async |f: &Fixture| {
+        let app = f.get(&APPLICATIONS, "app").await?;
+        (app.at(&["status", "services"])?.as_array()?[0].get("healthy") == Some(&Value::Bool(true))).then_some(())
+    };
+    // The read fails once while the workflow is suspended, and once as it ends.
+    for is_resumed in [false, true] {
+        proxy.fail(&["GET ", "/persistentvolumeclaims/data"], 1);
+        let trigger = async {
+            match is_resumed {
+                true => resume(&f, "check").await.unwrap(),
+                false => f.edit(&APPLICATIONS, "app", "{metadata: {labels: {team: shop}}}").await,
+            }
+        };
+        proxy.overtake(trigger, &[STATUS, "Unknown: "], async {}).await;
+        f.quiet().await;
+        f.until("the service is healthy", is_healthy).await;
+    }
+    f.phase("app", "running").await;
+}
+
+#[tokio::test]
+async fn a_shared_object_waits_for_the_application_that_is_joining() {
+    let policy =
+        "policies: [{name: s, type: shared-resource, properties: {rules: [{selector: {resourceTypes: [ConfigMap]}}]}}]";
+    let sharing = |name| with(&[component(name, name, "{k: v}")], policy);
+    for is_deleted in [false, true] {
+        let (f, proxy) = Proxy::start().await;
+        f.apply("app", "{}", &sharing("common")).await;
+        f.ready("app").await;
+        let uid = f.get(&CONFIG_MAPS, "common").await.unwrap().meta_str("uid").to_owned();
+        proxy.fail(&["POST ", "/applicationrevisions", "heir-v1"], usize::MAX);
+        f.apply("heir", "{}", &sharing("common")).await;
+        match is_deleted {
+            true => f.delete(&APPLICATIONS, "app").await,
+            false => f.apply("app", "{}", &sharing("own")).await,
+        }
+        f.until("the deletion waits", async |f: &Fixture| {
+            let message = condition(&f.get(&APPLICATIONS, "app").await?, "Ready").1;
+            (message == "Waiting for Application default/heir to take over ConfigMap default/common.").then_some(())
+        })
+        .await;
+        proxy.fail(&[], 0);
+        let common = f.until("the heir owns the object", async |f: &Fixture| {
+            f.get(&CONFIG_MAPS, "common").await.filter(|it| it.label("app.oam.dev/name") == Some("heir"))
+        });
+        assert_eq!(common.await.meta_str("uid"), uid);
+
+        // An Application that is stuck with other objects delays nothing.
+        proxy.fail(&["POST ", "/applicationrevisions", "other-v1"], usize::MAX);
+        f.apply("other", "{}", &sharing("unrelated")).await;
+        f.delete(&APPLICATIONS, "heir").await;
+        f.gone(&CONFIG_MAPS, "common").await;
+    }
+}
