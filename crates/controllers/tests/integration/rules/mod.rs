@@ -20,6 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 const LAG: Duration = Duration::from_secs(3);
+/// The time between the start of a reconciliation and its first write.
+const WORK: Duration = Duration::from_secs(1);
 
 /// Delays every event of a watch, and loses the response to one creation on request.
 struct Late {
@@ -110,6 +112,7 @@ impl Controller for Observer {
         let value = object.seen().str_at(&["data", "user"]).unwrap_or_default().to_owned();
         self.runs.lock().push((value, self.secrets.len(), *earlier));
         *earlier += 1;
+        sleep(WORK).await;
         object.patch(|_| Some(map! { "data" => map! { "runs" => earlier.to_string() } }.into())).await?;
         if self.child.is_null() || !self.secrets.is_empty() {
             return Ok(None);
@@ -151,7 +154,9 @@ async fn every_version_but_the_controllers_own_is_reconciled() {
     assert_eq!(observer.settled().await, [run("", 0, 0)]);
     // The second edit makes the controller's write conflict, and is in its result.
     cluster.set("a", "1").await;
-    sleep(LAG / 2).await;
+    while observer.runs.lock().is_empty() {
+        sleep(WORK / 4).await;
+    }
     cluster.set("a", "2").await;
     assert_eq!(observer.settled().await, [run("1", 0, 1), run("2", 0, 2)]);
     cluster.delete("a").await;
