@@ -49,7 +49,7 @@ TEMPLATES = {name: f"{{{{ if .Values.{name} }}}}\n{text}\n{{{{ end }}}}" for nam
     "password": """{{ $old := lookup "v1" "Secret" .Release.Namespace "password" }}
 {apiVersion: v1, kind: Secret, metadata: {name: password}, data: {password: {{ dig "data" "password" (randAlphaNum 16 | b64enc) $old }} }}""",
     "key": "{apiVersion: v1, kind: Secret, metadata: {name: key, annotations: {helm.sh/hook: pre-install}}, data: {key: {{ randAlphaNum 16 | b64enc }} }}",
-    "seed": "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: seed, annotations: {helm.sh/hook: pre-install}}, " + STORAGE + "}",
+    "seed": "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: seed, annotations: {helm.sh/hook: pre-install, helm.sh/hook-weight: '-1'}}, " + STORAGE + "}",
     "web": """apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web-{{ .Chart.Version | trunc 1 }} }
@@ -190,6 +190,8 @@ class Sequence:
         self.counts: collections.Counter[str] = collections.Counter()
         self.successes: list[Success] = []
         self.exists = self.has_failed = False
+        # The claims and Secrets that only Helm has deleted.
+        self.spared: set[str] = set()
         for side in [self.ours, self.theirs]:
             side.cluster.apply(new("Namespace", namespace))
 
@@ -242,6 +244,10 @@ class Sequence:
             process.communicate()
             self.theirs.delete(f"Secret/sh.helm.release.v1.shop.v{self.theirs.revisions()[-1]['version']}")
             self.counts["interrupted"] += 1
+        elif deploy.fault in ("post-upgrade", "timeout"):
+            dropped = {key for key in self.ours.uids if deploy.values.get(key.partition("/")[2]) is False}
+            self.counts["spared"] += len(dropped - self.spared)
+            self.spared |= dropped
         self.exists = True
         self.conclude(self.theirs.start(*command), deploy.fault in ("", "kill"), is_repeated)
 
@@ -255,6 +261,7 @@ class Sequence:
         assert self.pair.hub.delete("Application", f"{self.ours.namespace}/app").ok
         self.theirs.run(os.environ["HELM"], "uninstall", "shop")
         eventually(self.application, {})
+        self.successes, self.exists, self.has_failed, self.spared = [], False, False, set()
         self.remove_leaks(set(HOOKS))
         self.compare()
         assert not self.ours.revisions(), "revisions remain"
@@ -262,7 +269,6 @@ class Sequence:
             for key in HOOKS:
                 side.delete(key)
             side.remember()
-        self.successes, self.exists, self.has_failed = [], False, False
 
     def conclude(self, helm: subprocess.Popen[str], succeeds: bool, is_repeated: bool = False) -> None:
         errors = helm.communicate(timeout=TIMEOUT * 2)[1]
@@ -277,15 +283,11 @@ class Sequence:
             revision = self.application()["status"]["latestRevision"]["name"]
             earlier = [it for it in self.successes if it.app_revision != revision]
             self.successes = [*earlier, Success(revision, int(self.theirs.revisions()[-1]["version"]))]
-        else:
-            for key in self.ours.objects().keys() - self.theirs.objects().keys():
-                if key.startswith(DATA) and key in self.ours.uids:
-                    self.ours.delete(key)
-                    self.counts["spared"] += 1
-        if is_repeated and (claim := self.theirs.objects().get(HOOKS[1])):
-            self.counts["hook claim"] += self.theirs.uids.get(HOOKS[1]) != claim["metadata"]["uid"]
-            self.theirs.uids[HOOKS[1]] = claim["metadata"]["uid"]
+        if is_repeated:
+            self.counts["hook claim"] += 1
+            self.spared.add(HOOKS[1])
         self.compare()
+        self.spared -= self.theirs.uids.keys() if self.has_failed else set(self.spared)
 
     def application(self) -> Json:
         return self.pair.hub.get("Application", f"{self.ours.namespace}/app")
@@ -314,12 +316,20 @@ class Sequence:
     def compare(self) -> None:
         """Waits for the sides to agree, because Events and deletions are asynchronous."""
         deadline = time.monotonic() + TIMEOUT / 6
-        while (ours := self.ours.observe()) != (theirs := self.theirs.observe()):
+        while (ours := self.ours.observe()) != (theirs := self.expected(ours)):
             different = [f"{key}: {ours.get(key, 'absent')}, but with Helm {theirs.get(key, 'absent')}" for key in sorted(ours | theirs) if ours.get(key, ()) != theirs.get(key, ())]
             assert time.monotonic() < deadline, "; ".join(different)
             time.sleep(0.2)
         self.ours.remember()
         self.theirs.remember()
+
+    def expected(self, ours: dict[str, Any]) -> dict[str, Any]:
+        """Returns the state on Helm's side, as if it had not deleted the spared objects."""
+        state = self.theirs.observe()
+        for key in self.spared:
+            if key in state or self.has_failed:
+                state[key] = ("retained", state.get(key, ours.get(key, ("", "")))[1])
+        return state
 
     def note(self, operation: str, details: object) -> None:
         self.log.append(f"{operation} {details}")

@@ -69,7 +69,7 @@ def test_previews_name_what_an_upgrade_and_a_rollback_would_do(e: Environment) -
     eventually(lambda: held(release), {"later"})
 
 
-def test_a_preview_does_not_send_a_secret_to_a_new_repository(e: Environment) -> None:
+def test_a_preview_neither_sends_nor_shows_a_secret(e: Environment) -> None:
     auth = {"auth": {"secretRef": {"name": "login"}}}
     release = Release(e.cluster, "preview-login", e.allowed.publish("preview-login", "1.0.0") | auth)
     login = new("Secret", f"{release.namespace}/login", stringData={"username": "reader", "password": "word"})
@@ -77,8 +77,10 @@ def test_a_preview_does_not_send_a_secret_to_a_new_repository(e: Environment) ->
     assert "pass the Secret with --file" in diff(release)["warnings"][0]
     assert actions(diff(release, login))["settings"] == "create"
     release.deploy()
-    release.properties["values"] = {"color": "red"}
-    assert actions(diff(release))["settings"] == "update"
+    e.cluster.apply(new("Secret", f"{release.namespace}/values", stringData={"values.yaml": "color: vermilion"}))
+    release.properties["valuesFrom"] = [{"kind": "Secret", "name": "values"}]
+    forecast = diff(release)
+    assert actions(forecast)["settings"] == "update" and "vermilion" not in json.dumps(forecast)
     release.properties["chart"] = release.properties["chart"] | {"repoURL": f"{e.denied.url}/preview-login"}
     assert diff(release)["uncertain"] and not any("preview-login" in it for it in e.denied.requests)
 

@@ -121,7 +121,7 @@ class Web:
                     far.sendall(f"GET {url.path} HTTP/1.0\r\n\r\n".encode())
                 while (ready := select.select([near, far], [], [], 60)[0]) and (data := ready[0].recv(65536)):
                     (far if ready[0] is near else near).sendall(data)
-                near.shutdown(socket.SHUT_RDWR)
+            # Like some real proxies, it ends a tunnel with an error page.
             return Reply(502)
 
         return self.serve(handle, "")

@@ -6,6 +6,7 @@
 pub(crate) mod http;
 mod policy;
 mod proxy;
+mod records;
 pub(crate) mod smtp;
 
 use std::sync::Arc;

@@ -16,6 +16,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tower_service::Service;
 
+use super::records::Records;
 use super::{Error, POLICY, Stream, Tls, encrypt, invalid};
 
 /// A network that requires a proxy may not answer queries for outside names.
@@ -115,7 +116,8 @@ impl Proxy {
         if !response.status().is_success() {
             return Err(Error::Proxy(response.status()));
         }
-        Ok(Box::new(TokioIo::new(hyper::upgrade::on(response).await?)))
+        let (reader, writer) = tokio::io::split(TokioIo::new(hyper::upgrade::on(response).await?));
+        Ok(Box::new(tokio::io::join(Records::new(reader), writer)))
     }
 }
 

@@ -34,6 +34,8 @@ use crate::tracker::{Entry, Tracker};
 #[derive(Default)]
 pub(crate) struct Charts {
     calls: Vec<(Call, Option<Result<Rendered>>)>,
+    /// The values that were read from Secrets.
+    redactor: Redactor,
 }
 
 #[derive(PartialEq)]
@@ -98,6 +100,16 @@ impl Charts {
         self.calls.iter().filter_map(|(_, result)| result.as_ref()?.as_ref().ok())
     }
 
+    /// Masks the values from Secrets in an object that a chart has rendered.
+    pub fn redact(&self, value: &mut Value) {
+        match value {
+            Value::Object(fields) => fields.iter_mut().for_each(|(_, field)| self.redact(field)),
+            Value::Array(items) => items.iter_mut().for_each(|item| self.redact(item)),
+            _ if self.redactor.found_in(value).is_empty() => {}
+            _ => *value = self.redactor.redact(value.as_str().unwrap_or_default()).into(),
+        }
+    }
+
     /// Returns whether an entry is for a revision of a rendered release.
     pub fn has_revision(&self, entry: &Entry) -> bool {
         Target::of_record(entry).is_some_and(|target| self.rendered().any(|rendered| rendered.target == target))
@@ -109,8 +121,8 @@ impl Previewer<'_> {
     pub async fn render(&self, charts: &mut Charts) -> bool {
         let mut has_rendered = false;
         for (call, result) in charts.calls.iter_mut().filter(|(_, result)| result.is_none()) {
-            let mut redactor = Redactor::default();
-            let rendered = Box::pin(self.release(call, &mut redactor)).await;
+            let redactor = &mut charts.redactor;
+            let rendered = Box::pin(self.release(call, redactor)).await;
             *result = Some(match rendered {
                 Ok(it) => Ok(Rendered { doubts: it.doubts.iter().map(|doubt| redactor.redact(doubt)).collect(), ..it }),
                 Err(error) => Err(redactor.redact(&error.to_string()).into()),

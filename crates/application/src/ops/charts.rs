@@ -42,7 +42,7 @@ pub(super) fn change(entry: &Entry, recorded: Option<&Value>, live: Option<Value
 }
 
 impl Forecast {
-    /// Adds Helm's operations, and the objects that an adoption would drop.
+    /// Adds Helm's operations, and the objects that an adoption would drop. Masks the values that charts got from Secrets.
     pub(super) async fn add_releases(
         &mut self,
         charts: &Charts,
@@ -69,6 +69,8 @@ impl Forecast {
                 });
             }
         }
+        let states = self.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]);
+        states.flatten().for_each(|state| charts.redact(state));
     }
 
     /// Adds the claims that Kubernetes would delete because of the changes of StatefulSets.
