@@ -157,7 +157,7 @@ fn a_stored_quota_keeps_its_valid_sources() {
     let quota = |sources: &str| yaml::parse(format!("spec: {{limit: 1, sources: [{sources}]}}").as_bytes()).unwrap();
     let mixed = quota("{kind: Event, op: count}, {kind: Secret, op: count}, {kind: Pod, path: spec}");
     let spec = Spec::read_stored(&mixed).unwrap();
-    assert_eq!(spec.sources.iter().map(|source| source.index).collect::<Vec<_>>(), [1]);
+    assert_eq!(spec.sources.iter().map(|source| source.kind.name.as_str()).collect::<Vec<_>>(), ["Secret"]);
     assert!(spec.problems[0].starts_with("spec.sources[0]: ") && spec.problems[1].starts_with("spec.sources[2].path"));
     assert_eq!(Spec::read(&mixed).err(), spec.problems.first().cloned());
     assert_eq!(named_kinds(&mixed).iter().map(|kind| kind.name.as_str()).collect::<Vec<_>>(), ["Secret", "Pod"]);
