@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use crate::common::kit;
 use apiserver::Server;
 use bytes::Bytes;
 use client::resources::{CONFIG_MAPS, NAMESPACES, SECRETS};
@@ -83,8 +84,7 @@ impl Connector for Lines {
 }
 
 async fn server() -> Arc<Server> {
-    let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-    Server::new(store, apiserver::Options::default()).await.unwrap()
+    kit::server(apiserver::Options::default()).await
 }
 
 fn parse(text: &str) -> Value {
@@ -177,11 +177,8 @@ impl Fixture {
     }
 
     async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        for _ in 0..6000 {
-            if let Some(value) = check(self).await {
-                return value;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
+        if let Some(value) = kit::poll(async || check(self).await).await {
+            return value;
         }
         let trackers = self.hub.api(&kinds::TRACKERS).list("", &ListParams::default()).await.unwrap();
         let app = self.app().await.unwrap_or_default();

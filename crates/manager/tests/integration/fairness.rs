@@ -21,13 +21,7 @@ async fn ask(f: &Fixture, namespace: &str, name: &str) {
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}, namespace: {namespace}}}, spec: {{template: {{kind: ResourcePermitTemplate, name: t}}}}}}"
     );
     // The template may be a moment old where admission looks.
-    for _ in 0..common::PATIENCE {
-        match f.try_apply(&permit).await {
-            Err(error) if error.is_forbidden() => tokio::time::sleep(std::time::Duration::from_millis(25)).await,
-            answer => return drop(answer.unwrap()),
-        }
-    }
-    panic!("it stays forbidden");
+    common::kit::once_allowed(async || f.try_apply(&permit).await).await.unwrap();
 }
 
 fn is_active(permit: Option<&Value>) -> bool {

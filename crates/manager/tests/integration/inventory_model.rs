@@ -1,21 +1,15 @@
 //! A seeded model of a replication whose inventory outgrows its status and shrinks again, while the controller crashes at any
 //! request. Every managed object is in the stored inventory at every crash, and nothing outlives the parent.
 
-use crate::common::PATIENCE;
-use apiserver::auth::UserInfo;
-use bytes::Bytes;
+use crate::common::kit::{self, Crash, Request};
 use client::resources::{CONFIG_MAPS, NAMESPACES};
-use client::{BoxFuture, Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
-use controllers::InProcess;
+use client::{Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
 use kinds::read::Read;
 use object::{Value, yaml};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
-use std::time::Duration;
 use tenancy::api::{GLOBAL_TENANT_RESOURCES, TENANTS};
 use tenancy::internal::InventoryLimits;
-use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 const PAGES: Resource = Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
@@ -25,42 +19,19 @@ const LIMITS: InventoryLimits =
     InventoryLimits { parent_bytes: 7000, page_bytes: 4500, batch: 5, global_items: 70, tenant_items: 70 };
 
 /// The controller's connection. The last request before the crash may or may not arrive.
-struct Crashing {
-    inner: Arc<dyn Transport>,
-    left: AtomicI64,
-    is_delivered: bool,
-    crashed: Arc<Notify>,
-}
-
-impl Transport for Crashing {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        Box::pin(async move {
-            let parts = ["/globaltenantresources/", "/inventorypages", "/configmaps/"];
-            let counts = request.method() != "GET" && parts.iter().any(|part| request.uri().path().contains(part));
-            let left = self.left.fetch_sub(counts.into(), Ordering::SeqCst);
-            if left > 0 || !counts {
-                return self.inner.send(request).await;
-            }
-            if left == 0 {
-                if self.is_delivered {
-                    let _ = self.inner.send(request).await;
-                }
-                self.crashed.notify_one();
-            }
-            std::future::pending().await
-        })
-    }
+async fn crashing(crash: Arc<Crash>, inner: Arc<dyn Transport>, request: Request) -> Result<Response, Error> {
+    let parts = ["/globaltenantresources/", "/inventorypages", "/configmaps/"];
+    let counts = request.method() != "GET" && parts.iter().any(|part| request.uri().path().contains(part));
+    let request = if counts { crash.count(&*inner, request).await } else { request };
+    inner.send(request).await
 }
 
 struct Model(Client);
 
 impl Model {
     async fn new() -> Self {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-        let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
-        let name = manager::Options::default().user;
-        let user = UserInfo { name, groups: vec!["system:masters".into()], ..UserInfo::default() };
-        let model = Model(Client::new(Arc::new(InProcess::new(server, user))));
+        let server = kit::server(apiserver::Options::default()).await;
+        let model = Model(kit::superuser(&server, &manager::Options::default().user));
         tenancy::api::install(&model.0).await.unwrap();
         model.apply(&TENANTS, "metadata: {name: t}, spec: {}").await;
         for i in 0..NAMESPACE_COUNT {
@@ -98,11 +69,12 @@ impl Model {
 
     /// Runs a controller for some writes, or until it has no more to do.
     async fn crash_after(&self, writes: u64, is_delivered: bool, is_done: impl AsyncFn() -> bool) {
-        let (crashed, left) = (Arc::new(Notify::new()), AtomicI64::new(writes.cast_signed()));
-        let crashing = |inner| Arc::new(Crashing { inner, left, is_delivered, crashed: crashed.clone() }) as _;
-        let controller = Model::start(self.0.wrap_transport(crashing)).await;
+        let crash = Crash::after(writes, is_delivered);
+        let own = crash.clone();
+        let controller =
+            Model::start(kit::intercept(&self.0, move |inner, request| crashing(own.clone(), inner, request))).await;
         tokio::select! {
-            () = crashed.notified() => {}
+            () = crash.happened.notified() => {}
             () = self.until(is_done) => {}
         }
         controller.abort();
@@ -112,13 +84,8 @@ impl Model {
     }
 
     async fn until(&self, is_done: impl AsyncFn() -> bool) {
-        for _ in 0..PATIENCE {
-            if is_done().await {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(25)).await;
-        }
-        panic!("{:?} are managed by {:?}", self.managed().await, self.parent().await);
+        let done = kit::poll(async || is_done().await.then_some(())).await;
+        assert!(done.is_some(), "{:?} are managed by {:?}", self.managed().await, self.parent().await);
     }
 
     async fn parent(&self) -> Value {

@@ -1,12 +1,10 @@
 //! A seeded model of permits. Users act between the controller's requests, targets fail, and the controller crashes at any
 //! request. No target outlives an expiry or the permit's duration.
 
-use crate::common::{Managed, PATIENCE};
-use apiserver::auth::UserInfo;
-use bytes::Bytes;
+use crate::common::PATIENCE;
+use crate::common::kit::{self, Crash, Request};
 use client::resources::CONFIG_MAPS;
-use client::{BoxFuture, Client, Clock, Error, ListParams, Patch, PatchParams, Response, Transport};
-use controllers::InProcess;
+use client::{Client, Clock, Error, ListParams, Patch, PatchParams, Response, Transport};
 use jiff::{SignedDuration, Timestamp};
 use object::{Value, json, yaml};
 use parking_lot::Mutex;
@@ -15,7 +13,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use tenancy::api::{GLOBAL_PERMIT_TEMPLATES, PERMITS};
-use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 const ROUNDS: u64 = 6;
@@ -44,38 +41,22 @@ struct Model {
 }
 
 /// The controller's connection. Users act before some requests, and none returns after the crash.
-struct Faulty {
-    inner: Arc<dyn Transport>,
+async fn faulty(
     model: Arc<Model>,
-    /// The number of requests until the crash.
-    left: AtomicI64,
-    crashed: Arc<Notify>,
-}
-
-impl Transport for Faulty {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        Box::pin(async move {
-            if !["/resourcepermits/", "/configmaps/"].iter().any(|part| request.uri().path().contains(part)) {
-                return self.inner.send(request).await;
-            }
-            let left = self.left.fetch_sub(1, Ordering::SeqCst);
-            if left > 0 {
-                if self.model.below(4) == 0 {
-                    self.model.act().await;
-                }
-                return match self.model.below(15) {
-                    0 => Err(Error::Transport("the connection was reset".to_owned())),
-                    _ => self.inner.send(request).await,
-                };
-            }
-            if left == 0 {
-                if self.model.below(2) == 0 {
-                    let _ = self.inner.send(request).await;
-                }
-                self.crashed.notify_one();
-            }
-            std::future::pending().await
-        })
+    crash: Arc<Crash>,
+    inner: Arc<dyn Transport>,
+    request: Request,
+) -> Result<Response, Error> {
+    if !["/resourcepermits/", "/configmaps/"].iter().any(|part| request.uri().path().contains(part)) {
+        return inner.send(request).await;
+    }
+    let request = crash.count(&*inner, request).await;
+    if model.below(4) == 0 {
+        model.act().await;
+    }
+    match model.below(15) {
+        0 => Err(Error::Transport("the connection was reset".to_owned())),
+        _ => inner.send(request).await,
     }
 }
 
@@ -87,16 +68,12 @@ impl Model {
             Arc::new(move || Timestamp::now() + SignedDuration::from_mins(minutes.load(Ordering::SeqCst)));
         let admission = manager::Admission::default();
         let options = apiserver::Options {
-            admission: Arc::new(Managed::new(admission.clone())),
+            admission: Arc::new(kit::managed(&admission)),
             clock: clock.clone(),
             ..apiserver::Options::default()
         };
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-        let server = apiserver::Server::new(store, options).await.unwrap();
-        let client = |name: &str| {
-            let user = UserInfo { name: name.into(), groups: vec!["system:masters".into()], ..UserInfo::default() };
-            Client::new(Arc::new(InProcess::new(server.clone(), user)))
-        };
+        let server = kit::server(options).await;
+        let client = |name: &str| kit::superuser(&server, name);
         let options = manager::Options { admission, clock: clock.clone(), install: false, ..Default::default() };
         let (admin, manager) = (client("alice"), client(&options.user));
         manager::kinds::install(&admin).await.unwrap();
@@ -122,11 +99,13 @@ impl Model {
 
     /// Runs a controller until it crashes. Users act whenever it is idle.
     async fn run_until_crash(self: &Arc<Self>) {
-        let (crashed, left) = (Arc::new(Notify::new()), AtomicI64::new(self.below(70).cast_signed()));
-        let faulty = |inner| Arc::new(Faulty { inner, model: self.clone(), left, crashed: crashed.clone() }) as _;
-        let controller = self.start(self.manager.wrap_transport(faulty)).await;
+        let crash = Crash::after(self.below(70), self.below(2) == 0);
+        let (model, own) = (self.clone(), crash.clone());
+        let client =
+            kit::intercept(&self.manager, move |inner, request| faulty(model.clone(), own.clone(), inner, request));
+        let controller = self.start(client).await;
         for _ in 0..20 {
-            if tokio::time::timeout(Duration::from_millis(10), crashed.notified()).await.is_ok() {
+            if tokio::time::timeout(Duration::from_millis(10), crash.happened.notified()).await.is_ok() {
                 break;
             }
             self.act().await;

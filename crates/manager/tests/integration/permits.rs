@@ -19,13 +19,7 @@ async fn request(f: &Fixture, name: &str, more: &str) {
 
 /// What is forbidden for a moment is accepted soon.
 async fn soon(ask: impl AsyncFn() -> client::Result<Value>) {
-    for _ in 0..PATIENCE {
-        match ask().await {
-            Err(error) if error.is_forbidden() => tokio::time::sleep(std::time::Duration::from_millis(25)).await,
-            answer => return drop(answer.unwrap()),
-        }
-    }
-    panic!("it stays forbidden");
+    crate::common::kit::once_allowed(ask).await.unwrap();
 }
 
 /// Asks as bob.

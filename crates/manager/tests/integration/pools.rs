@@ -1,13 +1,11 @@
 //! ResourcePools under a controller whose connection crashes, lags or lacks permissions. The tests play the part of the
 //! ResourceQuota controller.
 
-use crate::common::{Managed, PATIENCE};
-use apiserver::auth::UserInfo;
+use crate::common::kit::{self, until};
 use bytes::Bytes;
 use client::cache::Monitor;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
 use client::{BoxFuture, Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
-use controllers::InProcess;
 use futures_util::StreamExt;
 use kinds::read::Read;
 use object::{Value, json, yaml};
@@ -115,26 +113,12 @@ async fn apply(client: &Client, kind: &Resource, fields: &str) -> Result<Value, 
     client.api(kind).patch(&namespace, &name, &patch, &PatchParams::default()).await
 }
 
-async fn until(what: &str, is_done: impl AsyncFn() -> bool) {
-    for _ in 0..PATIENCE {
-        if is_done().await {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
-    panic!("timed out waiting until {what}");
-}
-
 impl Model {
     async fn new() -> Arc<Self> {
-        let (store, options) = (store::Embedded::in_memory(store::Options::default()), manager::Options::default());
-        let admission = Arc::new(Managed::new(options.admission.clone()));
-        let server_options = apiserver::Options { admission, ..apiserver::Options::default() };
-        let server = apiserver::Server::new(Arc::new(store), server_options).await.unwrap();
-        let client = |name: &str| {
-            let user = UserInfo { name: name.into(), groups: vec!["system:masters".into()], ..UserInfo::default() };
-            Client::new(Arc::new(InProcess::new(server.clone(), user)))
-        };
+        let options = manager::Options::default();
+        let admission = Arc::new(kit::managed(&options.admission));
+        let server = kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
+        let client = |name: &str| kit::superuser(&server, name);
         let model = Model {
             user: client("alice"),
             unguarded: client("system:kube-controller-manager"),

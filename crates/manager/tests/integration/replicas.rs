@@ -1,25 +1,22 @@
 //! Races that need control over a replica's connection. Admission alternates between the leader and a replica whose
 //! watches lag.
 
-use crate::common::{Managed, PATIENCE};
+use crate::common::kit::{self, Request, intercept};
 use apiserver::Server;
-use apiserver::admission::{Admission, Attributes, Step};
-use apiserver::auth::UserInfo;
+use apiserver::admission::{Admission, Attributes, Chain, Step};
 use bytes::Bytes;
 use client::resources::CONFIG_MAPS;
-use client::{BoxFuture, Client, DeleteParams, Error, Response, Transport};
-use controllers::InProcess;
+use client::{Client, DeleteParams, Error, Response, Transport};
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use object::{Value, yaml};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 use tenancy::api::{GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES};
 use tokio::task::JoinSet;
 
 /// Sends each request to the next replica.
-struct Balancer([Managed; 2], AtomicUsize);
+struct Balancer([Chain; 2], AtomicUsize);
 
 impl Admission for Balancer {
     fn validate<'a>(
@@ -39,53 +36,35 @@ impl Admission for Balancer {
 }
 
 /// A connection whose watches of Ingresses never deliver an event.
-struct Lagging(Arc<dyn Transport>);
-
-impl Transport for Lagging {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        let uri = request.uri().to_string();
-        Box::pin(async move {
-            let response = self.0.send(request).await?;
-            let is_stalled = uri.contains("/ingresses?") && uri.contains("watch=");
-            Ok(if is_stalled { response.map(|_| futures_util::stream::pending().boxed()) } else { response })
-        })
-    }
+async fn lagging(inner: Arc<dyn Transport>, request: Request) -> Result<Response, Error> {
+    let uri = request.uri().to_string();
+    let response = inner.send(request).await?;
+    let is_stalled = uri.contains("/ingresses?") && uri.contains("watch=");
+    Ok(if is_stalled { response.map(|_| futures_util::stream::pending().boxed()) } else { response })
 }
 
 /// A connection on which a replication is deleted just before its finalizer is added.
-struct Preempted(Arc<dyn Transport>);
-
-impl Transport for Preempted {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        Box::pin(async move {
-            let path = request.uri().path();
-            if request.method() == "PATCH" && path.ends_with("/globaltenantresources/brief") {
-                self.0.send(http::Request::delete(path).body(Bytes::new()).unwrap()).await?;
-            }
-            self.0.send(request).await
-        })
+async fn preempted(inner: Arc<dyn Transport>, request: Request) -> Result<Response, Error> {
+    let path = request.uri().path();
+    if request.method() == "PATCH" && path.ends_with("/globaltenantresources/brief") {
+        inner.send(http::Request::delete(path).body(Bytes::new()).unwrap()).await?;
     }
+    inner.send(request).await
 }
 
 /// Returns an administrator's client, and the leader's task. The tenant has the namespaces `a0` and `a1`.
 async fn start() -> (Client, JoinSet<()>) {
     let replicas = [manager::Admission::default(), manager::Admission::default()];
-    let admission = Arc::new(Balancer(replicas.clone().map(Managed::new), AtomicUsize::new(0)));
-    let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-    let server = Server::new(store, apiserver::Options { admission, ..apiserver::Options::default() }).await.unwrap();
-    let client = |name: &str| {
-        let user = UserInfo { name: name.into(), groups: vec!["system:masters".into()], ..UserInfo::default() };
-        Client::new(Arc::new(InProcess::new(server.clone(), user)))
-    };
+    let admission = Arc::new(Balancer(replicas.each_ref().map(kit::managed), AtomicUsize::new(0)));
+    let server = kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
+    let client = |name: &str| kit::superuser(&server, name);
     let (admin, own) = (client("alice"), client(&manager::Options::default().user));
     manager::kinds::install(&own).await.unwrap();
     let [leader, follower] =
         replicas.map(|admission| manager::Options { admission, install: false, ..Default::default() });
-    manager::Manager::open(own.wrap_transport(|inner| Arc::new(Lagging(inner))), follower).await.unwrap();
+    manager::Manager::open(intercept(&own, lagging), follower).await.unwrap();
     let mut tasks = JoinSet::new();
-    tasks.spawn(
-        manager::Manager::open(own.wrap_transport(|inner| Arc::new(Preempted(inner))), leader).await.unwrap().run(),
-    );
+    tasks.spawn(manager::Manager::open(intercept(&own, preempted), leader).await.unwrap().run());
     let tenant = "{apiVersion: capsule.clastix.io/v1beta2, kind: Tenant, metadata: {name: a}, spec: {
         ingressOptions: {hostnameCollisionScope: Cluster}, rules: [{quota: [{name: q, hard: {configmaps: 5}}]}]}}";
     create(&admin, tenant.to_owned()).await.unwrap();
@@ -106,13 +85,7 @@ async fn create(client: &Client, text: String) -> client::Result<Value> {
 }
 
 async fn until(condition: impl AsyncFn() -> bool) {
-    for _ in 0..PATIENCE {
-        if condition().await {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(25)).await;
-    }
-    panic!("timed out");
+    kit::until("the condition holds", condition).await;
 }
 
 #[tokio::test]
@@ -187,4 +160,60 @@ async fn a_parent_that_is_deleted_before_it_has_a_finalizer_creates_nothing() {
         until(async || parents.find("", "brief").await.unwrap().is_none()).await;
     }
     assert_eq!(admin.api(&CONFIG_MAPS).find("a0", "first").await.unwrap(), None);
+}
+
+#[tokio::test]
+async fn a_late_replica_catches_up_before_it_rejects_a_service_account() {
+    let server = kit::server(apiserver::Options::default()).await;
+    let options = manager::Options::default();
+    let (own, admission) = (kit::superuser(&server, &options.user), options.admission.clone());
+    // The watch of replications delivers events only after a list has shown that it is behind.
+    let gate = tokio::sync::watch::Sender::new(false);
+    let opener = gate.clone();
+    let late = intercept(&own, move |inner, request| {
+        let (gate, uri) = (opener.clone(), request.uri().to_string());
+        async move {
+            let response = inner.send(request).await?;
+            if !uri.contains("/globaltenantresources?") {
+                return Ok(response);
+            } else if !uri.contains("watch=") {
+                gate.send_replace(true);
+                return Ok(response);
+            }
+            let hold = move |event| {
+                let mut gate = gate.subscribe();
+                async move { (gate.wait_for(|is_open| *is_open).await.is_ok(), event).1 }
+            };
+            Ok(response.map(|body| body.then(hold).boxed()))
+        }
+    });
+    let _replica = manager::Manager::open(late, options).await.unwrap();
+    gate.send_replace(false);
+    let parent = "{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalTenantResource, metadata: {name: g}, spec: {resources: []}}";
+    let mut parent = create(&own, parent.to_owned()).await.unwrap();
+    parent.set_at(&["status"], yaml::parse(b"serviceAccount: {namespace: default, name: writer}").unwrap());
+    own.api(&GLOBAL_TENANT_RESOURCES).update_status(&parent).await.unwrap();
+
+    let copy = yaml::parse(
+        b"metadata: {name: c, namespace: default, labels: {projectcapsule.dev/protected-by: replications}}",
+    )
+    .unwrap();
+    for (account, is_allowed) in [("writer", true), ("other", false)] {
+        let request = manager::admission::Request {
+            operation: "CREATE",
+            group: "",
+            resource: "configmaps",
+            kind: "ConfigMap",
+            subresource: "",
+            namespace: "default",
+            name: "c",
+            user: &format!("system:serviceaccount:default:{account}"),
+            groups: &[],
+            old: None,
+            now: jiff::Timestamp::UNIX_EPOCH,
+        };
+        let mut context = manager::admission::Context { dry_run: true, warnings: &mut Vec::new() };
+        let verdict = admission.validate_request(&request, Some(&copy), &mut context).await;
+        assert_eq!(verdict.is_ok(), is_allowed, "{account}: {verdict:?}");
+    }
 }

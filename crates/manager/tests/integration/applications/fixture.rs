@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::common::kit;
 use apiserver::Server;
 use apiserver::rbac::Rbac;
 use bytes::Bytes;
@@ -57,9 +58,7 @@ impl Fixture {
     }
 
     pub async fn with(options: Options) -> Self {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
-        let server = Server::new(store, apiserver::Options::default()).await.unwrap();
-        Self::on(server, options).await
+        Self::on(kit::server(apiserver::Options::default()).await, options).await
     }
 
     /// On a server that asks whether users may do what they do.
@@ -152,15 +151,8 @@ impl Fixture {
     }
 
     pub async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        let mut waited = Duration::ZERO;
-        while waited < Duration::from_secs(60) {
-            let begin = std::time::Instant::now();
-            if let Some(value) = check(self).await {
-                return value;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-            // A longer round means that the controller is computing on this thread, or that the machine is busy.
-            waited += begin.elapsed().min(Duration::from_millis(250));
+        if let Some(value) = kit::poll(async || check(self).await).await {
+            return value;
         }
         let all = self.client.api(&kinds::APPLICATIONS).list(&self.namespace, &ListParams::default()).await.unwrap();
         panic!("never: {what}; {}", json::to_string(&Value::Array(all.items)));

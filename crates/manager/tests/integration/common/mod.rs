@@ -1,15 +1,14 @@
 //! A server in process with the manager, and what is read and written beside it.
 
+pub mod kit;
+
 use apiserver::Server;
 use apiserver::admission::{Admission, Attributes, Step};
-use apiserver::answer::Failure;
-use apiserver::auth::UserInfo;
 use client::{Client, DeleteParams, Patch, PatchParams, Resource};
 use controllers::InProcess;
 use object::{Value, json, yaml};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -32,67 +31,24 @@ struct Gate {
     held: Mutex<BTreeSet<String>>,
 }
 
-/// The manager's part in admission, as the program wires it; and a server that is slow.
-pub struct Managed(manager::Admission, Arc<Gate>);
+/// The last admission step, which makes the server slow.
+struct Slow(Arc<Gate>);
 
-impl Managed {
-    /// Returns admission that delays no write.
-    pub fn new(admission: manager::Admission) -> Self {
-        Managed(admission, Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() }))
-    }
-}
-
-fn request<'a>(a: &Attributes<'a>) -> manager::admission::Request<'a> {
-    manager::admission::Request {
-        operation: a.operation,
-        group: &a.resource.group,
-        resource: &a.resource.plural,
-        kind: &a.resource.kind,
-        subresource: a.subresource,
-        namespace: a.namespace,
-        name: a.name,
-        user: &a.user.name,
-        groups: &a.user.groups,
-        old: a.old,
-        now: a.now,
-    }
-}
-
-fn refused(a: &Attributes<'_>, why: String) -> Failure {
-    object::Status::forbidden(a.resource.qualified(), a.name, &why).into()
-}
-
-impl Admission for Managed {
-    fn mutate<'a>(
-        &'a self,
-        _: &'a Server,
-        a: Attributes<'a>,
-        object: Option<&'a mut Value>,
-        _: &'a mut Vec<String>,
-    ) -> Step<'a, bool> {
-        Box::pin(async move {
-            let Some(object) = object else { return Ok(false) };
-            self.0.mutate_request(&request(&a), object).await.map_err(|why| refused(&a, why))
-        })
-    }
-
+impl Admission for Slow {
     fn validate<'a>(
         &'a self,
         _: &'a Server,
-        a: Attributes<'a>,
+        _: Attributes<'a>,
         object: Option<&'a Value>,
-        warnings: &'a mut Vec<String>,
+        _: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
-        let (gate, name) = (&self.1, object.filter(|o| o.annotation(HELD).is_some()).map(Value::name));
+        let (gate, name) = (&self.0, object.filter(|o| o.annotation(HELD).is_some()).map(Value::name));
         Box::pin(async move {
-            let mut context = manager::admission::Context { dry_run: a.dry_run, warnings };
-            let verdict =
-                self.0.validate_request(&request(&a), object, &mut context).await.map_err(|why| refused(&a, why));
             if let Some(name) = name.filter(|_| !*gate.is_open.borrow()) {
                 gate.held.lock().unwrap().insert(name.to_owned());
                 let _ = gate.is_open.subscribe().wait_for(|is_open| *is_open).await;
             }
-            verdict
+            Ok(())
         })
     }
 
@@ -114,15 +70,14 @@ impl Fixture {
         let authorizer = apiserver::rbac::Rbac::open(store.clone()).await.unwrap();
         let admission = manager::Admission::default();
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
-        let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(Managed(admission.clone(), gate.clone()));
+        let managed: Arc<dyn apiserver::admission::Admission> =
+            Arc::new(kit::managed(&admission).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };
         let server = apiserver::Server::new(store, options).await.unwrap();
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
         manager::kinds::install(&client).await.unwrap();
         let options = manager::Options { admission: admission.clone(), ..manager::Options::default() };
-        let user =
-            UserInfo { name: options.user.clone(), groups: vec!["system:masters".into()], ..UserInfo::default() };
-        let own = Client::new(Arc::new(InProcess::new(server, user)));
+        let own = kit::superuser(&server, &options.user);
         let manager = tokio::spawn(manager::Manager::open(own, options).await.unwrap().run());
         let fixture = Fixture { client, admission, manager, gate };
         for (tenant, namespaces) in [("solar", &["solar-a", "solar-b"][..]), ("wind", &["wind-a"])] {
@@ -159,13 +114,8 @@ impl Fixture {
 
     /// Waits until writes for this many parents are held back.
     pub async fn until_held(&self, parents: usize) {
-        for _ in 0..PATIENCE {
-            if self.held().len() >= parents {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(25)).await;
-        }
-        panic!("held back is only {:?}", self.held());
+        let reached = kit::poll(async || (self.held().len() >= parents).then_some(())).await;
+        assert!(reached.is_some(), "only {:?} are held", self.held());
     }
 
     /// Somebody with every right, but no administrator.
@@ -225,12 +175,9 @@ impl Fixture {
 
     /// Waits until what is said of an object is so. `None` is an object that is not there.
     pub async fn until(&self, kind: &str, namespace: &str, name: &str, what: impl Fn(Option<&Value>) -> bool) -> Value {
-        for _ in 0..PATIENCE {
-            let object = self.find(kind, namespace, name).await;
-            if what(object.as_ref()) {
-                return object.unwrap_or_default();
-            }
-            tokio::time::sleep(Duration::from_millis(25)).await;
+        let found = kit::poll(async || Some(self.find(kind, namespace, name).await).filter(|it| what(it.as_ref())));
+        if let Some(object) = found.await {
+            return object.unwrap_or_default();
         }
         let object = self.find(kind, namespace, name).await;
         panic!("{kind} {namespace}/{name} is {}", object.map_or("not there".into(), |o| json::to_string(&o)));

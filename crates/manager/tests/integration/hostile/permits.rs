@@ -1,6 +1,7 @@
 //! By templates of permits in a namespace, and permits that are asked for and approved by their own authors.
 
-use crate::common::{Fixture, GTR, PATIENCE, data, gtr};
+use crate::common::kit::once_allowed;
+use crate::common::{Fixture, GTR, data, gtr};
 use crate::hostile::{attacker, strong};
 use client::{Client, Patch, PatchParams};
 use object::{Value, yaml};
@@ -17,13 +18,7 @@ async fn ask(f: &Fixture, who: &Client, name: &str, spec: &str, more: &str) {
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}, namespace: solar-a}}, spec: {{template: {{kind: ResourcePermitTemplate, name: {name}}}{more}}}, status: {{phase: Approved, review: {{verdict: Approved}}}}}}"
     );
     // The template may be a moment old where admission looks.
-    for _ in 0..PATIENCE {
-        match f.apply_as(who, &permit).await {
-            Err(error) if error.is_forbidden() => tokio::time::sleep(std::time::Duration::from_millis(25)).await,
-            answer => return drop(answer.unwrap_or_else(|error| panic!("{name}: {error}"))),
-        }
-    }
-    panic!("{name}: it stays forbidden");
+    once_allowed(async || f.apply_as(who, &permit).await).await.unwrap_or_else(|error| panic!("{name}: {error}"));
 }
 
 async fn approve(who: &Client, name: &str, more: &str) -> client::Result<Value> {
@@ -193,12 +188,7 @@ async fn nobody_approves_in_anothers_name_or_for_longer() {
     f.apply("{apiVersion: capsule.clastix.io/v1beta2, kind: GlobalResourcePermitTemplate, metadata: {name: g}, spec: {defaultDuration: 10m, maxDuration: 1h, approvals: {approvers: [{kind: User, name: alice}, {kind: Group, name: ops}], conditions: ['reviewer.name != requester.name']}, resources: [{targets: [{apiVersion: v1, kind: ConfigMap, metadata: {name: made}}]}]}}").await;
     f.ready("capsule.clastix.io/v1beta2/GlobalResourcePermitTemplate", "", "g", "True", "").await;
     let permit = "{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {name: p, namespace: solar-a}, spec: {template: {kind: GlobalResourcePermitTemplate, name: g}, requester: {name: alice, type: User, groups: [ops]}}, status: {phase: Approved, review: {verdict: Approved, reviewer: {name: alice}}}}";
-    for _ in 0..PATIENCE {
-        if !f.apply_as(&mallory, permit).await.is_err_and(|error| error.is_forbidden()) {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-    }
+    once_allowed(async || f.apply_as(&mallory, permit).await).await.unwrap();
     let asked = f.until(PERMIT, "solar-a", "p", |o| phase(o) == "Requested").await;
     assert_eq!(asked.str_at(&["spec", "requester", "name"]), Some("mallory"));
     let alice = f.person("alice").await;
