@@ -326,3 +326,29 @@ async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
     f.until(TR, "solar-a", "r", |parent| held(parent) == [false, false]).await;
     assert_eq!(f.there("solar-b", "cm").await.meta_str("uid"), b);
 }
+
+#[tokio::test]
+async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
+    const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    let (raw, generated) = (format!("rawItems: [{CLAIM}]"), format!("generators: [{{template: '{CLAIM}'}}]"));
+    for (block, obstacle) in [(&raw, "cordoned: true"), (&generated, "dependsOn: [{name: missing}]")] {
+        let f = Fixture::new().await;
+        f.apply(&tr("old", &format!("resources: [{{{raw}}}]"))).await;
+        f.ready(TR, "solar-a", "old", "True", "").await;
+        let before = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+        f.apply(&tr("new", &format!("{obstacle}\nresources: [{{{block}}}]"))).await;
+        f.delete(TR, "solar-a", "old").await;
+        let is_waiting = |old: &Value| {
+            object::json::to_string(old).contains("waiting for TenantResource solar-a/new, which declares the object")
+        };
+        f.until(TR, "solar-a", "old", |old| old.is_some_and(is_waiting)).await;
+        f.merge(TR, "solar-a", "new", "spec: {cordoned: false, dependsOn: []}").await;
+        f.until(TR, "solar-a", "old", |old| old.is_none()).await;
+        let after = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+        assert_eq!((after.meta_str("uid"), after.meta_str("deletionTimestamp")), (before.meta_str("uid"), ""));
+        // The new parent now owns the claim.
+        f.delete(TR, "solar-a", "new").await;
+        let is_deleted = |claim: &Value| !claim.meta_str("deletionTimestamp").is_empty();
+        f.until("PersistentVolumeClaim", "solar-b", "data", |claim| claim.is_none_or(is_deleted)).await;
+    }
+}

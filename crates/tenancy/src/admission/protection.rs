@@ -2,6 +2,7 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
+use crate::api::replication::{Page, Status};
 use crate::api::{INVENTORY_PAGES, PERMITS};
 use crate::index::is_terminating;
 use crate::permit::record::phase;
@@ -16,6 +17,7 @@ use keeper::{Item, ObjectKey};
 use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
+use runtime::internal::typed;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
@@ -90,14 +92,11 @@ fn is_pending(item: &Item) -> bool {
 
 /// What a cache keeps of a parent: in place of the inventory, by far the largest part, digests of what is protected.
 pub(crate) fn reduce(parent: &mut Value) {
-    let items = items(parent);
-    if pages::is_paged(parent) {
+    let (items, Some(status)) = (items(parent), parent.get("status")) else { return };
+    if typed::read(status).is_ok_and(|status: Status| status.is_paged()) {
         parent.set_at(&["status", PAGED], true.into());
     }
     parent.remove_at(&["status", "processedItems"]);
-    if parent.get("status").is_none() {
-        return;
-    }
     for (member, is) in [(DIGESTS, is_protected as fn(&Item) -> bool), (PENDING, is_pending), (FAILED, has_failed)] {
         let digests: Vec<Value> = digests(&items, is).into_iter().map(Value::Int).collect();
         parent.set_at(&["status", member], digests.into());
@@ -212,11 +211,11 @@ pub(super) fn protectors(shared: &Shared, object: &ObjectKey) -> Vec<Arc<Value>>
 fn indexed(shared: &Shared, index: &str, key: &str) -> Vec<Arc<Value>> {
     let mut parents: Vec<_> = shared.parents().iter().flat_map(|cache| cache.indexed(index, key)).collect();
     for page in shared.inventory_pages.get().map(|pages| pages.indexed(index, key)).unwrap_or_default() {
-        let reference = page.sub("spec").sub("parent");
+        let reference = typed::read::<Page>(&page).unwrap_or_default().spec.parent;
         let counts = |parent: &Arc<Value>| {
             page.label(pages::PARENT) == Some(parent.meta_str("uid")) && parent.sub("status").flag(PAGED)
         };
-        parents.extend(shared.replication(reference.text("namespace"), reference.text("name")).filter(counts));
+        parents.extend(shared.replication(&reference.namespace, &reference.name).filter(counts));
     }
     most_privileged(parents, |parent| crate::resources::boundary::is_restricted(parent))
 }

@@ -3,8 +3,8 @@
 use super::resources::{AccountReference, Condition, Context, Metadata, Policy, Reference};
 use keeper::{Creation, Deletion};
 use runtime::internal::typed::Raw;
-use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// A replication of either kind. A GlobalTenantResource has no namespace.
@@ -102,7 +102,36 @@ pub struct Status {
     pub selected_tenants: Vec<String>,
 }
 
+/// An InventoryPage, or only its metadata.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Page {
+    pub metadata: Metadata,
+    pub spec: PageSpec,
+}
+
+/// The keeper parses the items.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct PageSpec {
+    pub parent: PageParent,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PageParent {
+    pub kind: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    pub name: String,
+}
+
 impl Stored {
+    /// Returns the name of the kind.
+    pub fn kind(&self) -> &'static str {
+        if self.metadata.namespace.is_empty() { "GlobalTenantResource" } else { "TenantResource" }
+    }
+
     /// Returns whether the status is about the current spec.
     pub fn is_observed(&self) -> bool {
         self.status.observed_generation == self.metadata.generation

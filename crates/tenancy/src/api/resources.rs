@@ -110,7 +110,8 @@ mod tests {
     #[test]
     fn the_structs_have_the_fields_of_their_crds() {
         type Compare = fn(&object::Value) -> Vec<String>;
-        let cases: [(&str, &str, Compare, &[&str]); 11] = [
+        let cases: [(&str, &str, Compare, &[&str]); 12] = [
+            ("inventorypages", "spec.parent", compare::<replication::PageParent>, &[]),
             ("globaltenantresources", "spec", compare::<replication::Spec>, &["index"]),
             ("globaltenantresources", "status", compare::<replication::Status>, &[]),
             (

@@ -1,20 +1,22 @@
 //! From a template and a permit to the snapshot of what the permit will make.
 
 use super::template::{PermitBlock, PermitTemplate};
+use crate::api::permit::Permit;
 use crate::resources::render::Moment;
 use keeper::{Family, tracking};
 use object::{Map, Value, map};
+use runtime::internal::typed;
 use template::{Data, MissingKey, Settings, fast};
 
 /// The facts of a permit that templates see as `request`.
 pub fn request_facts(permit: &Value) -> Value {
-    let requester = |key: &str| permit.at(&["spec", "requester", key]).cloned();
+    let Permit { metadata, spec, .. } = typed::read(permit).unwrap_or_default();
     map! {
         "name" => permit.name(),
         "namespace" => permit.namespace(),
-        "username" => requester("name").unwrap_or_else(|| "".into()),
-        "groups" => requester("groups").unwrap_or_else(|| Value::Array(Vec::new())),
-        "timestamp" => permit.meta_str("creationTimestamp"),
+        "username" => spec.requester.name,
+        "groups" => spec.requester.groups,
+        "timestamp" => metadata.creation_timestamp,
     }
     .into()
 }

@@ -126,11 +126,11 @@ impl Replications {
             };
             for object in &list.items {
                 let stored: Stored = typed::read(object).unwrap_or_default();
-                let (parent, inventory) = (parent(object, &stored), read_inventory(client, object).await?);
+                let (parent, inventory) = (parent(object, &stored), read_inventory(client, object, &stored).await?);
                 keeper.set_restricted(&parent.key, boundary::is_restricted(object));
                 keeper.load(&parent, &inventory.items().cloned().collect::<Vec<_>>());
                 keeper.expect(&parent.key);
-                self.retain(object, inventory);
+                self.retain(object, &stored, inventory);
             }
             if list.continue_token.is_empty() {
                 return Ok(());
@@ -140,24 +140,24 @@ impl Replications {
     }
 
     /// Keeps an inventory in memory if it is paged.
-    fn retain(&self, object: &Value, inventory: Inventory) {
+    fn retain(&self, object: &Value, stored: &Stored, inventory: Inventory) {
         if inventory.is_paged() {
-            self.paged.lock().insert(client::cache::key(object), (object.meta_str("uid").to_owned(), inventory));
+            self.paged.lock().insert(client::cache::key(object), (stored.metadata.uid.clone(), inventory));
         }
     }
 
     /// Takes a parent's inventory from memory, or else reads it. With `verify`, someone else's change to a page is noticed.
-    async fn inventory(&self, object: &Value, verify: bool) -> Result<Inventory, Error> {
-        let client = &self.shared.client;
+    async fn inventory(&self, Job { handle, stored, .. }: &Job<'_>, verify: bool) -> Result<Inventory, Error> {
+        let (client, object) = (&self.shared.client, handle.seen());
         let retained = self.paged.lock().remove(&client::cache::key(object));
         match retained {
-            Some((uid, _)) if uid != object.meta_str("uid") => {
+            Some((uid, _)) if uid != stored.metadata.uid => {
                 pages::delete(client, pages::of_parent(&uid), |_| false).await?;
             }
-            Some((_, inventory)) if !verify || is_current(client, object, &inventory).await? => return Ok(inventory),
+            Some((uid, inventory)) if !verify || is_current(client, &uid, &inventory).await? => return Ok(inventory),
             _ => {}
         }
-        Ok(read_inventory(client, object).await?)
+        Ok(read_inventory(client, object, stored).await?)
     }
 
     /// Forgets a parent that is gone, and deletes its pages.
@@ -234,11 +234,11 @@ impl Replications {
         let executor = Executor::of(object, declared.account.clone(), &shared.tenancy);
         // Admission in other replicas lets only a recorded account write protected objects.
         write_status(handle, map! { "serviceAccount" => account_value(shared, &executor) }).await?;
-        let inventory = self.inventory(object, request.is_whole).await?;
+        let inventory = self.inventory(job, request.is_whole).await?;
         let selected =
             if declared.namespace.is_empty() { shared.tenancy.select(&declared.tenants) } else { Vec::new() };
         let tenants: Vec<String> = selected.iter().map(|tenant| tenant.name().to_owned()).collect();
-        let store = Store::new(handle, job.obstacle, inventory, self.limits, &tenants);
+        let store = Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &tenants);
         let retry = match job.apply(declared, request, &executor, &store, tenants).await {
             Ok(retry) => retry,
             Err(Stop::Failed { message, retry }) => job.fail(message).await.map(|()| retry)?,
@@ -247,16 +247,17 @@ impl Replications {
         };
         let inventory = store.inventory.into_inner();
         set_finalizer(handle, inventory.len() > 0).await?;
-        self.retain(object, inventory);
+        self.retain(object, &job.stored, inventory);
         Ok(retry)
     }
 
     /// Releases all items of a deleted parent, and then removes its finalizer.
     async fn clean_up(&self, job: &Job<'_>) -> Result<Option<Duration>, Error> {
         let (shared, Job { handle, stored, parent, .. }, object) = (job.shared, job, job.handle.seen());
-        let inventory = self.inventory(object, true).await?;
+        let inventory = self.inventory(job, true).await?;
         let items: Vec<Item> = inventory.items().cloned().collect();
-        let store = Store::new(handle, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
+        let store =
+            Store::new(handle, &job.stored, job.obstacle, inventory, self.limits, &stored.status.selected_tenants);
         // The account that applied the objects is tried first.
         let account = Account::of(&stored.status.service_account, "").filter(|it| !shared.is_controller(&it.user()));
         let executor = Executor::of(object, account, &shared.tenancy);
@@ -276,7 +277,7 @@ impl Replications {
             journal.replace(&outcome.items, &holds);
             store.save(job.conditions(&[verdict(&outcome, None)])).await?;
         }
-        self.retain(object, store.inventory.into_inner());
+        self.retain(object, stored, store.inventory.into_inner());
         if outcome.items.is_empty() {
             set_finalizer(handle, false).await?;
             return self.discard(&handle.key()).await.map(|()| None);
@@ -412,7 +413,7 @@ fn parent(object: &Value, stored: &Stored) -> Parent {
     let is_global = namespace.is_empty();
     let reference = map! {
         "apiVersion" => GLOBAL_TENANT_RESOURCES.api_version(), "kind" => &*GLOBAL_TENANT_RESOURCES.kind,
-        "name" => name, "uid" => object.meta_str("uid"),
+        "name" => name, "uid" => stored.metadata.uid.as_str(),
     };
     Parent {
         key: format!("{REPLICATION_PREFIX}{}", client::cache::key(object)).into(),

@@ -18,8 +18,7 @@ use crate::shared::{REPLICATION_PREFIX, Shared};
 use crate::tenant::identity;
 use client::Client;
 use keeper::internal::{Cleanup, Remainder, Slice};
-use keeper::{Cluster, Deletion, Desired, Extent, Item, Outcome, Parent, Run, tracking};
-use kinds::read::Read;
+use keeper::{Cluster, Deletion, Desired, Extent, Identity, Item, Kind, Outcome, Parent, Run, tracking};
 use object::{Map, Value, json};
 use runtime::internal::controller::Error;
 use runtime::status::{generation, is_deleted};
@@ -97,7 +96,7 @@ pub struct Pass<'a> {
     /// The cluster-scoped targets, each with the namespace that it was rendered for and its size.
     deferred: Vec<(String, Desired, usize)>,
     /// The kinds that the inventory has as cluster-scoped. Discovery does not know a kind while it is not served.
-    cluster_kinds: HashSet<(String, String)>,
+    cluster_kinds: HashSet<Kind>,
 }
 
 /// Some namespaces, and all their targets.
@@ -113,8 +112,7 @@ impl<'a> Pass<'a> {
         let Inputs { shared, declared, object, stored, executor, store, .. } = inputs;
         let client = executor.client(&shared.client);
         let collector = Collector::of_stored(declared, object, &stored.spec, shared, client.clone())?;
-        let kind = |item: &Item| (item.identity.kind.api_version(), item.identity.kind.kind.to_string());
-        let cluster_kinds = store.inventory.lock().in_namespace("").map(kind).collect();
+        let cluster_kinds = store.inventory.lock().in_namespace("").map(|item| item.identity.kind.clone()).collect();
         let (totals, applied, deferred) = Default::default();
         Ok(Pass { inputs, client, collector, totals, applied, deferred, cluster_kinds })
     }
@@ -206,9 +204,7 @@ impl<'a> Pass<'a> {
     }
 
     fn is_cluster_scoped(&self, object: &Value) -> bool {
-        let is_kind =
-            |(version, kind): &(String, String)| object.text("apiVersion") == version && object.text("kind") == kind;
-        object.namespace().is_empty() || self.cluster_kinds.iter().any(is_kind)
+        object.namespace().is_empty() || Identity::of(object).is_some_and(|id| self.cluster_kinds.contains(&id.kind))
     }
 
     /// Applies a batch that is not the last.

@@ -3,6 +3,7 @@
 use super::inventory::{Change, Inventory, Key, Limits, key};
 use crate::api::INVENTORY_PAGES;
 use crate::api::labels::FINALIZER;
+use crate::api::replication::Stored;
 use crate::generated::ignore_gone;
 use crate::resources::inventory::stored_items;
 use crate::resources::pages;
@@ -24,9 +25,9 @@ const LEGACY_FINALIZER: &str = "capsule.clastix.io/resources";
 const PAGES_AT_ONCE: u16 = 8;
 
 /// Reads the inventory of a parent.
-pub async fn read_inventory(client: &Client, parent: &Value) -> Result<Inventory, client::Error> {
-    let mut inventory = Inventory::new(stored_items(parent.sub("status")), pages::is_paged(parent));
-    let mut params = ListParams { limit: PAGES_AT_ONCE.into(), ..pages::of_parent(parent.meta_str("uid")) };
+pub async fn read_inventory(client: &Client, parent: &Value, stored: &Stored) -> Result<Inventory, client::Error> {
+    let mut inventory = Inventory::new(stored_items(parent.sub("status")), stored.status.is_paged());
+    let mut params = ListParams { limit: PAGES_AT_ONCE.into(), ..pages::of_parent(&stored.metadata.uid) };
     while inventory.is_paged() {
         let list = match client.api(&INVENTORY_PAGES).list("", &params).await {
             Err(error) if error.is_unserved() => break,
@@ -42,16 +43,16 @@ pub async fn read_inventory(client: &Client, parent: &Value) -> Result<Inventory
 }
 
 fn add_page(inventory: &mut Inventory, page: &Value) {
-    if let Some(number) = pages::number(page) {
-        inventory.add_stored(number, page.meta_str("resourceVersion"), stored_items(page.sub("spec")));
+    if let Some((number, version)) = pages::version(page) {
+        inventory.add_stored(number, &version, stored_items(page.sub("spec")));
     }
 }
 
 /// Returns whether the stored pages of a parent are still those of an inventory.
-pub async fn is_current(client: &Client, parent: &Value, inventory: &Inventory) -> Result<bool, Error> {
-    let stored = pages::list_metadata(client, pages::of_parent(parent.meta_str("uid"))).await?;
-    let versions = stored.iter().filter_map(|page| Some((pages::number(page)?, page.meta_str("resourceVersion"))));
-    Ok(inventory.versions() == versions.collect())
+pub async fn is_current(client: &Client, uid: &str, inventory: &Inventory) -> Result<bool, Error> {
+    let stored = pages::list_metadata(client, pages::of_parent(uid)).await?;
+    let versions: Vec<_> = stored.iter().filter_map(pages::version).collect();
+    Ok(inventory.versions() == versions.iter().map(|(number, version)| (*number, version.as_str())).collect())
 }
 
 /// Writes the fields of a status that differ. Fails if another client has written the status, which has the inventory.
@@ -79,6 +80,7 @@ pub async fn set_finalizer(parent: &Handle, is_wanted: bool) -> Result<(), Error
 /// Keeps an inventory and its stored form equal. After an error they may differ, so the inventory must be read again.
 pub struct Store<'a> {
     parent: &'a Handle,
+    stored: &'a Stored,
     /// Receives the reason if the inventory needs pages that the manager cannot use.
     obstacle: &'a OnceLock<String>,
     pub inventory: Mutex<Inventory>,
@@ -91,6 +93,7 @@ impl<'a> Store<'a> {
     /// Creates the store. `tenants` is the `status.selectedTenants` that the parent is going to have.
     pub fn new(
         handle: &'a Handle,
+        stored: &'a Stored,
         obstacle: &'a OnceLock<String>,
         inventory: Inventory,
         limits: Limits,
@@ -105,7 +108,7 @@ impl<'a> Store<'a> {
             + sizes(parent.members("status"), &["processedItems", "selectedTenants", "conditions"])
             + tenants.iter().map(|name| name.len() + 3).sum::<usize>();
         let (inventory, room) = (Mutex::new(inventory), limits.parent_bytes.saturating_sub(used));
-        Store { parent: handle, obstacle, inventory, limits, room }
+        Store { parent: handle, stored, obstacle, inventory, limits, room }
     }
 
     /// Returns the journal for a run over some items.
@@ -146,12 +149,12 @@ impl<'a> Store<'a> {
     }
 
     async fn delete_pages(&self) -> Result<(), client::Error> {
-        pages::delete(self.parent.api().client(), pages::of_parent(self.parent.seen().meta_str("uid")), |_| false).await
+        pages::delete(self.parent.api().client(), pages::of_parent(&self.stored.metadata.uid), |_| false).await
     }
 
     async fn write_page(&self, Change { number, version, items }: Change) -> Result<(), Error> {
         let (api, is_empty) = (self.parent.api().client().api(&INVENTORY_PAGES), items.is_empty());
-        let mut page = pages::build(self.parent.seen(), number, items);
+        let mut page = pages::build(self.stored, number, items);
         let written = match (version.as_str(), is_empty) {
             ("", true) => Value::Null,
             ("", false) => api.create("", &page).await?,
@@ -164,7 +167,7 @@ impl<'a> Store<'a> {
                 api.update(&page).await?
             }
         };
-        self.inventory.lock().set_version(number, written.meta_str("resourceVersion").to_owned());
+        self.inventory.lock().set_version(number, pages::version(&written).unwrap_or_default().1);
         Ok(())
     }
 }
@@ -204,7 +207,8 @@ mod tests {
     fn a_stored_paged_inventory_is_read_whole_and_written_back_unchanged() {
         let stored = json::parse(include_bytes!("pages.fixture.json")).unwrap();
         let parent = stored.sub("parent");
-        assert!(pages::is_paged(parent));
+        let parsed: Stored = runtime::internal::typed::read(parent).unwrap();
+        assert!(parsed.status.is_paged());
         let mut inventory = Inventory::new(stored_items(parent.sub("status")), true);
         stored.list("pages").iter().for_each(|page| add_page(&mut inventory, page));
         let names: Vec<String> = inventory.items().map(|item| item.identity.object().to_string()).collect();
@@ -213,7 +217,7 @@ mod tests {
         assert_eq!(inventory.versions(), [(1, "41"), (3, "57")].into());
         for page in stored.list("pages") {
             let items = stored_items(page.sub("spec")).iter().map(|(item, _)| item.to_value()).collect();
-            let mut built = pages::build(parent, pages::number(page).unwrap(), items);
+            let mut built = pages::build(&parsed, pages::version(page).unwrap().0, items);
             built.set_at(&["metadata", "resourceVersion"], page.meta_str("resourceVersion").into());
             assert_eq!(&built, page);
         }

@@ -33,7 +33,7 @@ impl<'a> Reach<'a> {
 
     /// Whether an object may be made where it is; `namespaced` says whether its kind is, if that is known.
     pub fn check(&self, object: &Value, namespaced: Option<bool>, policy: &Policy) -> Result<(), String> {
-        let (kind, place) = (object.str_at(&["kind"]).unwrap_or_default(), object.namespace());
+        let (kind, place) = (kind_of(object).1, object.namespace());
         if namespaced == Some(false) {
             return Err(format!("cluster-scoped kind {kind} is not allowed without a service account"));
         }

@@ -5,39 +5,31 @@
 //!
 //! A page has no owner reference, because the garbage collector would delete it before its items are released.
 
-use crate::api::replication::Status;
+use crate::api::replication::{Page, PageParent, Stored};
 use crate::api::{INVENTORY_PAGES, discovery};
 use crate::generated::ignore_gone;
 use client::{Client, DeleteParams, Error, ListParams};
-use kinds::read::Read;
 use object::{Value, map};
 use runtime::internal::typed;
 
 /// The label that holds the UID of a page's parent.
 pub const PARENT: &str = "tenancy.stanchion.dev/parent";
 
-/// Returns whether a parent's inventory continues in pages.
-pub fn is_paged(parent: &Value) -> bool {
-    typed::read(parent.sub("status")).is_ok_and(|status: Status| status.is_paged())
-}
-
-/// Returns the number of a page.
-pub fn number(page: &Value) -> Option<u32> {
-    page.name().rsplit_once('-')?.1.parse().ok().filter(|number| *number > 0)
+/// Returns the number and the resource version of a page.
+pub fn version(page: &Value) -> Option<(u32, String)> {
+    let Page { metadata, .. } = typed::read(page).ok()?;
+    Some((metadata.name.rsplit_once('-')?.1.parse().ok().filter(|number| *number > 0)?, metadata.resource_version))
 }
 
 /// Returns the page of a parent with a number above zero.
-pub fn build(parent: &Value, number: u32, items: Vec<Value>) -> Value {
-    let uid = parent.meta_str("uid");
-    let mut reference = map! { "kind" => parent.text("kind"), "name" => parent.name() };
-    if !parent.namespace().is_empty() {
-        reference.insert("namespace", parent.namespace());
-    }
+pub fn build(parent: &Stored, number: u32, items: Vec<Value>) -> Value {
+    let (uid, namespace, name) = (parent.metadata.uid.as_str(), &parent.metadata.namespace, &parent.metadata.name);
+    let reference = PageParent { kind: parent.kind().to_owned(), namespace: namespace.clone(), name: name.clone() };
     map! {
         "apiVersion" => INVENTORY_PAGES.api_version(),
         "kind" => &*INVENTORY_PAGES.kind,
         "metadata" => map! { "name" => format!("{uid}-{number}"), "labels" => map! { PARENT => uid } },
-        "spec" => map! { "parent" => reference, "processedItems" => items },
+        "spec" => map! { "parent" => typed::write(&reference), "processedItems" => items },
     }
     .into()
 }

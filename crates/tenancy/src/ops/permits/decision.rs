@@ -8,9 +8,7 @@ use crate::permit::{Actor, Phase};
 use client::{Client, Error, Patch, PatchParams, Result};
 use object::status::Qualified;
 use object::{Status, Value, map};
-
-/// How often an approval with a digest is sent while the controller keeps updating the permit's status.
-const ATTEMPTS: usize = 5;
+use runtime::internal::controller::Handle;
 
 /// What a reviewer does to a permit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,13 +51,15 @@ pub struct Reviewed {
 /// A conflict if the permit was changed or replaced since, or the server's rejection.
 pub async fn decide(client: &Client, permit: &Reviewed, verdict: Verdict, message: &str) -> Result<Summary> {
     let Reviewed { namespace, name, uid, resource_version } = permit;
-    let live = client.api(&PERMITS).get(namespace, name).await?;
-    if live.meta_str("uid") != uid || live.meta_str("resourceVersion") != resource_version {
+    let api = client.api(&PERMITS);
+    let live = summary(&api.get(namespace, name).await?);
+    if live.uid != *uid || live.resource_version != *resource_version {
         let resource = Qualified { group: GROUP, name: &PERMITS.plural };
         return Err(Status::conflict(resource, name, "the permit has changed since the review; review it again").into());
     }
-    let patch = transition(verdict.phase(), Some(message).filter(|text| !text.is_empty()));
-    Ok(summary(&patch_version(client, &live, patch).await?))
+    let mut patch = transition(verdict.phase(), Some(message).filter(|text| !text.is_empty()));
+    patch.set_at(&["metadata", "resourceVersion"], live.resource_version.into());
+    Ok(summary(&api.patch(namespace, name, &Patch::Merge(patch), &PatchParams::status()).await?))
 }
 
 /// Sends an approval if the permit still has the digest that was reviewed. Returns the stored permit.
@@ -74,26 +74,23 @@ pub async fn approve_digest(
     digest: &str,
     patch: &Value,
 ) -> Result<Value> {
-    let mut attempts = 0;
-    loop {
-        let permit = client.api(&PERMITS).get(namespace, name).await?;
+    let api = client.api(&PERMITS);
+    let handle = Handle::new(&api, api.get(namespace, name).await?);
+    let build = |permit: &Value| {
         // An approval can adjust the request, and so change its digest.
-        if !matches!(phase(&permit), Phase::New | Phase::Created | Phase::Requested | Phase::Pending) {
-            let message = format!("resourcepermit/{name} is {}, and not waiting for review", phase(&permit));
-            return Err(Error::Content(message));
-        }
-        if request_digest(&permit) != digest {
-            return Err(Error::Content(format!(
-                "resourcepermit/{name} is not the request that was reviewed; review it again: \
-                 stanchion permit review {name} -n {namespace}"
-            )));
-        }
-        attempts += 1;
-        match patch_version(client, &permit, patch.clone()).await {
-            Err(error) if error.is_conflict() && attempts < ATTEMPTS => {}
-            written => return written,
-        }
-    }
+        let problem = match phase(permit) {
+            Phase::New | Phase::Created | Phase::Requested | Phase::Pending if request_digest(permit) == digest => {
+                return Ok(Some(Patch::Merge(patch.clone())));
+            }
+            Phase::New | Phase::Created | Phase::Requested | Phase::Pending => format!(
+                "not the request that was reviewed; review it again: stanchion permit review {name} -n {namespace}"
+            ),
+            other => format!("{other}, and not waiting for review"),
+        };
+        Err(Error::Content(format!("resourcepermit/{name} is {problem}")).into())
+    };
+    handle.write(&PatchParams::status(), &build).await?;
+    Ok(Value::clone(&handle.latest()))
 }
 
 /// Returns the status patch that requests a phase.
@@ -103,12 +100,6 @@ pub fn transition(to: Phase, message: Option<&str>) -> Value {
         status.insert("review", map! { "message" => message });
     }
     map! { "status" => status }.into()
-}
-
-/// Patches the status, on condition that the server still has this version of the permit.
-async fn patch_version(client: &Client, permit: &Value, mut patch: Value) -> Result<Value> {
-    patch.set_at(&["metadata", "resourceVersion"], permit.meta_str("resourceVersion").into());
-    client.api(&PERMITS).patch(permit.namespace(), permit.name(), &Patch::Merge(patch), &PatchParams::status()).await
 }
 
 /// Returns why the caller cannot give a verdict, if so. A dry run decides, so that RBAC and admission both count.

@@ -139,3 +139,25 @@ pub(super) fn desired(
     }
     Ok(all)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use keeper::Deletion;
+
+    #[test]
+    fn an_item_without_a_policy_gets_that_of_its_block() {
+        let permit = object::yaml::parse(
+            b"status:
+  processedItems: [{version: v1, kind: A, namespace: ns, name: kept}, {version: v1, kind: A, namespace: ns, name: grant}]
+  request:
+    resources:
+    - {policy: {}, targets: [{apiVersion: v1, kind: A, metadata: {namespace: ns, name: grant}}]}
+    - {policy: {deletion: Orphan}, targets: [{apiVersion: v1, kind: A, metadata: {namespace: ns, name: kept}}]}",
+        )
+        .unwrap();
+        let items = stored_items(&runtime::internal::typed::read(&permit).unwrap());
+        let deletions: Vec<_> = items.iter().map(|item| item.state.policy.unwrap().deletion).collect();
+        assert_eq!(deletions, [Deletion::Orphan, Deletion::Remove]);
+    }
+}
