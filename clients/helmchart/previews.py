@@ -106,3 +106,17 @@ def test_the_guard_delays_delete_hooks_until_the_claim_is_approved(e: Environmen
     app(release, "prune", "app", f"--approve={release.get('PersistentVolumeClaim', 'data')['metadata']['uid']}")
     eventually(lambda: release.names() - {"data"}, {"pre-delete"})
     eventually(lambda: held(release), set())
+
+
+def test_the_guard_holds_the_password_of_a_database_that_the_values_disable(e: Environment) -> None:
+    database = DATABASE | {"spec": SPEC | {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
+    release = Release(e.cluster, "disabled", e.allowed.publish("disabled", "1.0.0"))
+    release.deploy(values={"objects": [database, new("Secret", "key")]})
+    key = release.get("Secret", "key")["metadata"]["uid"]
+    release.properties["values"] = {"objects": []}
+    assert {"db": "delete", "key": "NotRemovedByEdit"}.items() <= actions(diff(release)).items()
+    release.deploy()
+    eventually(lambda: held(release), {"key"})
+    release.deploy(values={"objects": [database, new("Secret", "key")]})
+    eventually(lambda: held(release), set())
+    assert release.get("Secret", "key")["metadata"]["uid"] == key

@@ -47,16 +47,29 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
         let units = units(&item.entry, &component, item.object());
         (item.part, item.component) = (Part { units, role: role(&item.entry), is_beside_data: false }, component);
     }
-    let leaves_data = |item: &&Item| {
-        !matches!(item.found, Found::Gone)
-            && (item.is_protected && is_volume(&item.entry) || has_claims(&item.entry.identity.object(), item.object()))
-    };
-    let left = items.iter().filter(leaves_data).flat_map(|item| &item.part.units);
+    let sources = || items.iter().filter(|item| leaves_data(item));
+    let left = sources().flat_map(|item| &item.part.units);
     let left: HashSet<String> = left.chain(remainder.with_claims.difference(&remainder.deployed)).cloned().collect();
+    // A recorded deletion names no component, and an object that is gone has no labels.
+    let place = |item: &Item| (item.entry.cluster.clone(), item.entry.identity.namespace.clone());
+    let places: HashSet<_> = sources().filter(|item| item.part.units.is_empty()).map(place).collect();
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
-        item.part.is_beside_data = item.part.units.iter().any(|unit| left.contains(unit));
+        item.part.is_beside_data =
+            item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }
     postpone(items);
+}
+
+/// Returns whether claims may remain after an item has left the inventory. Helm deletes a dropped StatefulSet before garbage
+/// collection sees it, and its manifest is then unknown.
+fn leaves_data(item: &Item) -> bool {
+    let (key, object) = (item.entry.identity.object(), item.object());
+    match item.found {
+        Found::Gone if matches!(item.cause, Cause::Held(_)) => false,
+        Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
+        Found::Gone => has_claims(&key, object),
+        _ => item.is_protected && is_volume(&item.entry) || has_claims(&key, object),
+    }
 }
 
 /// Delays the removal of the Secrets and StatefulSets in a cluster while an object there belongs to an unknown component,
@@ -169,6 +182,9 @@ mod tests {
     fn data_that_outlives_its_component_retains_the_secrets() {
         let none = Remainder::default();
         assert_eq!(verdicts(vec![item(DATABASE, "db"), item(PASSWORD, "db")], &none), "Delete NotRemovedByEdit");
+        let mut dropped = item(DATABASE, "db");
+        dropped.found = Found::Gone;
+        assert_eq!(verdicts(vec![dropped, item(PASSWORD, "db")], &none), "Delete NotRemovedByEdit");
         let mut kept = item(CLAIM, "db");
         kept.is_protected = true;
         assert_eq!(verdicts(vec![kept, item(PASSWORD, "db")], &none), "Release NotRemovedByEdit");

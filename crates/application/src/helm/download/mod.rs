@@ -42,7 +42,7 @@ pub(super) async fn chart(request: &Request, credentials: &Credentials, digest: 
     }
     source.check_outage(requested)?;
     let _slot = slots::acquire(&request.location).await;
-    let mut download = Download { scope: &scope, known: &mut source.known };
+    let mut download = Download { scope: &scope, known: &mut source.known, digest };
     let outcome = match &request.location {
         Location::Archive(url) => download.archive(fetch::parse(url, "chart.source")?, credentials).await,
         Location::Repository { url, chart } => download.listed(url, chart, &request.version, credentials).await,
@@ -63,6 +63,8 @@ struct Download<'a> {
     scope: &'a Scope,
     /// The results of the previous attempt for the same source.
     known: &'a mut Known,
+    /// The digest of the archive, if a version has recorded it.
+    digest: Option<&'a str>,
 }
 
 impl Download<'_> {

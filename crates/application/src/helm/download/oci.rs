@@ -34,6 +34,11 @@ impl Download<'_> {
         let scheme = if login.is_plain_http { "http" } else { "https" };
         let base = fetch::parse(&format!("{scheme}://{host}/v2/{repository}/"), "chart.source")?;
         let mut registry = Registry { base, scope: format!("repository:{repository}:pull"), login, token: None };
+        if let Some(digest) = self.digest {
+            // The tag may have moved since, and need not be the chart's version.
+            let digest = format!("sha256:{digest}");
+            return self.blob(&mut registry, &digest, &format!("layer {digest} of chart {host}/{repository}")).await;
+        }
         // A tag cannot contain a plus sign.
         let tag = version.replace('+', "_");
         let tag = match pinned {
@@ -64,17 +69,20 @@ impl Download<'_> {
             verify(&manifest, &tag, &what)?;
         }
         let layer = layer(&manifest).ok_or_else(|| Error::Permanent(format!("{what} is not a Helm chart")))?;
-        let chart = match self.scope.chart(layer.trim_start_matches("sha256:")) {
-            Some(chart) => chart,
-            None => {
-                let url = registry.url("blobs", &layer);
-                let archive = registry.send(Method::GET, &url, "*/*", &what, MAX_ARCHIVE).await?.body()?;
-                verify(&archive, &layer, &what)?;
-                self.store(archive)?
-            }
-        };
+        let chart = self.blob(&mut registry, &layer, &what).await?;
         self.known.manifest = Some((format!("sha256:{}", sha256(&manifest)), chart.digest.clone()));
         Ok(chart)
+    }
+
+    /// Returns the chart in the layer with a digest.
+    async fn blob(&self, registry: &mut Registry<'_>, digest: &str, what: &str) -> Result<Arc<Chart>> {
+        if let Some(chart) = self.scope.chart(digest.trim_start_matches("sha256:")) {
+            return Ok(chart);
+        }
+        let url = registry.url("blobs", digest);
+        let archive = registry.send(Method::GET, &url, "*/*", what, MAX_ARCHIVE).await?.body()?;
+        verify(&archive, digest, what)?;
+        self.store(archive)
     }
 }
 

@@ -113,6 +113,18 @@ async fn a_version_that_is_published_again_is_noticed_unless_its_digest_is_recor
 }
 
 #[tokio::test]
+async fn a_recorded_chart_is_pulled_by_its_digest_whatever_its_tag() {
+    let repository = Repository::start("tagged").await;
+    let Location::Repository { url, .. } = &repository.request.location else { unreachable!() };
+    let location = Location::Registry(format!("{}/a:stable", url.trim_start_matches("http://")));
+    let (request, digest) =
+        (Request { location, ..repository.request.clone() }, sha256(&repository.state.lock().archive));
+    let credentials = Credentials { is_plain_http: true, ..Credentials::default() };
+    assert_eq!(chart(&request, &credentials, Some(&digest)).await.unwrap().digest, digest);
+    assert_eq!(repository.take_log(), [format!("/v2/a/blobs/sha256:{digest} 200")]);
+}
+
+#[tokio::test]
 async fn no_request_is_sent_until_the_delay_of_the_server_has_passed() {
     let repository = Repository::start("busy").await;
     repository.state.lock().is_busy = true;
