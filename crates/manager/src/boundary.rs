@@ -87,6 +87,9 @@ pub(crate) async fn values_warnings(
 }
 
 /// Returns the author of a write to one of the Application controller's inputs.
-pub(crate) async fn author(admission: &tenancy::admission::Admission, request: &Request<'_>) -> Result<Author, String> {
+pub(crate) async fn author(
+    admission: &tenancy::admission::Admission,
+    request: &Request<'_>,
+) -> Result<Author, tenancy::internal::Rejection> {
     Box::pin(Boundary::author(admission, request)).await
 }

@@ -97,7 +97,6 @@ impl Controllers {
         let families = options.admission.families();
         let shared = Arc::new(Shared {
             trust: Arc::new(Trust::new(&client, tenancy.clone(), records, families, options.clock.clone())),
-            custom_quotas: quotas.custom.clone(),
             quotas,
             keeper: Keeper::new(keeper::Options { clock: options.clock.clone(), ..keeper::Options::default() }),
             recorder: Recorder::new(&client, "capsule-controller", options.clock.clone()),
@@ -105,6 +104,7 @@ impl Controllers {
             tenancy,
             replications: fairness::queue(&namespaces),
             configurations: open(&CONFIGURATIONS),
+            parsed_configuration: Mutex::default(),
             tenant_owners: open(&TENANT_OWNERS),
             cluster_role_bindings: open(&CLUSTER_ROLE_BINDINGS),
             promoted_owners: promoted(labels::PROMOTE_OWNER),
@@ -284,10 +284,16 @@ fn run_tenants(tasks: &mut JoinSet<()>, shared: &Arc<Shared>) {
     quota::custom::controller::start(tasks, shared, &custom, fairness::WORKERS);
     tasks.spawn(watch_classes(shared.clone(), tenants.clone()));
     runner::run(tasks, Arc::new(Provisioner::new(shared.clone(), &rbac, tenants.clone())), &rbac, 1, metrics);
-    runner::run(tasks, Arc::new(Tenants::new(shared.clone(), &tenants)), &tenants, WIDTH, metrics);
+    runtime::internal::controller::start(
+        tasks,
+        Arc::new(Tenants::new(shared.clone(), &tenants)),
+        &tenants,
+        WIDTH,
+        metrics,
+    );
     start(tasks, Arc::new(GlobalQuotas::new(shared.clone(), &quotas)), &quotas, WIDTH, metrics);
     runner::run(tasks, Arc::new(Summaries::new(shared.clone(), &summaries)), &summaries, 1, metrics);
     let moved = Queue::default();
     runner::run(tasks, Arc::new(Relabeler::new(shared.clone(), &moved)), &moved, 1, metrics);
-    runner::run(tasks, Arc::new(Volumes::new(shared.clone(), &volumes)), &volumes, 1, metrics);
+    runtime::internal::controller::start(tasks, Arc::new(Volumes::new(shared.clone(), &volumes)), &volumes, 1, metrics);
 }

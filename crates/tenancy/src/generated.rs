@@ -1,13 +1,16 @@
 //! Objects that are generated from a Tenant or a GlobalResourceQuota: creation, drift correction and pruning.
 
-use crate::api::labels::{self, CONTROLLER, MANAGED_BY, METADATA, TENANT_LABELS};
-use crate::api::{MANAGER, TENANTS};
+use crate::api::labels::{self, CONTROLLER, MANAGED_BY, TENANT_LABELS};
+use crate::api::metadata::Field;
+use crate::api::objects::OwnerReference;
+use crate::api::{GLOBAL_QUOTAS, MANAGER, POOLS, TENANTS};
 use crate::index::{Tenancy, is_terminating};
 use client::cache::{Selection, key};
 use client::internal::Priority;
 use client::{Api, Cache, Client, DeleteParams, Error, Queue, Resource, WriteParams};
 use kinds::read::Read;
 use object::{Map, Value, map};
+use runtime::internal::controller::{self, Live};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -19,7 +22,7 @@ pub const QUOTA_ANNOTATIONS: &str = "quota.capsule.clastix.io/";
 
 /// The generated objects of one resource that have one marker label.
 pub struct Generated {
-    api: Api,
+    resource: Resource,
     marker: &'static str,
     pub cache: Arc<Cache>,
 }
@@ -42,7 +45,15 @@ impl Generated {
                 .flat_map(|object| parent_name(object))
                 .for_each(|name| queue.add_with(name, priority));
         });
-        Generated { api: client.api(resource), marker, cache }
+        Generated { resource: resource.clone(), marker, cache }
+    }
+
+    /// Returns a fixed set of objects.
+    #[cfg(test)]
+    pub fn of(resource: &Resource, marker: &'static str, objects: Vec<Value>) -> Self {
+        let cache = Cache::of(objects);
+        cache.index(BY_PARENT, parent_name);
+        Generated { resource: resource.clone(), marker, cache }
     }
 
     /// Returns an object without content that `parent` controls. `mark` is the value of the marker label.
@@ -59,7 +70,7 @@ impl Generated {
         if !namespace.is_empty() {
             metadata.insert("namespace", namespace);
         }
-        let resource = self.api.resource();
+        let resource = &self.resource;
         map! { "apiVersion" => resource.api_version(), "kind" => &*resource.kind, "metadata" => metadata }.into()
     }
 
@@ -72,18 +83,26 @@ impl Generated {
                 errors.extend(ignore_gone(self.write(object).await).err());
             }
         }
-        errors.extend(self.prune(parent, &desired.iter().map(key).collect()).await);
+        for old in self.surplus(parent, desired) {
+            errors.extend(self.delete(&old).await.err());
+        }
         errors
     }
 
-    /// Deletes the objects of a parent whose keys are not in `retained`.
-    pub async fn prune(&self, parent: &str, retained: &HashSet<String>) -> Vec<Error> {
-        self.cache.synced().await;
-        let mut errors = Vec::new();
-        for old in self.cache.indexed(BY_PARENT, parent).iter().filter(|old| !retained.contains(&key(old))) {
-            errors.extend(delete_unchanged(&self.api, old).await.err());
-        }
-        errors
+    /// Returns the cached objects of a parent that are not desired.
+    pub fn surplus(&self, parent: &str, desired: &[Value]) -> Vec<Arc<Value>> {
+        let retained: HashSet<String> = desired.iter().map(key).collect();
+        self.cache.indexed(BY_PARENT, parent).into_iter().filter(|old| !retained.contains(&key(old))).collect()
+    }
+
+    /// Returns whether the cache has an object as it is desired.
+    pub fn is_current(&self, desired: &Value) -> bool {
+        self.cache.get(desired.namespace(), desired.name()).is_some_and(|live| self.update(&live, desired).is_none())
+    }
+
+    /// Deletes an object unless it has changed.
+    pub async fn delete(&self, object: &Value) -> Result<(), Error> {
+        delete_unchanged(self.api()?, object).await
     }
 
     /// Creates or updates an object, and returns it as stored.
@@ -91,8 +110,8 @@ impl Generated {
         self.cache.synced().await;
         let (namespace, name) = (desired.namespace(), desired.name());
         match self.write_over(self.cache.get(namespace, name), desired).await {
-            Err(error) if error.is_already_exists() || error.is_conflict() => {
-                self.write_over(self.api.find(namespace, name).await?.map(Arc::new), desired).await
+            Err(error) if is_lost_race(&error) => {
+                self.write_over(self.api()?.find(namespace, name).await?.map(Arc::new), desired).await
             }
             written => written,
         }
@@ -105,20 +124,41 @@ impl Generated {
                 let (kind, name) = (desired.text("kind"), desired.name());
                 return Err(Error::Content(format!("{kind} {name} already exists and does not belong to this Tenant")));
             }
+            let Some(updated) = self.update(&live, desired) else { return Ok(live) };
+            // The garbage collector removes the reference for `--cascade=orphan`, possibly before a cache shows the deletion.
+            if !OwnerReference::of(&live).eq(OwnerReference::of(desired)) {
+                self.confirm_parent(desired).await?;
+            }
             if live.get("roleRef") == desired.get("roleRef") {
-                let updated = overlay(&live, desired);
-                return if updated == *live
-                    || with_defaults(self.api.resource(), &updated).is_some_and(|updated| updated == *live)
-                {
-                    Ok(live)
-                } else {
-                    self.api.update_with(&updated, "", &params).await.map(Arc::new)
-                };
+                return self.api()?.update_with(&updated, "", &params).await.map(Arc::new);
             }
             // The role of a binding is immutable.
-            delete_unchanged(&self.api, &live).await?;
+            self.delete(&live).await?;
         }
-        self.api.create_with(desired.namespace(), desired, &params).await.map(Arc::new)
+        self.api()?.create_with(desired.namespace(), desired, &params).await.map(Arc::new)
+    }
+
+    /// Returns an object with the desired content and metadata, unless it has them.
+    fn update(&self, live: &Value, desired: &Value) -> Option<Value> {
+        let updated = overlay(live, desired);
+        (updated != *live && with_defaults(&self.resource, &updated).is_none_or(|it| it != *live)).then_some(updated)
+    }
+
+    /// Fails unless the server has the parent of an object, and is not deleting it.
+    async fn confirm_parent(&self, desired: &Value) -> Result<(), Error> {
+        let owner = OwnerReference::of(desired).next().unwrap_or_default();
+        let parent = match [TENANTS, GLOBAL_QUOTAS, POOLS].into_iter().find(|it| it.kind == owner.kind) {
+            Some(resource) => Live::read(&self.api()?.client().api(&resource), "", owner.name).await?,
+            None => None,
+        };
+        match parent.filter(|it| it.meta_str("uid") == owner.uid).and_then(|it| it.owner_reference()) {
+            Some(_) => Ok(()),
+            None => Err(controller::Error::Gone(format!("{} {}", owner.kind, owner.name)).into()),
+        }
+    }
+
+    fn api(&self) -> Result<&Api, Error> {
+        self.cache.api().ok_or_else(|| Error::Content(format!("the cache of {} has no server", self.resource.plural)))
     }
 }
 
@@ -130,13 +170,15 @@ fn overlay(live: &Value, desired: &Value) -> Value {
             None => _ = updated.remove_at(&[field]),
         }
     }
-    for field in METADATA {
+    for field in Field::ALL {
         // A Tenant specifies all metadata of its RoleBindings.
-        let mut entries = if desired.has("roleRef") { Map::new() } else { live.sub("metadata").members(field).clone() };
-        entries.retain(|key, _| !key.starts_with(QUOTA_ANNOTATIONS));
-        desired.sub("metadata").members(field).iter().for_each(|(key, value)| _ = entries.insert(key, value.clone()));
-        if entries != *live.sub("metadata").members(field) {
-            updated.set_at(&["metadata", field], entries.into());
+        let mut entries = if desired.has("roleRef") { Map::new() } else { field.of(live).clone() };
+        entries.retain(|key, _| {
+            !key.starts_with(QUOTA_ANNOTATIONS) && (desired.namespace().is_empty() || !TENANT_LABELS.contains(&key))
+        });
+        field.of(desired).iter().for_each(|(key, value)| _ = entries.insert(key, value.clone()));
+        if entries != *field.of(live) {
+            updated.set_at(&["metadata", field.name()], entries.into());
         }
     }
     updated.set_at(&["metadata", "ownerReferences"], desired.sub("metadata").sub("ownerReferences").clone());
@@ -159,7 +201,7 @@ fn with_defaults(resource: &Resource, object: &Value) -> Option<Value> {
 
 /// The label identifies objects that were orphaned by an earlier Tenant of the same name.
 fn parent_name(object: &Value) -> Vec<String> {
-    let controller = object.sub("metadata").list("ownerReferences").first().map(|owner| owner.text("name"));
+    let controller = OwnerReference::of(object).next().map(|owner| owner.name);
     controller
         .or(object.label(labels::GLOBAL_QUOTA))
         .or(object.label(labels::TENANT))
@@ -178,17 +220,25 @@ pub async fn delete_unchanged(api: &Api, object: &Value) -> Result<(), Error> {
     let resource_version = object.meta_str("resourceVersion").to_owned();
     let params = DeleteParams { resource_version, ..DeleteParams::background().with_uid(object.meta_str("uid")) };
     match api.delete(object.namespace(), object.name(), &params).await {
-        Err(error) if error.is_conflict() => Ok(()),
-        deleted => ignore_gone(deleted),
+        Err(error) if !is_lost_race(&error) => Err(error),
+        _ => Ok(()),
     }
+}
+
+/// Returns whether another writer has created, changed or deleted the object of a request first.
+pub fn is_lost_race(error: &Error) -> bool {
+    controller::Error::from(error.clone()).is_race()
 }
 
 /// Treats a request as successful if its object or namespace is gone or terminating.
 pub fn ignore_gone<T>(result: Result<T, Error>) -> Result<(), Error> {
-    match result {
+    let Err(error) = result else { return Ok(()) };
+    match error.status().and_then(|status| status.details.as_ref()) {
         // A binding to a role that does not exist is rejected as NotFound too.
-        Err(error) if error.is_not_found() && !error.to_string().starts_with("clusterroles") => Ok(()),
-        Err(error) if error.is_namespace_terminating() => Ok(()),
-        other => other.map(drop),
+        Some(details) if error.is_not_found() && details.kind == "clusterroles" => {
+            Err(Error::Content(error.to_string()))
+        }
+        _ if error.is_not_found() || error.is_namespace_terminating() => Ok(()),
+        _ => Err(error),
     }
 }

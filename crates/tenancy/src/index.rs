@@ -1,28 +1,101 @@
 //! Which namespace belongs to which tenant.
 
+use crate::api::objects::OwnerReference;
+use crate::api::tenant::{Tenant, Unparsable};
 use client::Cache;
 use object::Value;
 use object::selector::Labels;
+use parking_lot::RwLock;
+use runtime::internal::controller::Error;
 use runtime::status::is_deleted;
+use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
 
 /// The label that binds a namespace to a tenant.
 pub const TENANT_LABEL: &str = "capsule.clastix.io/tenant";
 
 const BY_TENANT: &str = "tenant";
+/// How long a request waits for a cache.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Tenants and namespaces as the server has them.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Tenancy {
     pub(crate) tenants: Arc<Cache>,
     pub(crate) namespaces: Arc<Cache>,
+    /// The cached Tenants that can be parsed, by name.
+    parsed: Arc<RwLock<HashMap<String, Arc<Tenant>>>>,
+    /// Signals each change of either cache.
+    changes: watch::Sender<()>,
+}
+
+impl std::fmt::Debug for Tenancy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Tenancy").field("tenants", &self.tenants).field("namespaces", &self.namespaces).finish()
+    }
 }
 
 impl Tenancy {
     /// The tenancy of these caches.
     pub fn new(tenants: Arc<Cache>, namespaces: Arc<Cache>) -> Self {
         namespaces.index(BY_TENANT, |namespace| namespace.label(TENANT_LABEL).map(str::to_owned).into_iter().collect());
-        Tenancy { tenants, namespaces }
+        let tenancy = Tenancy { tenants, namespaces, parsed: Arc::default(), changes: watch::channel(()).0 };
+        let parsed = tenancy.parsed.clone();
+        tenancy.tenants.subscribe(move |change| match change.new.clone().map(Tenant::read) {
+            Some(Ok(tenant)) => _ = parsed.write().insert(change.key(), Arc::new(tenant)),
+            _ => _ = parsed.write().remove(&change.key()),
+        });
+        for cache in [&tenancy.tenants, &tenancy.namespaces] {
+            let changes = tenancy.changes.clone();
+            cache.subscribe(move |_| changes.send_replace(()));
+        }
+        tenancy
+    }
+
+    /// Parses a Tenant. That costs nothing for the version in the cache.
+    pub(crate) fn parse(&self, object: &Arc<Value>) -> Result<Arc<Tenant>, Unparsable> {
+        let known = self.parsed.read().get(object.name()).filter(|it| Arc::ptr_eq(&it.object, object)).cloned();
+        known.map_or_else(|| Tenant::read(object.clone()).map(Arc::new), Ok)
+    }
+
+    /// Returns a Tenant, even if it is being deleted.
+    pub(crate) fn find(&self, name: &str) -> Result<Option<Arc<Tenant>>, Unparsable> {
+        self.tenants.get("", name).map(|object| self.parse(&object)).transpose()
+    }
+
+    /// Returns the Tenant that the label of a namespace names.
+    pub(crate) fn of(&self, namespace: &Value) -> Result<Option<Arc<Tenant>>, Unparsable> {
+        namespace.label(TENANT_LABEL).map_or(Ok(None), |name| self.find(name))
+    }
+
+    /// Returns the Tenants that can be parsed, by name.
+    pub(crate) fn parsed(&self) -> Vec<Arc<Tenant>> {
+        self.tenants.list().iter().filter_map(|object| self.parse(object).ok()).collect()
+    }
+
+    /// Waits until one of the two caches shows an object, or its absence, as the server has it now.
+    pub(crate) async fn catch_up(&self, cache: &Cache, name: &str) -> Result<(), Error> {
+        let Some(api) = cache.api().filter(|_| object::names::dns1123_subdomain(name).is_empty()) else {
+            return Ok(());
+        };
+        let (kind, before, mut changes) = (&api.resource().kind, cache.get("", name), self.changes.subscribe());
+        let live = match api.get_metadata("", name).await {
+            Err(error) if error.is_not_found() => None,
+            read => Some(read.map_err(|error| Error::transient(format!("failed to get {kind} {name}: {error}")))?),
+        };
+        let version = |object: &Value| object.meta_str("resourceVersion").parse::<u64>().ok();
+        let was_cached =
+            |it: &Value| before.as_ref().is_some_and(|before| before.meta_str("uid") == it.meta_str("uid"));
+        let is_current = || match (cache.get("", name), &live) {
+            (Some(cached), Some(live)) => version(&cached) >= version(live),
+            (Some(cached), None) => !was_cached(&cached),
+            (None, live) => live.as_ref().is_none_or(was_cached),
+        };
+        let reached = async { while !is_current() && changes.changed().await.is_ok() {} };
+        let late = |_| Error::transient(format!("the manager has not observed {kind} {name} yet; try again"));
+        tokio::time::timeout(CATCH_UP_TIMEOUT, reached).await.map_err(late)
     }
 
     /// All tenants, by name.
@@ -77,8 +150,7 @@ pub fn is_terminating(namespace: &Value) -> bool {
 
 /// Returns whether an object has an owner reference to `owner`.
 pub(crate) fn is_owned_by(object: &Value, owner: &Value) -> bool {
-    let references = object.at(&["metadata", "ownerReferences"]).and_then(Value::as_array).unwrap_or_default();
-    references.iter().any(|reference| reference.str_at(&["uid"]) == Some(owner.meta_str("uid")))
+    OwnerReference::of(object).any(|reference| reference.uid == owner.meta_str("uid"))
 }
 
 #[cfg(test)]

@@ -26,16 +26,13 @@ fn tenants(out: &mut Families, shared: &Shared) {
     let mut conditions = Gauge::new(out, "capsule_tenant_condition", "Status conditions of each Tenant.");
     all.iter().for_each(|tenant| conditions.conditions(&[("tenant", tenant.name())], tenant));
     let mut counts = Gauge::new(out, "capsule_tenant_namespace_count", "Number of namespaces in each Tenant.");
-    for tenant in &all {
-        let size = tenant.at(&["status", "size"]).and_then(Value::as_int).unwrap_or_default();
-        counts.sample(&[("tenant", tenant.name())], size);
-    }
+    let parsed = shared.tenancy.parsed();
+    parsed.iter().for_each(|tenant| counts.sample(&[("tenant", tenant.name())], tenant.status.size));
     let name = "capsule_tenant_namespace_relationship";
     let mut related = Gauge::new(out, name, "Maps each namespace to its Tenant.");
-    for tenant in &all {
-        for namespace in tenant.at(&["status", "namespaces"]).and_then(Value::as_array).unwrap_or_default() {
-            let namespace = namespace.as_str().unwrap_or_default();
-            related.sample(&[("tenant", tenant.name()), ("target_namespace", namespace)], 1);
+    for tenant in &parsed {
+        for namespace in &tenant.status.namespaces {
+            related.sample(&[("tenant", tenant.name()), ("target_namespace", namespace.as_str())], 1);
         }
     }
 }

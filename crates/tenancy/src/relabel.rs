@@ -1,14 +1,22 @@
 //! Updates the tenant labels of objects whose namespace joins, leaves or changes its tenant. capsule-proxy selects objects by
-//! these labels, and admission sets them only on writes.
+//! these labels, and admission sets them only on writes. A namespace without a tenant also loses what Tenants have applied.
+//!
+//! Admission annotates a namespace in the write that moves it, so no move is missed while no controller runs. For a move
+//! that admission has not seen, the label of the default ServiceAccount shows whether the work is done.
 
 use crate::api::discovery;
-use crate::api::labels::{CONTROLLER, MANAGED_BY, TENANT_LABELS};
-use crate::generated::ignore_gone;
+use crate::api::labels::{CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
+use crate::api::metadata::Field;
+use crate::api::rule::NAMESPACE;
+use crate::api::tenant::Tenant;
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
-use client::resources::SERVICE_ACCOUNTS;
-use client::{Error, ListParams, Patch, PatchParams, Queue, Resource};
+use crate::tenant::keys::Keys;
+use crate::tenant::{metadata, rule_status};
+use client::resources::{NAMESPACES, SERVICE_ACCOUNTS};
+use client::{ListParams, Patch, PatchParams, Queue, Resource};
 use object::{Map, Value, map};
+use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use runtime::runner::Reconciler;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +25,8 @@ use std::time::Duration;
 const STARTUP: &str = "*";
 /// The label that capsule-proxy selects by.
 const SELECTED: &str = TENANT_LABELS[2];
-/// The time that other replicas get to observe a move, because their admission labels the patched objects too.
-const DELAY: Duration = Duration::from_millis(500);
+/// When to look for a successor of a deleted namespace, whose objects a late cache may have labelled as its predecessor's.
+const SUCCESSOR_DELAY: Duration = Duration::from_secs(1);
 
 /// The controller. Its keys are namespaces.
 pub struct Relabeler {
@@ -29,20 +37,18 @@ pub struct Relabeler {
 impl Reconciler for Relabeler {
     const NAME: &'static str = "tenant-labels";
 
-    async fn sync(&self, key: &str) -> Result<Option<Duration>, Error> {
+    async fn sync(&self, key: &str) -> Result<Option<Duration>, client::Error> {
         if key == STARTUP {
-            return self.find_moved().await.map(|()| None);
-        }
-        let Some(namespace) = self.shared.tenancy.namespace(key).filter(|n| !is_terminating(n)) else {
-            return Ok(None);
-        };
-        let mut resources = discovery::patchable(&self.shared.client).await?;
-        // The core group serves the same Events.
-        resources.retain(|resource| resource.group != "events.k8s.io");
-        // ServiceAccounts come last, because `find_moved` takes their label as proof that the work is complete.
-        resources.sort_by_key(|resource| *resource == SERVICE_ACCOUNTS);
-        for resource in &resources {
-            self.relabel(resource, key, namespace.label(TENANT_LABEL)).await?;
+            for account in self.default_accounts("").await? {
+                if account.label(SELECTED) != self.shared.tenancy.tenant_of(account.namespace()).as_deref() {
+                    self.queue.add(account.namespace().to_owned());
+                }
+            }
+        } else if self.shared.tenancy.namespace(key).is_some()
+            && let Some(namespace) = Live::read(&self.shared.client.api(&NAMESPACES), "", key).await?
+            && !is_terminating(&namespace)
+        {
+            ignore_gone(self.follow(&namespace).await)?;
         }
         Ok(None)
     }
@@ -51,32 +57,57 @@ impl Reconciler for Relabeler {
 impl Relabeler {
     /// Creates the controller and connects it to `queue`.
     pub fn new(shared: Arc<Shared>, queue: &Queue) -> Self {
-        let moved = queue.clone();
+        let own = queue.clone();
         shared.tenancy.namespaces.subscribe(move |change| {
-            if let (Some(old), Some(new)) = (&change.old, &change.new)
-                && old.label(TENANT_LABEL) != new.label(TENANT_LABEL)
-            {
-                moved.after(change.key(), DELAY);
+            let Some(new) = &change.new else { return own.after(change.key(), SUCCESSOR_DELAY) };
+            let is_moved = change.old.as_ref().is_some_and(|old| old.label(TENANT_LABEL) != new.label(TENANT_LABEL));
+            if is_moved || new.annotation(RELABEL).is_some() || has_leftovers(new) {
+                own.add(change.key());
             }
         });
         queue.add(STARTUP.to_owned());
         Relabeler { shared, queue: queue.clone() }
     }
 
-    /// Queues the namespaces whose default ServiceAccount is labelled with a former tenant.
-    async fn find_moved(&self) -> Result<(), Error> {
-        let params = ListParams {
-            label_selector: SELECTED.to_owned(),
-            field_selector: "metadata.name=default".to_owned(),
-            metadata_only: true,
-            ..ListParams::default()
-        };
-        for account in discovery::list(&self.shared.client, &SERVICE_ACCOUNTS, "", params).await? {
-            if account.label(SELECTED) != self.shared.tenancy.tenant_of(account.namespace()).as_deref() {
-                self.queue.add(account.namespace().to_owned());
+    async fn follow(&self, namespace: &Live) -> Result<(), Error> {
+        let (client, name, tenant) = (&self.shared.client, namespace.name(), namespace.label(TENANT_LABEL));
+        if namespace.annotation(RELABEL).is_some()
+            || self.default_accounts(name).await?.iter().any(|account| account.label(SELECTED) != tenant)
+        {
+            let mut resources = discovery::patchable(client).await?;
+            // The core group serves the same Events.
+            resources.retain(|resource| resource.group != "events.k8s.io");
+            resources.sort_by_key(|resource| *resource == SERVICE_ACCOUNTS);
+            for resource in &resources {
+                self.relabel(resource, name, tenant).await?;
             }
         }
-        Ok(())
+        let withdrawn = has_leftovers(namespace).then(|| Keys::unrecorded(namespace));
+        if let Some(keys) = &withdrawn {
+            rule_status::update_objects(client, name, keys, &Tenant::default(), &[]).await?;
+        }
+        let handle = Handle::new(&client.api(&NAMESPACES), Value::clone(namespace));
+        let finish = |latest: &Value| -> Result<Option<Patch>, Error> {
+            let is_same = |key: &str| latest.annotation(key) == namespace.annotation(key);
+            if latest.label(TENANT_LABEL) != tenant || !is_same(RELABEL) || withdrawn.is_some() && !is_same(UNRECORDED)
+            {
+                return Err(Error::Stale(handle.describe()));
+            }
+            let mut desired = latest.clone();
+            Field::Annotations.remove(&mut desired, RELABEL);
+            if let Some(keys) = &withdrawn {
+                keys.on(NAMESPACE).remove_from(&mut desired);
+                Field::Annotations.remove(&mut desired, UNRECORDED);
+            }
+            Ok(metadata::patch(latest, &desired).map(Patch::Merge))
+        };
+        handle.write(&PatchParams::default(), &finish).await
+    }
+
+    async fn default_accounts(&self, namespace: &str) -> Result<Vec<Value>, client::Error> {
+        let field_selector = "metadata.name=default".to_owned();
+        let params = ListParams { field_selector, metadata_only: true, ..ListParams::default() };
+        discovery::list(&self.shared.client, &SERVICE_ACCOUNTS, namespace, params).await
     }
 
     async fn relabel(&self, resource: &Resource, namespace: &str, tenant: Option<&str>) -> Result<(), Error> {
@@ -92,18 +123,28 @@ impl Relabeler {
             listed => listed?,
         };
         let labels: Map = TENANT_LABELS.into_iter().map(|label| (label, Value::from(tenant))).collect();
-        let patch = Patch::Merge(map! { "metadata" => map! { "labels" => labels } }.into());
+        let patch = Value::from(map! { "metadata" => map! { "labels" => labels } });
         // The former Tenant finds its generated objects by their labels, and deletes them.
-        let is_outdated = |o: &&Value| o.label(SELECTED) != tenant && o.label(MANAGED_BY) != Some(CONTROLLER);
-        for object in objects.iter().filter(is_outdated) {
-            let name = object.name();
-            match ignore_gone(client.api(resource).patch(namespace, name, &patch, &PatchParams::default()).await) {
-                Err(error) if matches!(error.code(), 400 | 403 | 422) => {
-                    tracing::warn!(%error, namespace, kind = %resource.kind, name, "failed to update the tenant labels");
+        let is_outdated = |it: &Value| it.label(SELECTED) != tenant && it.label(MANAGED_BY) != Some(CONTROLLER);
+        for object in objects.into_iter().filter(is_outdated) {
+            let object = Handle::new(&client.api(resource), object);
+            match object.patch(|latest| is_outdated(latest).then(|| patch.clone())).await {
+                Err(Error::Gone(_)) => {}
+                Err(Error::Request(error)) if matches!(error.code(), 400 | 403 | 422) => {
+                    tracing::warn!(%error, object = object.describe(), "failed to update the tenant labels");
+                }
+                // The admission of a replica whose cache is late has restored the previous labels.
+                Ok(()) if object.latest().label(SELECTED).is_some_and(|label| Some(label) != tenant) => {
+                    return Err(Error::Stale(object.describe()));
                 }
                 patched => patched?,
             }
         }
         Ok(())
     }
+}
+
+/// Returns whether a namespace without a tenant has metadata that a Tenant has applied.
+fn has_leftovers(namespace: &Value) -> bool {
+    namespace.label(TENANT_LABEL).is_none() && namespace.annotation(UNRECORDED).is_some()
 }

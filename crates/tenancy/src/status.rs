@@ -1,11 +1,11 @@
 //! Status updates for Tenants, quotas and the configuration.
 
 use crate::api::CONFIGURATIONS;
-use crate::generated::ignore_gone;
 use crate::shared::Shared;
-use client::{Api, Error, Patch, PatchParams};
+use client::{Api, Error};
 use kinds::read::Read;
 use object::{Map, Value, map};
+use runtime::internal::controller::{Handle, ignore_gone};
 use runtime::status::{self, Condition};
 
 /// The condition that lists settings without effect. It is absent if there are none.
@@ -48,18 +48,21 @@ pub fn report_unenforced(shared: &Shared, limit: &Value, unenforced: &[String]) 
     }
 }
 
-/// Replaces the status of an object if it differs, and fails with a conflict if the object has changed or was replaced.
-/// Empty lists are omitted, except `namespaces`, `targets` and a configuration's `tenants`.
-pub async fn write_status(api: &Api, object: &Value, mut status: Map) -> Result<(), Error> {
+/// Replaces the status of an object if it differs. It never reaches a successor, and fails with a conflict if another client
+/// has changed the status.
+pub async fn write_status(api: &Api, object: &Value, status: Map) -> Result<(), Error> {
     let required = if api.resource().kind == CONFIGURATIONS.kind { "tenants" } else { "namespaces" };
-    status.retain(|key, value| {
-        key == required || key == "targets" || value.as_array().is_none_or(|list| !list.is_empty())
-    });
+    let status = without_empty_lists(status, required);
     if *object.members("status") == status {
         return Ok(());
     }
-    let version =
-        map! { "op" => "add", "path" => "/metadata/resourceVersion", "value" => object.meta_str("resourceVersion") };
-    let patch = Patch::Json(vec![version, map! { "op" => "add", "path" => "/status", "value" => status }].into());
-    ignore_gone(api.patch(object.namespace(), object.name(), &patch, &PatchParams::status()).await)
+    Ok(ignore_gone(Handle::new(api, object.clone()).set_status(status).await)?)
+}
+
+/// Omits the empty lists of a status, except `required` and `targets`.
+pub fn without_empty_lists(mut status: Map, required: &str) -> Map {
+    status.retain(|key, value| {
+        key == required || key == "targets" || value.as_array().is_none_or(|list| !list.is_empty())
+    });
+    status
 }

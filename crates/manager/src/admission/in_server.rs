@@ -80,7 +80,10 @@ impl Admission for Unmanaged {
         _: &'a mut Vec<String>,
     ) -> Step<'a, ()> {
         Box::pin(async move {
-            self.0.validate(&request(&attributes), object).await.map_err(|why| forbidden(&attributes, &why))
+            self.0
+                .validate(&request(&attributes), object)
+                .await
+                .map_err(|it| forbidden(&attributes, &it.into_message()))
         })
     }
 

@@ -4,6 +4,7 @@
 //! of autoscalers, because an autoscaler can be older than the protection of its target.
 
 use super::protection::protectors;
+use super::rejection::Rejection;
 use crate::api::discovery;
 use crate::resources::boundary::is_restricted;
 use crate::shared::Shared;
@@ -21,7 +22,7 @@ const AUTOSCALERS: Resource =
 
 /// Checks a write to `scale`. Every autoscaler of a protected object must be protected too, by the same parent or by an
 /// unrestricted one.
-pub(super) async fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
+pub(super) async fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), Rejection> {
     let parents_of = |group: &str, kind: &str, name: &str| {
         let [group, kind, namespace, name] = [group, kind, request.namespace, name].map(Into::into);
         protectors(shared, &ObjectKey { group, kind, namespace, name })
@@ -30,7 +31,7 @@ pub(super) async fn validate(shared: &Shared, request: &Request<'_>) -> Result<(
     let Some(parent) = parents.first().filter(|_| AUTOSCALER_USERS.contains(&request.user)) else { return Ok(()) };
     let mut autoscalers = discovery::list(&shared.client, &AUTOSCALERS, request.namespace, ListParams::default())
         .await
-        .map_err(|error| format!("failed to list HorizontalPodAutoscalers: {error}"))?;
+        .map_err(|error| Rejection::Unavailable(format!("failed to list HorizontalPodAutoscalers: {error}")))?;
     autoscalers.retain(|autoscaler| {
         let target = autoscaler.sub("spec").sub("scaleTargetRef");
         target.text("name") == request.name && target.text("kind").eq_ignore_ascii_case(request.kind)
@@ -46,5 +47,6 @@ pub(super) async fn validate(shared: &Shared, request: &Request<'_>) -> Result<(
     let (kind, name) = (parent.text("kind"), client::cache::key(parent));
     Err(format!(
         "the object is protected by {kind} {name}, which must also protect each HorizontalPodAutoscaler that targets it"
-    ))
+    )
+    .into())
 }

@@ -1,6 +1,7 @@
 //! The tenant boundary, for controllers of other kinds.
 
 use super::Admission;
+use super::rejection::Rejection;
 use crate::api::subject::is_superuser;
 use crate::resources::territory::TenantTerritory;
 use crate::shared::Shared;
@@ -103,11 +104,11 @@ impl Boundary {
     /// # Errors
     ///
     /// The access review fails.
-    pub async fn author(admission: &Admission, request: &Request<'_>) -> Result<Author, String> {
+    pub async fn author(admission: &Admission, request: &Request<'_>) -> Result<Author, Rejection> {
         match admission.shared.get() {
             Some(shared) => super::confinement::author(shared, request).await,
             None if is_superuser(request) => Ok(Author::Administrator),
-            None => Err(STARTING.to_owned()),
+            None => Err(STARTING.into()),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Records that a tenant member has written a TenantResource or a ResourcePermitTemplate.
 
+use super::rejection::Rejection;
 use super::{Context, is};
 use crate::api::{PERMIT_TEMPLATES, TENANT_RESOURCES};
 use crate::shared::Shared;
@@ -18,8 +19,8 @@ pub(super) fn concerns(request: &Request<'_>) -> bool {
 }
 
 /// Sets, retains or lifts the record. Returns whether the object changed.
-pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-    confinement::record(request.old, object, author(shared, request).await?)
+pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+    Ok(confinement::record(request.old, object, author(shared, request).await?)?)
 }
 
 /// Rejects a member's write without the record.
@@ -28,7 +29,7 @@ pub(super) async fn validate(
     request: &Request<'_>,
     object: &Value,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     let author = author(shared, request).await?;
     confinement::require(object, author)?;
     let has_account = ["serviceAccount", "impersonation"].iter().any(|field| object.sub("spec").has(field));
@@ -39,7 +40,7 @@ pub(super) async fn validate(
 }
 
 /// Classifies the sender of a request. A user who may do everything in the cluster is an administrator too.
-pub(super) async fn author(shared: &Shared, request: &Request<'_>) -> Result<Author, String> {
+pub(super) async fn author(shared: &Shared, request: &Request<'_>) -> Result<Author, Rejection> {
     if !shared.trust.is_guarded(request.namespace) {
         return Ok(Author::Administrator);
     } else if super::namespaces::is_exempt(shared, request) {
@@ -52,10 +53,12 @@ pub(super) async fn author(shared: &Shared, request: &Request<'_>) -> Result<Aut
 }
 
 /// Returns whether the sender of a request has the permission with these `resourceAttributes`.
-pub(super) async fn is_allowed(shared: &Shared, request: &Request<'_>, attributes: Map) -> Result<bool, String> {
+pub(super) async fn is_allowed(shared: &Shared, request: &Request<'_>, attributes: Map) -> Result<bool, Rejection> {
     let spec = map! { "user" => request.user, "groups" => request.groups.to_vec(), "resourceAttributes" => attributes };
     let review = map! { "apiVersion" => ACCESS_REVIEWS.api_version(), "kind" => &*ACCESS_REVIEWS.kind, "spec" => spec };
     let review = shared.client.api(&ACCESS_REVIEWS).create("", &review.into()).await;
-    let review = review.map_err(|error| format!("failed to review the permissions of {}: {error}", request.user))?;
+    let review = review.map_err(|error| {
+        Rejection::Unavailable(format!("failed to review the permissions of {}: {error}", request.user))
+    })?;
     Ok(review.sub("status").flag("allowed"))
 }

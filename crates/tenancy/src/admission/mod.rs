@@ -1,6 +1,7 @@
 //! Admission: defaults and validation for Capsule's kinds, tenant rules, and the protection of managed objects.
 //!
 //! * `namespaces`: which tenant a namespace belongs to, and who may change it;
+//! * `bookkeeping`: the work that a write to a namespace leaves for the controllers;
 //! * `rules`: the restrictions on objects in a tenant, one file per rule;
 //! * `specs`: validation of Capsule's own kinds;
 //! * `pools`: defaults and guards for resource pools and their claims;
@@ -10,6 +11,7 @@
 //! * [`webhooks`]: the requests that an external API server has to send here.
 
 mod autoscaling;
+mod bookkeeping;
 pub(crate) mod boundary;
 mod confinement;
 mod executors;
@@ -30,13 +32,14 @@ pub mod webhooks;
 pub(crate) use protection::{index_parents, reduce, watch_pages};
 
 use crate::api::subject::is_superuser;
-use crate::api::{GROUP, PERMITS, TENANTS, discovery};
+use crate::api::{GROUP, PERMITS, discovery};
 use crate::index::TENANT_LABEL;
 use crate::quota::batch::Batches;
 use crate::shared::Shared;
+use crate::tenant::provisioner::PROBE;
 use crate::trust::family::Family;
+use client::Resource;
 use client::resources::NAMESPACES;
-use client::{Cache, Resource};
 use object::Value;
 use parking_lot::Mutex;
 use protection::is_part_of_the_cluster;
@@ -128,7 +131,19 @@ impl Admission {
     pub async fn mutate_request(&self, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
         let request = &normalize(request, None);
         let Some(shared) = self.synced(request, Some(object)).await? else { return Ok(false) };
+        // An owner reference to a Tenant that only the cache still has would get the namespace deleted.
+        let mut confirmed = None;
+        while is(request, &NAMESPACES)
+            && let Some(tenant) = namespaces::intended_tenant(shared, request, object)
+            && confirmed.as_ref() != Some(&tenant)
+        {
+            Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, &tenant)).await.map_err(Rejection::from)?;
+            confirmed = Some(tenant);
+        }
         let mut changed = self.mutate(request, object)? | rules::mutate(shared, request, object).await?;
+        if is(request, &NAMESPACES) {
+            changed |= bookkeeping::mutate(shared, request, object);
+        }
         if confinement::concerns(request) {
             changed |= Box::pin(confinement::mutate(shared, request, object)).await?;
         }
@@ -244,13 +259,16 @@ impl Admission {
         }
     }
 
-    fn validate_cached(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
+    fn validate_cached(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), Rejection> {
         let request = &normalize(request, object);
         let Some(shared) = self.shared.get() else { return Ok(()) };
+        if is(request, &NAMESPACES) && (request.operation, request.name) == ("CREATE", PROBE) {
+            return Err(Rejection::Probe);
+        }
         protection::check(shared, request, object)?;
         generated::validate(shared, request, object)?;
         rules::cordoning::validate(shared, request)?;
-        match (request.group, request.resource, object) {
+        let checked = match (request.group, request.resource, object) {
             ("", "namespaces", _) => namespaces::validate(shared, &self.reserved, request, object),
             ("", "nodes", Some(node)) => nodes::validate(shared, request, node),
             _ if is(request, &PERMITS) && !request.subresource.is_empty() => Ok(()),
@@ -258,12 +276,13 @@ impl Admission {
             _ if is(request, &PERMITS) => permits::delete(shared, request),
             (GROUP, ..) => specs::validate(shared, request, object),
             _ => Ok(()),
-        }
+        };
+        Ok(checked?)
     }
 
     /// Waits until the caches hold the request's namespace and tenant, so that a write cannot outrun its restrictions.
     /// Returns `None` for the writes that a starting server needs before there are caches.
-    async fn synced(&self, request: &Request<'_>, object: Option<&Value>) -> Result<Option<&Arc<Shared>>, String> {
+    async fn synced(&self, request: &Request<'_>, object: Option<&Value>) -> Result<Option<&Arc<Shared>>, Rejection> {
         if !self.is_ready() {
             let is_governed = request.group == GROUP
                 || request.operation == "CREATE" && matches!(request.resource, "pods" | "persistentvolumeclaims")
@@ -285,7 +304,7 @@ impl Admission {
         let tenancy = &shared.tenancy;
         let is_unknown = !request.namespace.is_empty() && tenancy.namespace(request.namespace).is_none();
         if is_unknown || generated::needs_current_namespace(request, object) {
-            Box::pin(catch_up(shared, &tenancy.namespaces, &NAMESPACES, request.namespace)).await?;
+            Box::pin(tenancy.catch_up(&tenancy.namespaces, request.namespace)).await?;
         }
         let namespace = tenancy.namespace(request.namespace);
         let tenant =
@@ -294,28 +313,9 @@ impl Admission {
         let needs_current =
             is(request, &NAMESPACES) && object.is_some_and(|it| namespaces::drops_reference(request, it));
         if let Some(tenant) = tenant.filter(|tenant| needs_current || tenancy.tenants.get("", tenant).is_none()) {
-            Box::pin(catch_up(shared, &tenancy.tenants, &TENANTS, tenant)).await?;
+            Box::pin(tenancy.catch_up(&tenancy.tenants, tenant)).await?;
         }
         Ok(Some(shared))
-    }
-}
-
-/// Waits until a cache holds the current version of a cluster-scoped object or a later one, if the object exists.
-async fn catch_up(shared: &Shared, cache: &Cache, resource: &Resource, name: &str) -> Result<(), String> {
-    if !object::names::dns1123_subdomain(name).is_empty() {
-        return Ok(());
-    }
-    let live = shared
-        .client
-        .api(resource)
-        .find("", name)
-        .await
-        .map_err(|error| format!("failed to get {} {name}: {error}", resource.kind))?;
-    let Some(live) = live else { return Ok(()) };
-    let version = |object: &Value| object.meta_str("resourceVersion").parse::<u64>().ok();
-    match wait_until(|| cache.get("", name).is_some_and(|cached| version(&cached) >= version(&live))).await {
-        true => Ok(()),
-        false => Err(format!("the manager has not observed {} {name} yet; try again", resource.kind)),
     }
 }
 

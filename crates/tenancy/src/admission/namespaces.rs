@@ -5,15 +5,15 @@
 use super::protection::is_part_of_the_cluster;
 use crate::api::labels::TENANT_LABELS;
 use crate::api::matching::regex;
-use crate::api::subject::{Subject, is_superuser, split_account};
+use crate::api::objects::OwnerReference;
+use crate::api::subject::{is_superuser, split_account};
+use crate::api::tenant::Tenant;
 use crate::api::{GROUP, TENANTS};
 use crate::generated::reference;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::shared::Shared;
 use crate::tenant::owners::{is_owner, is_tenant_user};
-use crate::tenant::provisioner::{PROBE, PROBE_REJECTED};
 use client::resources::NAMESPACES;
-use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::Request;
@@ -28,13 +28,13 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
     if is_exempt(shared, request) || !request.subresource.is_empty() {
         return Ok(false);
     }
-    let before = namespace.sub("metadata").clone();
+    let before = namespace.metadata().cloned();
     let find = |name: Option<&str>| shared.tenancy.tenants.get("", name?);
     let (requested, is_administrator) = (tenant_label(namespace), shared.is_administrator(request));
     match request.old {
         None if requested.is_none() && !is_administrator => {
             if let Some(tenant) = choose_tenant(shared, request, namespace)? {
-                assign(namespace, Some(&tenant));
+                assign(namespace, Some(&tenant.object));
             }
         }
         None => {
@@ -44,8 +44,7 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
         }
         Some(old) if is_administrator && requested != tenant_label(old) => {
             // An administrator releases a namespace by removing the label and the reference; for a superuser, the label suffices.
-            let referenced =
-                references(namespace).first().map(|owner| owner.text("name")).filter(|_| !is_superuser(request));
+            let referenced = references(namespace).first().map(|owner| owner.name).filter(|_| !is_superuser(request));
             let tenant = find(requested.or(referenced));
             assign(namespace, tenant.as_deref());
         }
@@ -64,16 +63,32 @@ pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Val
             }
         }
     }
-    Ok(before != *namespace.sub("metadata"))
+    Ok(before.as_ref() != namespace.metadata())
 }
 
-/// Returns a warning if mutation has restored the owner reference that the `submitted` namespace lacked.
+/// Returns the name of the tenant that [`mutate`] would put a namespace in.
+pub(super) fn intended_tenant(shared: &Shared, request: &Request<'_>, namespace: &Value) -> Option<String> {
+    if is_exempt(shared, request) || !request.subresource.is_empty() {
+        return None;
+    }
+    let mut namespace = namespace.clone();
+    mutate(shared, request, &mut namespace).ok()?;
+    tenant_label(&namespace).map(str::to_owned)
+}
+
+/// Returns a warning if mutation has restored the owner reference that the `submitted` namespace lacked, or could not add one.
 pub fn restoration_warning(request: &Request<'_>, submitted: &Value, mutated: &Value) -> Option<String> {
-    let is_restored = super::is(request, &NAMESPACES) && drops_reference(request, submitted);
+    let tenant = tenant_label(mutated).filter(|_| super::is(request, &NAMESPACES))?;
+    if request.old.and_then(tenant_label) != Some(tenant) && references(mutated).is_empty() {
+        return Some(format!(
+            "the Tenant {tenant} does not exist or is being deleted, so the namespace has no owner reference, and is not deleted with a Tenant of that name"
+        ));
+    }
+    let is_restored = drops_reference(request, submitted);
     let owner = references(mutated).into_iter().next().filter(|_| is_restored)?;
     Some(format!(
         "the owner reference to the Tenant {} was kept, so the namespace is deleted with it; only administrators can remove it",
-        owner.text("name")
+        owner.name
     ))
 }
 
@@ -91,22 +106,19 @@ pub(super) fn validate(
     request: &Request<'_>,
     namespace: Option<&Value>,
 ) -> Result<(), String> {
-    if request.operation == "CREATE" && request.name == PROBE {
-        return Err(PROBE_REJECTED.to_owned());
-    }
     if !is_superuser(request) || shared.is_controller(request.user) {
         check_reserved(shared, registered, request.old, namespace)?;
     }
     if is_exempt(shared, request) || is_superuser(request) {
         return Ok(());
     }
+    namespace.into_iter().try_for_each(|namespace| super::bookkeeping::validate(request, namespace))?;
     let is_administrator = shared.is_administrator(request);
     let is_confined = !is_administrator && is_tenant_user(shared, request);
-    let tenant = namespace.or(request.old).and_then(tenant_label).and_then(|name| shared.tenancy.tenants.get("", name));
+    let tenant = shared.tenancy.of(namespace.or(request.old).unwrap_or(&Value::Null))?;
     let owns = tenant.as_ref().is_some_and(|tenant| is_owner(shared, tenant, request));
     // For `--cascade=orphan`, the garbage collector removes the reference, under whatever name it authenticates.
-    let is_orphaning =
-        tenant.as_ref().is_some_and(|it| is_deleted(it) && it.meta_list("finalizers").contains(&"orphan"));
+    let is_orphaning = tenant.as_ref().is_some_and(|it| it.is_orphaning());
     match (request.old, namespace) {
         (_, Some(new)) if drops_reference(request, new) && (is_administrator || is_orphaning && !is_confined) => {}
         (None, Some(new)) => {
@@ -148,7 +160,7 @@ pub(super) fn validate(
         }
         _ => {}
     }
-    match tenant.filter(|tenant| tenant.sub("spec").flag("cordoned") && !request.old.is_some_and(is_terminating)) {
+    match tenant.filter(|tenant| tenant.spec.cordoned && !request.old.is_some_and(is_terminating)) {
         Some(tenant) if is_confined || owns && !is_administrator => {
             Err(format!("tenant {:?} is cordoned: its namespaces cannot be created, changed or deleted", tenant.name()))
         }
@@ -158,7 +170,7 @@ pub(super) fn validate(
 
 /// Labels an object with the tenant of its namespace. Returns whether the object changed.
 pub(super) fn stamp(shared: &Shared, request: &Request<'_>, object: &mut Value) -> bool {
-    if request.namespace.is_empty() || !request.subresource.is_empty() || !object.has("metadata") {
+    if request.namespace.is_empty() || !request.subresource.is_empty() || object.metadata().is_none() {
         return false;
     }
     let Some(tenant) = shared.tenancy.tenant_of(request.namespace) else { return false };
@@ -178,9 +190,9 @@ pub(super) fn is_exempt(shared: &Shared, request: &Request<'_>) -> bool {
 }
 
 /// Returns the user's only tenant, or else the one whose name is the longest prefix of the namespace's.
-fn choose_tenant(shared: &Shared, request: &Request<'_>, namespace: &Value) -> Result<Option<Arc<Value>>, String> {
-    let mut owned = shared.tenancy.tenants();
-    owned.retain(|tenant| !is_deleted(tenant) && is_owner(shared, tenant, request));
+fn choose_tenant(shared: &Shared, request: &Request<'_>, namespace: &Value) -> Result<Option<Arc<Tenant>>, String> {
+    let mut owned = shared.tenancy.parsed();
+    owned.retain(|tenant| !tenant.is_deleted() && is_owner(shared, tenant, request));
     if owned.len() <= 1 {
         return Ok(owned.pop());
     }
@@ -192,14 +204,14 @@ fn choose_tenant(shared: &Shared, request: &Request<'_>, namespace: &Value) -> R
 }
 
 /// Checks that the tenant that a namespace names accepts it, and that it references no other.
-fn check_join(namespace: &Value, tenant: Option<&Value>) -> Result<(), String> {
-    let uid = tenant.map(|tenant| tenant.meta_str("uid"));
+fn check_join(namespace: &Value, tenant: Option<&Tenant>) -> Result<(), String> {
+    let uid = tenant.map(Tenant::uid);
     match (tenant_label(namespace), tenant) {
         (Some(name), None) => Err(format!("tenant {name:?} not found")),
-        (_, Some(tenant)) if is_deleted(tenant) => {
+        (_, Some(tenant)) if tenant.is_deleted() => {
             Err("tenant is terminating and does not accept new namespaces".to_owned())
         }
-        _ if references(namespace).iter().any(|owner| Some(owner.text("uid")) != uid) => {
+        _ if references(namespace).iter().any(|owner| Some(owner.uid) != uid) => {
             Err("tenant label and ownerReference must both be set consistently or both be absent".to_owned())
         }
         _ => Ok(()),
@@ -209,15 +221,14 @@ fn check_join(namespace: &Value, tenant: Option<&Value>) -> Result<(), String> {
 /// Returns the `registered` namespaces, and those that tenancy itself trusts.
 pub(super) fn reserved(shared: &Shared, registered: &Mutex<BTreeSet<String>>) -> BTreeSet<String> {
     let configuration = shared.configuration();
-    let administrators: Vec<Subject> = configuration.spec().list("administrators").iter().map(Subject::read).collect();
     let own = [
         // It holds the manager's ServiceAccount and the quota ledgers.
         crate::quota::ledger::namespace(shared),
         // Admission exempts its ServiceAccounts.
         "kube-system",
-        configuration.spec().sub("impersonation").text("globalDefaultServiceAccountNamespace"),
+        configuration.impersonation.global_default_service_account_namespace.as_str(),
     ];
-    let accounts = administrators.iter().filter_map(|subject| split_account(&subject.name));
+    let accounts = configuration.administrators.iter().filter_map(|subject| split_account(&subject.name));
     let mut reserved = registered.lock().clone();
     reserved.extend(own.into_iter().chain(accounts.map(|(namespace, _)| namespace)).map(str::to_owned));
     reserved
@@ -237,16 +248,15 @@ fn check_reserved(
     }
 }
 
-fn check_name(shared: &Shared, tenant: &Value, name: &str) -> Result<(), String> {
+fn check_name(shared: &Shared, tenant: &Tenant, name: &str) -> Result<(), String> {
     let configuration = shared.configuration();
-    let protected = configuration.spec().text("protectedNamespaceRegex");
+    let protected = &configuration.check()?.protected_namespace_regex;
     if !protected.is_empty() && regex(protected)?.is_match(name) {
         return Err(format!(
             "Creating namespaces with name matching {protected} regexp is not allowed; please, reach out to the system administrators"
         ));
     }
-    let is_forced =
-        tenant.sub("spec").sub("forceTenantPrefix").as_bool().unwrap_or(configuration.spec().flag("forceTenantPrefix"));
+    let is_forced = tenant.spec.force_tenant_prefix.unwrap_or(configuration.force_tenant_prefix);
     if is_forced && !has_prefix(tenant, name) {
         return Err(format!(
             "The Namespace name must start with '{}-' when ForceTenantPrefix is enabled in the Tenant.",
@@ -256,7 +266,7 @@ fn check_name(shared: &Shared, tenant: &Value, name: &str) -> Result<(), String>
     Ok(())
 }
 
-fn has_prefix(tenant: &Value, name: &str) -> bool {
+fn has_prefix(tenant: &Tenant, name: &str) -> bool {
     name.strip_prefix(tenant.name()).is_some_and(|rest| rest.starts_with('-'))
 }
 
@@ -264,29 +274,28 @@ fn tenant_label(namespace: &Value) -> Option<&str> {
     namespace.label(TENANT_LABEL).filter(|name| !name.is_empty())
 }
 
-fn is_tenant_reference(owner: &Value) -> bool {
-    owner.text("kind") == TENANTS.kind && owner.text("apiVersion").split('/').next() == Some(GROUP)
+fn is_tenant_reference(owner: &OwnerReference<'_>) -> bool {
+    owner.kind == TENANTS.kind && owner.api_version.split('/').next() == Some(GROUP)
 }
 
-fn references(namespace: &Value) -> Vec<&Value> {
-    namespace.sub("metadata").list("ownerReferences").iter().filter(|owner| is_tenant_reference(owner)).collect()
+fn references(namespace: &Value) -> Vec<OwnerReference<'_>> {
+    OwnerReference::of(namespace).filter(is_tenant_reference).collect()
 }
 
-/// Makes `tenant` the only Tenant that a namespace references, and sets the label.
+/// Makes `tenant` the only Tenant that a namespace references, and sets the label. The cache must have caught up with it.
 fn assign(namespace: &mut Value, tenant: Option<&Value>) {
-    let is_kept = |owner: &Value| {
-        tenant.is_some_and(|t| owner.text("uid") == t.meta_str("uid") && owner.text("name") == t.name())
+    let is_kept = |owner: &OwnerReference<'_>| {
+        tenant.is_some_and(|it| owner.uid == it.meta_str("uid") && owner.name == it.name())
     };
-    let mut owners = namespace.sub("metadata").list("ownerReferences").to_vec();
-    owners.retain(|owner| !is_tenant_reference(owner) || is_kept(owner));
+    let kept = OwnerReference::all(namespace).filter(|(owner, _)| !is_tenant_reference(owner) || is_kept(owner));
+    let mut owners: Vec<Value> = kept.map(|(_, entry)| entry.clone()).collect();
+    // A reference to a Tenant that is being deleted would delete the namespace.
+    let lacks_reference = !references(namespace).iter().any(is_kept);
+    owners.extend(tenant.filter(|it| lacks_reference && !is_deleted(it)).map(|it| reference(&TENANTS, it)));
+    if !owners.iter().eq(OwnerReference::all(namespace).map(|(_, entry)| entry)) {
+        namespace.set_at(&["metadata", "ownerReferences"], owners.into());
+    }
     if let Some(tenant) = tenant {
         namespace.set_at(&["metadata", "labels", TENANT_LABEL], tenant.name().into());
-        // A reference to a Tenant that is being deleted would delete the namespace.
-        if !owners.iter().any(is_tenant_reference) && !is_deleted(tenant) {
-            owners.push(reference(&TENANTS, tenant));
-        }
-    }
-    if owners != namespace.sub("metadata").list("ownerReferences") {
-        namespace.set_at(&["metadata", "ownerReferences"], owners.into());
     }
 }

@@ -1,6 +1,10 @@
 //! Why admission rejects a write, and whether the client should retry it.
 
+use crate::tenant::provisioner::PROBE_CAUSE;
 use object::Status;
+use runtime::internal::controller::Error;
+
+const PROBE_MESSAGE: &str = "this name is reserved for the check that tenant admission is active";
 
 /// The reason for rejecting a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -9,6 +13,8 @@ pub enum Rejection {
     Denied(String),
     /// The write could not be checked, and may succeed later.
     Unavailable(String),
+    /// The write is the manager's check that admission is active.
+    Probe,
 }
 
 impl Rejection {
@@ -17,19 +23,28 @@ impl Rejection {
         match self {
             Rejection::Denied(why) => forbidden(why),
             Rejection::Unavailable(why) => Status::new(503, "ServiceUnavailable", why).retry_after(1),
+            Rejection::Probe => forbidden(self.into_message()).with_cause(PROBE_CAUSE, "metadata.name", PROBE_MESSAGE),
         }
     }
 
     /// Returns the reason alone.
     pub fn into_message(self) -> String {
-        let (Rejection::Denied(why) | Rejection::Unavailable(why)) = self;
-        why
+        match self {
+            Rejection::Denied(why) | Rejection::Unavailable(why) => why,
+            Rejection::Probe => PROBE_MESSAGE.to_owned(),
+        }
     }
 }
 
 impl From<String> for Rejection {
     fn from(why: String) -> Self {
         Rejection::Denied(why)
+    }
+}
+
+impl From<Error> for Rejection {
+    fn from(error: Error) -> Self {
+        Rejection::Unavailable(error.to_string())
     }
 }
 

@@ -3,7 +3,9 @@
 //! It rejects about the same writes as webhooks that get no response, until another manager takes over.
 
 use super::protection::{PROTECTED_BY, is_part_of_the_cluster};
+use super::rejection::Rejection;
 use crate::api::subject::is_superuser;
+use crate::api::tenant::Tenant;
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, GROUP, POOLS, TENANTS};
 use crate::index::TENANT_LABEL;
 use crate::tenant::provisioner::{VALIDATING_WEBHOOKS, WEBHOOKS_NAME};
@@ -50,7 +52,7 @@ impl Unmanaged {
     /// # Errors
     ///
     /// The reason for rejecting the write.
-    pub async fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), String> {
+    pub async fn validate(&self, request: &Request<'_>, object: Option<&Value>) -> Result<(), Rejection> {
         let Some(client) = self.client.get() else { return Ok(()) };
         let failed = |error: Error| format!("failed to check for tenants and quotas: {error}");
         let unenforced = match object {
@@ -62,7 +64,7 @@ impl Unmanaged {
         };
         let Some(unenforced) = unenforced else { return Ok(()) };
         if !abandoned_kinds(client).await.map_err(failed)?.is_empty() {
-            return Err(format!("no manager enforces {unenforced}; {REMEDY}"));
+            return Err(format!("no manager enforces {unenforced}; {REMEDY}").into());
         }
         self.is_active.store(false, Ordering::Relaxed);
         Ok(())
@@ -95,7 +97,7 @@ async fn was_in_process(client: &Client) -> Result<bool, Error> {
 
 async fn needs_manager(client: &Client, request: &Request<'_>, object: Option<&Value>) -> Result<bool, Error> {
     if super::is(request, &TENANTS) && object.is_none() {
-        return Ok(request.old.is_some_and(|tenant| tenant.sub("spec").flag("preventDeletion")));
+        return Ok(request.old.is_some_and(Tenant::prevents_deletion));
     }
     // Users wrote the templates of the workloads that the cluster's controllers create.
     let is_workload = (request.operation, request.subresource) == ("CREATE", "")

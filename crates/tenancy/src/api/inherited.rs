@@ -2,35 +2,30 @@
 
 use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use client::{Client, Error, Patch, PatchParams};
-use keeper::guard::{WriteError, retry_on_conflict};
 use kinds::read::{Read, list_mut};
 use object::{Value, map};
+use runtime::internal::controller::{Handle, ignore_gone};
 
 /// Differs from the field manager of Stanchion's own CRDs, so that an upgrade never replaces an inherited schema.
 const MANAGER: &str = "stanchion-schema-extension";
 
 /// Adds the fields of `definition` that the installed CRD lacks.
 pub(super) async fn extend(client: &Client, definition: &Value) -> Result<(), Error> {
-    let (api, name) = (&client.api(&CUSTOM_RESOURCE_DEFINITIONS), definition.name());
-    retry_on_conflict(|_| async move {
-        let Some(mut live) = api.find("", name).await? else { return Ok(()) };
-        let added = add_missing(&mut live, definition);
-        if added.is_empty() {
-            return Ok(());
-        }
-        let patch = map! {
-            "metadata" => map! { "resourceVersion" => live.meta_str("resourceVersion") },
-            "spec" => map! { "versions" => live.sub("spec").sub("versions").clone() },
-        };
-        let params = PatchParams { field_manager: MANAGER.to_owned(), ..PatchParams::default() };
-        match api.patch("", name, &Patch::Merge(patch.into()), &params).await {
-            Err(error) if error.is_conflict() => return Err(WriteError::Conflict(error)),
-            patched => patched?,
-        };
-        tracing::info!(crd = name, fields = added.join(", "), "added fields to the existing CRD");
-        Ok(())
-    })
-    .await
+    let api = client.api(&CUSTOM_RESOURCE_DEFINITIONS);
+    let Some(live) = api.find("", definition.name()).await? else { return Ok(()) };
+    let added = add_missing(&mut live.clone(), definition);
+    let build = |latest: &Value| {
+        let mut extended = latest.clone();
+        let is_changed = !add_missing(&mut extended, definition).is_empty();
+        let spec = map! { "versions" => extended.sub("spec").sub("versions").clone() };
+        Ok(is_changed.then(|| Patch::Merge(map! { "spec" => spec }.into())))
+    };
+    let params = PatchParams { field_manager: MANAGER.to_owned(), ..PatchParams::default() };
+    ignore_gone(Handle::new(&api, live).write(&params, &build).await)?;
+    if !added.is_empty() {
+        tracing::info!(crd = definition.name(), fields = added.join(", "), "added fields to the existing CRD");
+    }
+    Ok(())
 }
 
 /// Adds to the schemas of `live` the fields that only `definition` has, and returns their paths. Every object that was

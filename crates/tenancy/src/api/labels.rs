@@ -41,10 +41,14 @@ pub const FINALIZER: &str = "controller.projectcapsule.dev/finalize";
 /// The annotation of the Tenant CRD that keeps owners from relabelling a namespace out of or into a limit.
 pub const PROTECT_LIMITS: &str = "tenancy.stanchion.dev/protect-limits";
 
-/// The two metadata maps.
-pub const METADATA: [&str; 2] = ["labels", "annotations"];
+/// The annotation of a namespace that lists applied metadata until the statuses of its Tenant record it.
+pub const UNRECORDED: &str = "tenancy.stanchion.dev/unrecorded-metadata";
+/// The annotation of a namespace whose objects may still have the labels of its previous tenant.
+pub const RELABEL: &str = "tenancy.stanchion.dev/relabel";
+/// The annotations of a namespace that only the manager and admission set.
+pub const BOOKKEEPING: [&str; 2] = [UNRECORDED, RELABEL];
 
-/// Returns whether Capsule defines a label or annotation. Metadata rules skip these keys.
+/// Returns whether Capsule or the manager defines a label or annotation. Metadata rules skip these keys.
 pub fn is_reserved(key: &str) -> bool {
     match key.split_once('/') {
         Some(("projectcapsule.dev", name)) => matches!(
@@ -66,6 +70,7 @@ pub fn is_reserved(key: &str) -> bool {
         Some(("capsule.clastix.io" | "protection.projectcapsule.dev" | "reconcile.projectcapsule.dev", _)) => true,
         _ => {
             key == NAME
+                || BOOKKEEPING.contains(&key)
                 || key == PROMOTE_OWNER
                 || [COUNT_QUOTA, COUNT_USED].iter().any(|prefix| key.starts_with(prefix.trim_end_matches('/')))
         }

@@ -1,10 +1,11 @@
 //! Selectors, regular expressions and lists of allowed or denied values.
 
-use kinds::read::Read;
-use object::Value;
 use object::selector::Labels;
+use object::{Value, map};
 use parking_lot::RwLock;
 use regexp::Regexp;
+use runtime::internal::typed::Raw;
+use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::LazyLock;
 
@@ -31,56 +32,132 @@ pub fn selects(selector: &Value, object: &Value) -> Result<bool, String> {
     Ok(Labels::from_object(selector)?.matches_object(object))
 }
 
-/// Returns whether a value holds a label selector with at least one requirement.
-pub fn has_selector(value: &Value) -> bool {
-    !value.members("matchLabels").is_empty() || !value.list("matchExpressions").is_empty()
+/// A label selector, or why it is invalid. The default matches everything.
+#[derive(Deserialize)]
+#[serde(from = "Raw")]
+pub struct Selector(pub Result<Labels, String>);
+
+impl Default for Selector {
+    fn default() -> Self {
+        Selector(Ok(Labels::default()))
+    }
 }
 
-/// Returns whether `{allowed, allowedRegex}` matches a value.
-pub fn is_allowed(list: &Value, value: &str) -> Result<bool, String> {
-    is_listed(list.list("allowed"), list.text("allowedRegex"), value)
+impl From<Raw> for Selector {
+    fn from(selector: Raw) -> Self {
+        Selector(Labels::from_object(&selector))
+    }
 }
 
-/// Returns whether `{denied, deniedRegex}` matches a value.
-pub fn is_denied(list: &Value, value: &str) -> Result<bool, String> {
-    is_listed(list.list("denied"), list.text("deniedRegex"), value)
+impl Selector {
+    pub fn matches(&self, object: &Value) -> Result<bool, String> {
+        Ok(self.0.as_ref().map_err(String::clone)?.matches_object(object))
+    }
 }
 
-/// Returns whether `{exact, exp, negate}` matches a value.
-pub fn matches(matcher: &Value, value: &str) -> Result<bool, String> {
-    Ok(is_listed(matcher.list("exact"), matcher.text("exp"), value)? != matcher.flag("negate"))
+/// The allowed names. A list of classes may also have a default and a label selector.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Allowed {
+    allowed: Option<Vec<String>>,
+    allowed_regex: Option<String>,
+    pub default: String,
+    match_labels: Raw,
+    match_expressions: Raw,
 }
 
-fn is_listed(exact: &[Value], pattern: &str, value: &str) -> Result<bool, String> {
-    Ok(exact.iter().any(|item| item.as_str() == Some(value)) || !pattern.is_empty() && regex(pattern)?.is_match(value))
+impl Allowed {
+    pub fn names(&self) -> &[String] {
+        self.allowed.as_deref().unwrap_or_default()
+    }
+
+    pub fn pattern(&self) -> &str {
+        self.allowed_regex.as_deref().unwrap_or_default()
+    }
+
+    /// Returns whether there is a list or a pattern, even an empty one.
+    pub fn restricts_names(&self) -> bool {
+        self.allowed.is_some() || self.allowed_regex.is_some()
+    }
+
+    pub fn contains(&self, name: &str) -> Result<bool, String> {
+        is_listed(self.names(), self.pattern(), name)
+    }
+
+    pub fn selector(&self) -> Selector {
+        let (labels, expressions) = (self.match_labels.0.clone(), self.match_expressions.0.clone());
+        Raw(map! { "matchLabels" => labels, "matchExpressions" => expressions }.into()).into()
+    }
+
+    pub fn has_selector(&self) -> bool {
+        !self.selector().0.is_ok_and(|labels| labels.is_empty())
+    }
 }
 
-/// Describes `{exact, exp, negate}` for a message.
-pub fn describe(matcher: &Value) -> String {
-    let not = if matcher.flag("negate") { "not " } else { "" };
-    let parts = [("exact", matcher.strings("exact").join(", ")), ("exp", matcher.text("exp").to_owned())];
-    let parts = parts.iter().filter(|(_, text)| !text.is_empty()).map(|(key, text)| format!("{not}{key}: {text}"));
-    parts.collect::<Vec<_>>().join("; ")
+impl std::fmt::Display for Allowed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (exact, pattern) = (self.names().join(", "), self.pattern());
+        f.write_str(&alternatives([
+            (!exact.is_empty()).then(|| format!("use one from the following list ({exact})")),
+            (!pattern.is_empty()).then(|| format!("use one matching the following regex ({pattern})")),
+            self.has_selector().then(|| "matching the label selector defined in the Tenant".to_owned()),
+        ]))
+    }
 }
 
-/// Describes `{allowed, allowedRegex}` and an inline label selector for a message.
-pub fn describe_allowed(list: &Value) -> String {
-    let (exact, pattern) = (list.strings("allowed").join(", "), list.text("allowedRegex"));
-    alternatives([
-        (!exact.is_empty()).then(|| format!("use one from the following list ({exact})")),
-        (!pattern.is_empty()).then(|| format!("use one matching the following regex ({pattern})")),
-        has_selector(list).then(|| "matching the label selector defined in the Tenant".to_owned()),
-    ])
+/// The forbidden keys.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Denied {
+    denied: Vec<String>,
+    pub denied_regex: String,
 }
 
-/// Describes `{denied, deniedRegex}` for a message.
-pub fn describe_denied(list: &Value) -> String {
-    let (exact, pattern) = (list.strings("denied").join(", "), list.text("deniedRegex"));
-    let denied = alternatives([
-        (!exact.is_empty()).then(|| format!("one of the following ({exact})")),
-        (!pattern.is_empty()).then(|| format!("matching the regex {pattern}")),
-    ]);
-    format!("Forbidden are {denied}")
+impl Denied {
+    pub fn contains(&self, key: &str) -> Result<bool, String> {
+        is_listed(&self.denied, &self.denied_regex, key)
+    }
+}
+
+impl std::fmt::Display for Denied {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (exact, pattern) = (self.denied.join(", "), &self.denied_regex);
+        let denied = alternatives([
+            (!exact.is_empty()).then(|| format!("one of the following ({exact})")),
+            (!pattern.is_empty()).then(|| format!("matching the regex {pattern}")),
+        ]);
+        write!(f, "Forbidden are {denied}")
+    }
+}
+
+/// The values that an entry of a rule applies to.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct Matcher {
+    pub exact: Vec<String>,
+    pub exp: String,
+    pub negate: bool,
+    /// For an image, the allowed pull policies.
+    pub policy: Vec<String>,
+}
+
+impl Matcher {
+    pub fn matches(&self, value: &str) -> Result<bool, String> {
+        Ok(is_listed(&self.exact, &self.exp, value)? != self.negate)
+    }
+}
+
+impl std::fmt::Display for Matcher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let not = if self.negate { "not " } else { "" };
+        let parts = [("exact", self.exact.join(", ")), ("exp", self.exp.clone())];
+        let parts = parts.iter().filter(|(_, text)| !text.is_empty()).map(|(key, text)| format!("{not}{key}: {text}"));
+        f.write_str(&parts.collect::<Vec<_>>().join("; "))
+    }
+}
+
+fn is_listed(exact: &[String], pattern: &str, value: &str) -> Result<bool, String> {
+    Ok(exact.iter().any(|item| item == value) || !pattern.is_empty() && regex(pattern)?.is_match(value))
 }
 
 fn alternatives<const N: usize>(parts: [Option<String>; N]) -> String {

@@ -8,13 +8,17 @@ pub(crate) mod inherited;
 pub(crate) mod labels;
 pub(crate) mod ledger;
 pub(crate) mod matching;
+pub(crate) mod metadata;
 mod migration;
+pub(crate) mod objects;
 pub(crate) mod permit;
 pub(crate) mod pool;
 pub(crate) mod quota;
 pub(crate) mod replication;
 pub(crate) mod resources;
+pub(crate) mod rule;
 pub(crate) mod subject;
+pub(crate) mod tenant;
 pub(crate) mod trust;
 pub(crate) mod unenforced;
 

@@ -1,14 +1,14 @@
 //! Users, groups and ServiceAccounts.
 
-use kinds::read::Read;
 use object::{Value, map};
 use runtime::admission::Request;
+use serde::{Deserialize, Serialize};
 
 /// The API group of RBAC.
 pub const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// A user, a group or a ServiceAccount.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub struct Subject {
     /// `User`, `Group` or `ServiceAccount`.
     pub kind: String,
@@ -20,14 +20,6 @@ impl Subject {
     /// Creates a subject.
     pub fn new(kind: &str, name: &str) -> Self {
         Subject { kind: kind.to_owned(), name: name.to_owned() }
-    }
-
-    /// Reads `{kind, name}`, or the subject of a binding.
-    pub fn read(value: &Value) -> Self {
-        match (value.text("kind"), value.text("namespace")) {
-            ("ServiceAccount", namespace) if !namespace.is_empty() => Subject::account(namespace, value.text("name")),
-            (kind, _) => Subject::new(kind, value.text("name")),
-        }
     }
 
     /// Returns the subject for a ServiceAccount.
@@ -46,21 +38,41 @@ impl Subject {
     }
 
     /// Returns the subject in the format of a binding.
-    pub fn to_rbac(&self) -> Value {
-        match (self.kind.as_str(), split_account(&self.name)) {
-            ("ServiceAccount", Some((namespace, name))) => {
-                map! { "kind" => "ServiceAccount", "name" => name, "namespace" => namespace }
-            }
-            ("ServiceAccount", None) => map! { "kind" => "ServiceAccount", "name" => self.name.as_str() },
-            (kind, _) => map! { "apiGroup" => RBAC, "kind" => kind, "name" => self.name.as_str() },
-        }
-        .into()
+    pub fn to_rbac(&self) -> RbacSubject {
+        let account = split_account(&self.name).filter(|_| self.kind == "ServiceAccount");
+        let (namespace, name) = account.unwrap_or(("", &self.name));
+        let [kind, namespace, name] = [self.kind.as_str(), namespace, name].map(str::to_owned);
+        RbacSubject { api_group: String::new(), kind, name, namespace }.with_defaults()
     }
 }
 
-/// Returns whether any of the subjects includes the user who sent a request.
-pub fn any_includes(subjects: &[Value], request: &Request<'_>) -> bool {
-    subjects.iter().any(|subject| Subject::read(subject).includes(request))
+/// A subject in the format of a binding.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct RbacSubject {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub api_group: String,
+    pub kind: String,
+    pub name: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+}
+
+impl RbacSubject {
+    /// Returns the subject as an API server stores it.
+    pub fn with_defaults(mut self) -> Self {
+        if self.kind != "ServiceAccount" && self.api_group.is_empty() {
+            RBAC.clone_into(&mut self.api_group);
+        }
+        self
+    }
+
+    pub fn subject(&self) -> Subject {
+        match self.kind.as_str() {
+            "ServiceAccount" if !self.namespace.is_empty() => Subject::account(&self.namespace, &self.name),
+            kind => Subject::new(kind, &self.name),
+        }
+    }
 }
 
 /// Returns the namespace and name in a ServiceAccount's user name.

@@ -1,5 +1,6 @@
 //! Fields that the API server accepts or prunes, and that have no effect.
 
+use super::tenant::Spec;
 use super::{configuration, definitions, inherited};
 use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use client::{Client, Error};
@@ -28,9 +29,9 @@ pub async fn inspect_crds(client: &Client) -> Result<HashMap<String, String>, Er
 }
 
 /// Returns a message for each field of a Tenant that has no effect.
-pub fn of_tenant(tenant: &Value) -> Vec<String> {
-    let owners = tenant.sub("spec").list("owners").iter().enumerate();
-    let owners = owners.filter(|(_, owner)| !owner.list("proxySettings").is_empty());
+pub fn of_tenant(spec: &Spec) -> Vec<String> {
+    let owners = spec.owners.iter().enumerate();
+    let owners = owners.filter(|(_, owner)| !owner.proxy_settings.is_empty());
     owners.map(|(i, _)| format!("spec.owners[{i}].proxySettings has no effect without capsule-proxy")).collect()
 }
 

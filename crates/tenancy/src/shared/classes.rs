@@ -1,13 +1,13 @@
 //! The storage, priority, runtime, ingress, gateway and device classes that a tenant may use.
 
 use crate::api::discovery;
-use crate::api::matching::{has_selector, is_allowed, selects};
+use crate::api::matching::Allowed;
+use crate::api::tenant::{Spec, Tenant};
 use client::cache::Selection;
 use client::{Cache, Client, Error};
-use kinds::read::Read;
-use object::{Map, Value};
+use object::Value;
 use parking_lot::RwLock;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// A kind of class.
@@ -16,36 +16,36 @@ pub struct Class {
     pub name: &'static str,
     group: &'static str,
     /// Where a Tenant's `spec` restricts it.
-    path: &'static [&'static str],
+    field: fn(&Spec) -> &Option<Allowed>,
 }
 
-pub const STORAGE: Class = Class { name: "Storage", group: "storage.k8s.io", path: &["storageClasses"] };
-pub const PRIORITY: Class = Class { name: "Priority", group: "scheduling.k8s.io", path: &["priorityClasses"] };
-pub const RUNTIME: Class = Class { name: "Runtime", group: "node.k8s.io", path: &["runtimeClasses"] };
+pub const STORAGE: Class = Class { name: "Storage", group: "storage.k8s.io", field: |spec| &spec.storage_classes };
+pub const PRIORITY: Class =
+    Class { name: "Priority", group: "scheduling.k8s.io", field: |spec| &spec.priority_classes };
+pub const RUNTIME: Class = Class { name: "Runtime", group: "node.k8s.io", field: |spec| &spec.runtime_classes };
 pub const INGRESS: Class =
-    Class { name: "Ingress", group: "networking.k8s.io", path: &["ingressOptions", "allowedClasses"] };
+    Class { name: "Ingress", group: "networking.k8s.io", field: |spec| &spec.ingress_options.allowed_classes };
 pub const GATEWAY: Class =
-    Class { name: "Gateway", group: "gateway.networking.k8s.io", path: &["gatewayOptions", "allowedClasses"] };
-pub const DEVICE: Class = Class { name: "Device", group: "resource.k8s.io", path: &["deviceClasses"] };
+    Class { name: "Gateway", group: "gateway.networking.k8s.io", field: |spec| &spec.gateway_options.allowed_classes };
+pub const DEVICE: Class = Class { name: "Device", group: "resource.k8s.io", field: |spec| &spec.device_classes };
 /// The classes in `status.classes`.
 const REPORTED: [&Class; 5] = [&STORAGE, &PRIORITY, &RUNTIME, &GATEWAY, &DEVICE];
 
 impl Class {
     /// Returns a tenant's restriction, if it has one.
-    pub fn restriction<'a>(&self, tenant: &'a Value) -> Option<&'a Value> {
-        tenant.sub("spec").at(self.path)
+    pub fn restriction<'a>(&self, tenant: &'a Tenant) -> Option<&'a Allowed> {
+        (self.field)(&tenant.spec).as_ref()
     }
 
     /// Returns whether a restriction allows the class `name`, whose object is `class` if it exists.
-    pub fn allows(&self, restriction: &Value, name: &str, class: Option<&Value>) -> Result<bool, String> {
-        if !name.is_empty() && restriction.text("default") == name || is_allowed(restriction, name)? {
+    pub fn allows(&self, restriction: &Allowed, name: &str, class: Option<&Value>) -> Result<bool, String> {
+        if !name.is_empty() && restriction.default == name || restriction.contains(name)? {
             return Ok(true);
         }
         // For these two kinds, a restriction without a list, a pattern or a selector allows every class.
-        let is_open = [RUNTIME.name, DEVICE.name].contains(&self.name)
-            && !restriction.has("allowed")
-            && !restriction.has("allowedRegex");
-        class.filter(|_| is_open || has_selector(restriction)).map_or(Ok(false), |class| selects(restriction, class))
+        let is_open = [RUNTIME.name, DEVICE.name].contains(&self.name) && !restriction.restricts_names();
+        let class = class.filter(|_| is_open || restriction.has_selector());
+        class.map_or(Ok(false), |class| restriction.selector().matches(class))
     }
 
     async fn resource(&self, client: &Client) -> Result<Option<client::Resource>, Error> {
@@ -85,15 +85,16 @@ impl Classes {
     }
 
     /// Returns `status.classes` of a tenant.
-    pub fn status(&self, tenant: &Value) -> Map {
+    pub fn status(&self, tenant: &Tenant) -> BTreeMap<String, Vec<String>> {
         let caches = self.0.read();
         let usable = |class: &Class| {
             let is_usable = |object: &Value| {
                 class.restriction(tenant).is_none_or(|r| class.allows(r, object.name(), Some(object)) == Ok(true))
             };
             let all = caches.get(class.name)?.list();
-            let names: Vec<&str> = all.iter().filter(|object| is_usable(object)).map(|object| object.name()).collect();
-            (!names.is_empty()).then(|| (class.name.to_lowercase(), Value::from(names)))
+            let names: Vec<_> =
+                all.iter().filter(|object| is_usable(object)).map(|object| object.name().to_owned()).collect();
+            (!names.is_empty()).then(|| (class.name.to_lowercase(), names))
         };
         REPORTED.into_iter().filter_map(usable).collect()
     }

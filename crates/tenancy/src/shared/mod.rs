@@ -10,7 +10,7 @@ pub(crate) mod rules;
 pub(crate) mod watches;
 
 use crate::api::configuration::{self, Configuration};
-use crate::api::subject::{any_includes, is_superuser};
+use crate::api::subject::is_superuser;
 use crate::index::Tenancy;
 use crate::resources::executor::Executor;
 use crate::resources::identity::Defaults;
@@ -20,7 +20,6 @@ use client::events::{EventType, Marks, Recorder};
 use client::internal::Priority;
 use client::{Cache, Client, Clock, Queue};
 use keeper::Keeper;
-use kinds::read::Read;
 use locks::Locks;
 use object::Value;
 use parking_lot::Mutex;
@@ -51,8 +50,9 @@ pub(crate) struct Shared {
     pub tenancy: Tenancy,
     pub trust: Arc<Trust>,
     pub quotas: Quotas,
-    pub custom_quotas: Arc<custom_quotas::CustomQuotas>,
     pub configurations: Arc<Cache>,
+    /// The configuration that was parsed last, with its source.
+    pub parsed_configuration: Mutex<(Option<Arc<Value>>, Arc<Configuration>)>,
     pub tenant_owners: Arc<Cache>,
     pub cluster_role_bindings: Arc<Cache>,
     /// ServiceAccounts that are labelled as owners.
@@ -98,8 +98,14 @@ impl Shared {
     }
 
     /// Returns the current configuration.
-    pub fn configuration(&self) -> Configuration {
-        Configuration(self.configurations.get("", configuration::NAME))
+    pub fn configuration(&self) -> Arc<Configuration> {
+        let (source, parsed) = &mut *self.parsed_configuration.lock();
+        let current = self.configurations.get("", configuration::NAME);
+        if current.as_ref().map(Arc::as_ptr) != source.as_ref().map(Arc::as_ptr) {
+            *parsed = Arc::new(current.as_deref().map(Configuration::read).unwrap_or_default());
+            *source = current;
+        }
+        parsed.clone()
     }
 
     /// Returns whether the API server is known not to call admission.
@@ -154,9 +160,8 @@ impl Shared {
 
     /// Records an event. The configuration specifies the namespace for events about cluster-scoped objects.
     pub fn event(&self, object: &Value, kind: EventType, reason: &str, message: &str) {
-        let configuration = self.configurations.get("", "default");
-        let namespace = configuration.as_deref().and_then(|c| c.str_at(&["spec", "events", "namespace"]));
-        let marks = Marks { namespace: namespace.unwrap_or_default(), ..Marks::default() };
+        let configuration = self.configuration();
+        let marks = Marks { namespace: &configuration.events.namespace, ..Marks::default() };
         let end = message.char_indices().nth(LONGEST_EVENT).map_or(message.len(), |(at, _)| at);
         let message = message.get(..end).unwrap_or(message);
         self.recorder.event_with(object, marks, kind, reason, message);
@@ -186,6 +191,6 @@ impl Shared {
 
     /// Whether whoever writes is an administrator: by the configuration, or of the cluster.
     pub fn is_administrator(&self, request: &Request<'_>) -> bool {
-        is_superuser(request) || any_includes(self.configuration().spec().list("administrators"), request)
+        is_superuser(request) || self.configuration().administrators.iter().any(|it| it.includes(request))
     }
 }

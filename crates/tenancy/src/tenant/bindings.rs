@@ -1,68 +1,55 @@
 //! The RoleBindings in a tenant's namespaces. They have the same names as Capsule's, so a migration recreates none.
 
 use super::identity;
-use super::owners::{Owners, Promotions};
+use super::owners::Access;
 use crate::api::TENANTS;
-use crate::api::labels::{METADATA, ROLE_BINDING, TENANT_LABELS};
-use crate::api::matching::selects;
-use crate::api::subject::{RBAC, Subject};
+use crate::api::labels::{ROLE_BINDING, TENANT_LABELS};
+use crate::api::metadata::{Field, entries};
+use crate::api::objects::RoleBinding;
+use crate::api::subject::{RBAC, RbacSubject, Subject};
+use crate::api::tenant::Tenant;
 use crate::generated::Generated;
 use crate::index::TENANT_LABEL;
-use crate::shared::Shared;
-use kinds::read::Read;
 use object::{Value, map};
+use runtime::internal::typed;
 use std::collections::BTreeMap;
 
 /// Returns the RoleBindings of one namespace.
-pub fn desired(
-    shared: &Shared,
-    generated: &Generated,
-    tenant: &Value,
-    namespace: &Value,
-    owners: &Owners,
-    promotions: &Promotions,
-) -> Vec<Value> {
-    let spec = tenant.sub("spec");
+pub fn desired(generated: &Generated, tenant: &Tenant, namespace: &Value, access: &Access) -> Vec<Value> {
     let mut bindings = BTreeMap::new();
-    let mut add = |role: &str, subjects: &[Value], metadata: &Value| {
+    let mut add = |role: &str, subjects: &[RbacSubject], metadata: Option<[&BTreeMap<String, String>; 2]>| {
         let hash = hash(role, subjects);
         let mut binding =
-            generated.object((&TENANTS, tenant), namespace.name(), &format!("capsule:managed:{hash}"), &hash);
-        for field in METADATA {
-            for (key, value) in metadata.members(field).iter() {
-                binding.metadata_mut().object_entry(field).get_or_insert(key, || value.clone());
+            generated.object((&TENANTS, &*tenant.object), namespace.name(), &format!("capsule:managed:{hash}"), &hash);
+        for (field, key, value) in metadata.into_iter().flat_map(|[labels, annotations]| entries(labels, annotations)) {
+            if field.value(&binding, key).is_none() {
+                field.set(&mut binding, key, value);
             }
         }
         binding.set_at(&["roleRef"], map! { "apiGroup" => RBAC, "kind" => "ClusterRole", "name" => role }.into());
-        binding.set_at(&["subjects"], subjects.iter().map(with_defaults).collect::<Vec<_>>().into());
+        let subjects: Vec<_> = subjects.iter().cloned().map(RbacSubject::with_defaults).collect();
+        binding.set_at(&["subjects"], typed::write(&subjects));
         bindings.insert(hash, binding);
     };
-    for (owner, roles) in owners {
-        let declared = spec.list("owners").iter().find(|declared| Subject::read(declared) == *owner);
-        roles.iter().for_each(|role| add(role, &[owner.to_rbac()], declared.unwrap_or(&Value::Null)));
+    for (owner, roles) in &access.owners {
+        let declared = tenant.spec.owners.iter().find(|declared| declared.subject() == *owner);
+        roles.iter().for_each(|role| add(role, &[owner.to_rbac()], declared.map(|it| [&it.labels, &it.annotations])));
     }
-    let rules = spec.list("rules").iter().filter(|rule| selects(rule.sub("namespaceSelector"), namespace) == Ok(true));
-    for binding in spec
-        .list("additionalRoleBindings")
-        .iter()
-        .chain(rules.flat_map(|rule| rule.sub("permissions").list("bindings")))
-    {
-        add(binding.text("clusterRoleName"), binding.list("subjects"), binding);
+    for binding in tenant.bindings_in(namespace) {
+        add(&binding.cluster_role_name, &binding.subjects, Some([&binding.labels, &binding.annotations]));
     }
-    for ((account, targets), roles) in promotions {
+    for ((account, targets), roles) in &access.promotions {
         if targets.iter().any(|target| target == namespace.name()) {
-            roles.iter().for_each(|role| add(role, &[account.to_rbac()], &Value::Null));
+            roles.iter().for_each(|role| add(role, &[account.to_rbac()], None));
         }
     }
     if identity::is_requested(tenant) {
         let user = [Subject::new("User", &identity::user(tenant.name())).to_rbac()];
-        identity::roles(shared, tenant, namespace).iter().for_each(|role| add(role, &user, &Value::Null));
+        identity::roles(tenant, &access.declared, namespace).iter().for_each(|role| add(role, &user, None));
     }
     let prefix = format!("capsule-{}-", tenant.name());
     for live in generated.cache.in_namespace(namespace.name()).iter().filter(|live| live.name().starts_with(&prefix)) {
-        let is_equivalent =
-            |binding: &&mut Value| ["roleRef", "subjects"].iter().all(|field| binding.get(field) == live.get(field));
-        if let Some(binding) = bindings.values_mut().find(is_equivalent) {
+        if let Some(binding) = bindings.values_mut().find(|it| RoleBinding::read(it) == RoleBinding::read(live)) {
             keep_identity(binding, live);
         }
     }
@@ -74,16 +61,15 @@ fn keep_identity(binding: &mut Value, live: &Value) {
     binding.set_at(&["metadata", "name"], live.name().into());
     for key in [TENANT_LABEL, ROLE_BINDING].into_iter().chain(TENANT_LABELS) {
         match live.label(key) {
-            Some(value) => binding.set_at(&["metadata", "labels", key], value.into()),
-            None => _ = binding.remove_at(&["metadata", "labels", key]),
+            Some(value) => Field::Labels.set(binding, key, value),
+            None => Field::Labels.remove(binding, key),
         }
     }
 }
 
 /// Computes FNV-1a over the role and the subjects' fields, each prefixed with its length.
-fn hash(role: &str, subjects: &[Value]) -> String {
-    let fields =
-        subjects.iter().flat_map(|subject| ["apiGroup", "kind", "namespace", "name"].map(|field| subject.text(field)));
+fn hash(role: &str, subjects: &[RbacSubject]) -> String {
+    let fields = subjects.iter().flat_map(|it| [&it.api_group, &it.kind, &it.namespace, &it.name].map(String::as_str));
     let bytes = [role]
         .into_iter()
         .chain(fields)
@@ -94,12 +80,4 @@ fn hash(role: &str, subjects: &[Value]) -> String {
 /// Computes the 64-bit FNV-1a hash.
 pub(super) fn fnv(bytes: impl Iterator<Item = u8>) -> u64 {
     bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
-}
-
-fn with_defaults(subject: &Value) -> Value {
-    let mut subject = subject.clone();
-    if subject.text("kind") != "ServiceAccount" {
-        kinds::read::default_text(&mut subject, "apiGroup", RBAC);
-    }
-    subject
 }

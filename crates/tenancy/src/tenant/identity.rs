@@ -3,24 +3,29 @@
 //! It has the roles that the Tenant grants to its owners, in the tenant's namespaces only. It belongs to no group, because an
 //! owner's groups may have permissions elsewhere. The RoleBindings exist once the user has been requested.
 
-use super::owners;
+use super::owners::{self, Owners};
 use crate::api::TENANTS;
 use crate::api::labels::ROLE_BINDING;
-use crate::api::matching::selects;
+use crate::api::objects::RoleBinding;
 use crate::api::subject::Subject;
+use crate::api::tenant::Tenant;
 use crate::resources::executor::Executor;
 use crate::shared::Shared;
+use client::cache::Selection;
 use client::resources::ROLE_BINDINGS;
-use client::{Error, ListParams, Patch, PatchParams};
-use kinds::read::Read;
+use client::{Cache, Error, ListParams};
 use object::{Value, map};
+use runtime::internal::controller::Handle;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::resources::executor::TENANT_USERS as PREFIX;
 
 /// The annotation of a Tenant that requests the RoleBindings. Its value is the user name.
 const REQUESTED: &str = "tenancy.stanchion.dev/user";
+/// How long the Tenant controller may take to create them.
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the user name of a tenant.
 pub fn user(tenant: &str) -> String {
@@ -28,22 +33,15 @@ pub fn user(tenant: &str) -> String {
 }
 
 /// Returns whether the user of a tenant has been requested.
-pub fn is_requested(tenant: &Value) -> bool {
-    tenant.annotation(REQUESTED).is_some()
+pub fn is_requested(tenant: &Tenant) -> bool {
+    tenant.object.annotation(REQUESTED).is_some()
 }
 
-/// Returns the ClusterRoles of a tenant's user in one namespace.
-pub fn roles(shared: &Shared, tenant: &Value, namespace: &Value) -> BTreeSet<String> {
-    let (spec, owners) = (tenant.sub("spec"), owners::declared(shared, tenant));
-    let rules = spec.list("rules").iter().filter(|rule| selects(rule.sub("namespaceSelector"), namespace) == Ok(true));
-    let bindings = spec
-        .list("additionalRoleBindings")
-        .iter()
-        .chain(rules.flat_map(|rule| rule.sub("permissions").list("bindings")));
-    let binds_owner =
-        |binding: &&Value| binding.list("subjects").iter().any(|subject| owners.contains_key(&Subject::read(subject)));
-    let additional = bindings.filter(binds_owner).map(|binding| binding.text("clusterRoleName").to_owned());
-    owners.values().flatten().cloned().chain(additional).collect()
+/// Returns the ClusterRoles of a tenant's user in one namespace, given its [declared](owners::declared) owners.
+pub fn roles(tenant: &Tenant, owners: &Owners, namespace: &Value) -> BTreeSet<String> {
+    let bindings =
+        tenant.bindings_in(namespace).filter(|it| it.subjects.iter().any(|it| owners.contains_key(&it.subject())));
+    owners.values().flatten().chain(bindings.map(|binding| &binding.cluster_role_name)).cloned().collect()
 }
 
 /// Ensures that an executor has its RoleBindings if it is a tenant's user. Returns whether any had to be awaited.
@@ -58,12 +56,13 @@ pub async fn prepare(shared: &Shared, executor: &Executor) -> Result<bool, Error
 }
 
 /// Ensures that a tenant's user has its RoleBindings in one namespace. Returns whether they had to be awaited.
-pub async fn grant(shared: &Shared, tenant: &Value, namespace: &Value) -> Result<bool, Error> {
-    let (uid, roles) = (namespace.meta_str("uid"), roles(shared, tenant, namespace));
+pub async fn grant(shared: &Shared, tenant: &Arc<Value>, namespace: &Value) -> Result<bool, Error> {
+    let tenant = &*shared.tenancy.parse(tenant).map_err(|error| Error::Content(error.to_string()))?;
+    let (uid, roles) = (namespace.meta_str("uid"), roles(tenant, &owners::declared(shared, tenant), namespace));
     if is_requested(tenant) && shared.granted.lock().get(uid) == Some(&roles) {
         return Ok(false);
     }
-    request(shared, tenant, namespace).await?;
+    Box::pin(request(shared, tenant, namespace.name(), &roles)).await?;
     let mut granted = shared.granted.lock();
     if granted.len() > 2 * shared.tenancy.namespaces.len() {
         granted.clear();
@@ -72,26 +71,36 @@ pub async fn grant(shared: &Shared, tenant: &Value, namespace: &Value) -> Result
     Ok(true)
 }
 
-/// Requests the RoleBindings of a tenant's user, and waits briefly for those in one namespace.
-async fn request(shared: &Shared, tenant: &Value, namespace: &Value) -> Result<(), Error> {
-    let subject = Subject::new("User", &user(tenant.name()));
-    if !is_requested(tenant) {
-        let metadata = map! { "annotations" => map! { REQUESTED => subject.name.as_str() } };
-        let patch = Patch::Merge(map! { "metadata" => metadata }.into());
-        shared.client.api(&TENANTS).patch("", tenant.name(), &patch, &PatchParams::default()).await?;
+/// Requests the RoleBindings of a tenant's user, and waits for those in one namespace.
+async fn request(shared: &Shared, tenant: &Tenant, namespace: &str, roles: &BTreeSet<String>) -> Result<(), Error> {
+    let subject = Subject::new("User", &user(tenant.name())).to_rbac();
+    let patch = map! { "metadata" => map! { "annotations" => map! { REQUESTED => subject.name.as_str() } } };
+    let handle = Handle::new(&shared.client.api(&TENANTS), tenant.object.clone());
+    handle.patch(|latest| latest.annotation(REQUESTED).is_none().then(|| patch.clone().into())).await?;
+    let are_complete = |bindings: Vec<RoleBinding>| {
+        roles.iter().all(|role| bindings.iter().any(|it| it.role_ref.name == *role && it.subjects.contains(&subject)))
+    };
+    let (api, label_selector) = (shared.client.api(&ROLE_BINDINGS), ROLE_BINDING.to_owned());
+    let listed =
+        api.list(namespace, &ListParams { label_selector: label_selector.clone(), ..ListParams::default() }).await?;
+    if are_complete(listed.items.iter().map(RoleBinding::read).collect()) {
+        return Ok(());
     }
-    let params = ListParams { label_selector: ROLE_BINDING.to_owned(), ..ListParams::default() };
-    let (mut missing, subject) = (roles(shared, tenant, namespace), subject.to_rbac());
-    for attempt in 0..8 {
-        for binding in shared.client.api(&ROLE_BINDINGS).list(namespace.name(), &params).await?.items {
-            if binding.list("subjects").contains(&subject) {
-                missing.remove(binding.sub("roleRef").text("name"));
-            }
-        }
-        if missing.is_empty() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(10 << attempt)).await;
+    let cache = Cache::open(api, Selection { namespace: namespace.to_owned(), label_selector, ..Selection::default() });
+    let (sender, mut changes) = tokio::sync::watch::channel(());
+    cache.subscribe(move |_| sender.send_replace(()));
+    let created = async {
+        while !are_complete(cache.list().iter().map(|it| RoleBinding::read(it)).collect())
+            && changes.changed().await.is_ok()
+        {}
+    };
+    // A Tenant that cannot create one of the bindings says so in its status, and the others may suffice.
+    let has_failed = || shared.tenancy.tenant(tenant.name()).is_some_and(|it| !runtime::status::is_ready(&it));
+    match tokio::time::timeout(TIMEOUT, created).await {
+        Err(_) if !has_failed() => Err(Error::Transport(format!(
+            "the RoleBindings of {} in namespace {namespace} do not exist yet",
+            subject.name
+        ))),
+        _ => Ok(()),
     }
-    Ok(())
 }

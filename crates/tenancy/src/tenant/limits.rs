@@ -5,6 +5,7 @@ use crate::limits::{Kind, Limit, problem};
 use crate::shared::Shared;
 use client::Queue;
 use object::Value;
+use runtime::internal::controller::is_declared_change;
 use std::sync::Arc;
 
 /// The most limits that the condition names.
@@ -12,7 +13,7 @@ const MAX_REPORTED: usize = 10;
 
 /// Returns a message for each limit with a problem.
 pub fn problems(shared: &Shared, tenant: &Value, namespaces: &[Arc<Value>]) -> Vec<String> {
-    let local = namespaces.iter().flat_map(|it| Kind::CustomQuota.limits(shared.custom_quotas.list(it.name())));
+    let local = namespaces.iter().flat_map(|it| Kind::CustomQuota.limits(shared.quotas.custom.list(it.name())));
     let messages = Limit::cluster_scoped(shared, tenant.name()).into_iter().chain(local).filter_map(|limit| {
         let problem = problem(&limit.object)?;
         if is_owned_by(&limit.object, tenant) || limit.kind == Kind::CustomQuota {
@@ -31,7 +32,7 @@ pub fn subscribe(shared: &Shared, queue: &Queue) {
         let (tenancy, queue) = (shared.tenancy.clone(), queue.clone());
         kind.cache(shared).subscribe(move |change| {
             let [old, new] = [&change.old, &change.new].map(|limit| problem(limit.as_deref()?));
-            if old == new && (new.is_none() || !super::is_declared_anew(change)) {
+            if old == new && (new.is_none() || !is_declared_change(change)) {
                 return;
             }
             match (kind, crate::quota::confined_to(change.object())) {

@@ -1,16 +1,14 @@
 //! The owners of a tenant, and the users to whom tenancy applies. Both are computed from caches, never from a status.
 
 use super::identity;
-use crate::api::configuration::{DELETER, strings_or};
 use crate::api::labels;
-use crate::api::matching::selects;
-use crate::api::subject::{Subject, any_includes, split_account};
+use crate::api::objects::RoleBinding;
+use crate::api::subject::{Subject, split_account};
+use crate::api::tenant::{Tenant, TenantOwner};
 use crate::shared::Shared;
-use kinds::read::Read;
 use object::Value;
 use runtime::admission::Request;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The index of TenantOwners by the name of their subject.
 pub const BY_SUBJECT: &str = "subject";
@@ -22,64 +20,61 @@ pub type Owners = BTreeMap<Subject, Vec<String>>;
 /// ClusterRoles by promoted ServiceAccount and the namespaces in which it has them.
 pub type Promotions = BTreeMap<(Subject, Vec<String>), BTreeSet<String>>;
 
-/// Returns `spec.owners` merged with promoted ServiceAccounts, administrators and TenantOwners.
-pub fn owners(shared: &Shared, tenant: &Value) -> Owners {
-    let configuration = shared.configuration();
-    let mut owners = Owners::new();
-    let mut add = |subject: Subject, roles: Vec<&str>| {
-        let known = owners.entry(subject).or_default();
-        let is_merged = !known.is_empty();
-        known.extend(roles.into_iter().map(str::to_owned));
-        if is_merged {
-            known.sort();
-            known.dedup();
-        }
-    };
-    tenant.sub("spec").list("owners").iter().for_each(|owner| add(Subject::read(owner), cluster_roles(owner)));
-    promoted_owners(shared, tenant).into_iter().for_each(|account| add(account, configuration.promotion_roles()));
-    for administrator in configuration.spec().list("administrators") {
-        add(Subject::read(administrator), configuration.administrator_roles());
+/// Who has roles in a tenant's namespaces, apart from the subjects of its additional bindings.
+#[derive(Default)]
+pub struct Access {
+    /// `spec.owners` merged with promoted ServiceAccounts, administrators and TenantOwners.
+    pub owners: Owners,
+    /// See [`declared`].
+    pub declared: Owners,
+    pub promotions: Promotions,
+}
+
+impl Access {
+    pub fn of(shared: &Shared, tenant: &Tenant) -> Self {
+        let configuration = shared.configuration();
+        let mut owners = Owners::new();
+        let mut add = |subject: Subject, roles: &[String]| {
+            let known = owners.entry(subject).or_default();
+            let is_merged = !known.is_empty();
+            known.extend_from_slice(roles);
+            if is_merged {
+                known.sort();
+                known.dedup();
+            }
+        };
+        let roles = &configuration.rbac;
+        tenant.spec.owners.iter().for_each(|owner| add(owner.subject(), &owner.cluster_roles));
+        promoted_owners(shared, tenant).into_iter().for_each(|account| add(account, &roles.promotion_cluster_roles));
+        configuration.administrators.iter().for_each(|it| add(it.clone(), &roles.administration_cluster_roles));
+        matched(shared, tenant).iter().for_each(|owner| add(owner.subject(), &owner.cluster_roles));
+        Access { owners, declared: declared(shared, tenant), promotions: promotions(shared, tenant) }
     }
-    for owner in shared.tenant_owners.list().iter().filter(|owner| is_matched(tenant, owner)) {
-        add(Subject::read(owner.sub("spec")), cluster_roles(owner.sub("spec")));
-    }
-    owners
 }
 
 /// Returns `spec.owners` merged with the TenantOwners.
-pub fn declared(shared: &Shared, tenant: &Value) -> Owners {
-    let matched = shared.tenant_owners.list();
-    let matched = matched.iter().filter(|owner| is_matched(tenant, owner)).map(|owner| owner.sub("spec"));
+pub fn declared(shared: &Shared, tenant: &Tenant) -> Owners {
+    let own = tenant.spec.owners.iter().map(|owner| (owner.subject(), owner.cluster_roles.clone()));
     let mut owners = Owners::new();
-    for owner in tenant.sub("spec").list("owners").iter().chain(matched) {
-        owners.entry(Subject::read(owner)).or_default().extend(cluster_roles(owner).into_iter().map(str::to_owned));
+    for (subject, roles) in own.chain(matched(shared, tenant).into_iter().map(|it| (it.subject(), it.cluster_roles))) {
+        owners.entry(subject).or_default().extend(roles);
     }
     owners
 }
 
-/// Returns `status.owners`.
-pub fn to_status(owners: &Owners) -> Vec<Value> {
-    let entry = |(subject, roles): (&Subject, &Vec<String>)| {
-        let mut entry = subject.to_value();
-        entry.set_at(&["clusterRoles"], roles.clone().into());
-        entry
-    };
-    owners.iter().map(entry).collect()
-}
-
 /// Returns whether the user owns a tenant other than as an administrator.
-pub fn is_owner(shared: &Shared, tenant: &Value, request: &Request<'_>) -> bool {
-    any_includes(tenant.sub("spec").list("owners"), request)
+pub fn is_owner(shared: &Shared, tenant: &Tenant, request: &Request<'_>) -> bool {
+    tenant.spec.owners.iter().any(|owner| owner.subject().includes(request))
         || request.user.strip_prefix(identity::PREFIX) == Some(tenant.name())
-        || tenant_owners_of(shared, request).iter().any(|owner| is_matched(tenant, owner))
+        || is_tenant_owner(shared, request, |object, _| is_matched(tenant, object))
         || split_account(request.user).is_some()
             && promoted_owners(shared, tenant).iter().any(|account| account.includes(request))
 }
 
 /// Returns the configured users and the aggregated TenantOwners.
 pub fn users(shared: &Shared) -> BTreeSet<Subject> {
-    let owners = shared.tenant_owners.list();
-    let aggregated = owners.iter().filter(|owner| is_aggregated(owner)).map(|owner| Subject::read(owner.sub("spec")));
+    let owners = shared.tenant_owners.list().into_iter().filter_map(|object| TenantOwner::read(&object));
+    let aggregated = owners.filter(TenantOwner::is_aggregated).map(|owner| owner.subject());
     shared.configuration().users().into_iter().chain(aggregated).collect()
 }
 
@@ -87,27 +82,20 @@ pub fn users(shared: &Shared) -> BTreeSet<Subject> {
 /// role cannot be held without the checks that narrow it.
 pub fn is_tenant_user(shared: &Shared, request: &Request<'_>) -> bool {
     let configuration = shared.configuration();
-    let ignored = configuration.spec().strings("ignoreUserWithGroups");
-    let is_ignored = request.groups.iter().any(|group| ignored.contains(&group.as_str()));
+    let is_ignored = request.groups.iter().any(|group| configuration.ignore_user_with_groups.contains(group));
     let includes = |subject: Subject| subject.includes(request) && !(is_ignored && subject.kind == "Group");
-    let is_bound = |binding: &Arc<Value>| binding.list("subjects").iter().map(Subject::read).any(includes);
+    let is_bound = |binding: &Value| RoleBinding::read(binding).subjects.iter().any(|it| includes(it.subject()));
     split_account(request.user).is_some_and(|(namespace, _)| shared.tenancy.tenant_of(namespace).is_some())
         || request.user.starts_with(identity::PREFIX)
+        || configuration.error.is_some()
         || configuration.users().into_iter().any(includes)
-        || tenant_owners_of(shared, request)
-            .iter()
-            .any(|owner| is_aggregated(owner) && includes(Subject::read(owner.sub("spec"))))
-        || shared.cluster_role_bindings.indexed(BY_ROLE, configuration.provisioner()).iter().any(is_bound)
-}
-
-/// Returns whether a tenant lets its owners promote ServiceAccounts to owners.
-pub fn allows_owner_promotion(tenant: &Value) -> bool {
-    tenant.sub("spec").sub("permissions").flag("allowOwnerPromotion")
+        || is_tenant_owner(shared, request, |_, owner| owner.is_aggregated() && includes(owner.subject()))
+        || shared.cluster_role_bindings.indexed(BY_ROLE, &configuration.rbac.provisioner).iter().any(|it| is_bound(it))
 }
 
 /// Returns the ServiceAccounts that are promoted to owners of a tenant.
-pub fn promoted_owners(shared: &Shared, tenant: &Value) -> Vec<Subject> {
-    if !is_promotion_active(shared) || !allows_owner_promotion(tenant) {
+pub fn promoted_owners(shared: &Shared, tenant: &Tenant) -> Vec<Subject> {
+    if !is_promotion_active(shared) || !tenant.spec.permissions.allow_owner_promotion {
         return Vec::new();
     }
     let namespaces = shared.tenancy.all_namespaces(tenant.name());
@@ -116,20 +104,17 @@ pub fn promoted_owners(shared: &Shared, tenant: &Value) -> Vec<Subject> {
 }
 
 /// Evaluates `rules[].permissions.promotions`. An invalid selector promotes nothing.
-pub fn promotions(shared: &Shared, tenant: &Value) -> Promotions {
+fn promotions(shared: &Shared, tenant: &Tenant) -> Promotions {
     let mut promotions = Promotions::new();
-    for rule in tenant.sub("spec").list("rules").iter().filter(|_| is_promotion_active(shared)) {
+    for rule in tenant.spec.rules.iter().filter(|_| is_promotion_active(shared)) {
         let mut namespaces = shared.tenancy.all_namespaces(tenant.name());
-        namespaces.retain(|namespace| selects(rule.sub("namespaceSelector"), namespace) == Ok(true));
+        namespaces.retain(|namespace| rule.namespace_selector.matches(namespace) == Ok(true));
         let targets: Vec<String> = namespaces.iter().map(|namespace| namespace.name().to_owned()).collect();
-        for promotion in rule.sub("permissions").list("promotions") {
+        for promotion in &rule.permissions.promotions {
             let accounts = targets.iter().flat_map(|namespace| shared.promoted_accounts.in_namespace(namespace));
-            for account in accounts.filter(|account| selects(promotion.sub("selector"), account) == Ok(true)) {
+            for account in accounts.filter(|account| promotion.selector.matches(account) == Ok(true)) {
                 let key = (Subject::account(account.namespace(), account.name()), targets.clone());
-                promotions
-                    .entry(key)
-                    .or_default()
-                    .extend(promotion.strings("clusterRoles").into_iter().map(str::to_owned));
+                promotions.entry(key).or_default().extend(promotion.cluster_roles.iter().cloned());
             }
         }
     }
@@ -138,26 +123,29 @@ pub fn promotions(shared: &Shared, tenant: &Value) -> Promotions {
 
 /// Without admission, anyone who can label a ServiceAccount could promote it.
 fn is_promotion_active(shared: &Shared) -> bool {
-    shared.configuration().allows_promotion() && !shared.lacks_admission()
-}
-
-fn cluster_roles(owner: &Value) -> Vec<&str> {
-    strings_or(owner, "clusterRoles", &["admin", DELETER])
-}
-
-fn is_aggregated(owner: &Value) -> bool {
-    owner.at(&["spec", "aggregate"]) != Some(&Value::Bool(false))
+    shared.configuration().allow_service_account_promotion && !shared.lacks_admission()
 }
 
 /// Returns whether a TenantOwner owns a tenant.
-pub fn is_matched(tenant: &Value, owner: &Value) -> bool {
-    let selectors = tenant.sub("spec").sub("permissions").list("matchOwners");
+pub fn is_matched(tenant: &Tenant, owner: &Value) -> bool {
     owner.label(labels::TENANT) == Some(tenant.name())
-        || selectors.iter().any(|selector| selects(selector, owner) == Ok(true))
+        || tenant.spec.permissions.match_owners.iter().any(|selector| selector.matches(owner) == Ok(true))
 }
 
-fn tenant_owners_of(shared: &Shared, request: &Request<'_>) -> Vec<Arc<Value>> {
+fn matched(shared: &Shared, tenant: &Tenant) -> Vec<TenantOwner> {
+    shared
+        .tenant_owners
+        .list()
+        .iter()
+        .filter(|it| is_matched(tenant, it))
+        .filter_map(|it| TenantOwner::read(it))
+        .collect()
+}
+
+/// Returns whether a TenantOwner that meets a condition includes the user.
+fn is_tenant_owner(shared: &Shared, request: &Request<'_>, condition: impl Fn(&Value, &TenantOwner) -> bool) -> bool {
     let names = request.groups.iter().map(String::as_str).chain([request.user]);
-    let owners = names.flat_map(|name| shared.tenant_owners.indexed(BY_SUBJECT, name));
-    owners.filter(|owner| Subject::read(owner.sub("spec")).includes(request)).collect()
+    names.flat_map(|name| shared.tenant_owners.indexed(BY_SUBJECT, name)).any(|object| {
+        TenantOwner::read(&object).is_some_and(|owner| owner.subject().includes(request) && condition(&object, &owner))
+    })
 }

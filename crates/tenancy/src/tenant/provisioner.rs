@@ -6,15 +6,18 @@
 use super::narrowing::{Hold, is_narrowed};
 use super::{owners, roles};
 use crate::api::MANAGER;
-use crate::api::subject::{RBAC, Subject};
+use crate::api::objects::{OwnerReference, RoleBinding};
+use crate::api::subject::{RBAC, RbacSubject, Subject};
+use crate::generated::delete_unchanged;
 use crate::shared::Shared;
 use client::cache::Selection;
 use client::resources::{CLUSTER_ROLE_BINDINGS, NAMESPACES};
-use client::{Cache, DeleteParams, Error, Patch, PatchParams, Queue, Resource, WriteParams};
+use client::{Cache, Error, Patch, PatchParams, Queue, Resource, WriteParams};
 use keeper::tracking::CREATED_BY;
-use kinds::read::Read;
 use object::{Value, map};
 use parking_lot::Mutex;
+use runtime::internal::controller::{Live, is_declared_change};
+use runtime::internal::typed;
 use runtime::runner::Reconciler;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,8 +26,8 @@ use tokio::time::Instant;
 
 /// The name of the namespace in the probe.
 pub const PROBE: &str = "stanchion-admission-probe";
-/// The message that rejects the probe.
-pub const PROBE_REJECTED: &str = "this name is reserved for the check that tenant admission is active";
+/// The cause in the status that rejects the probe.
+pub const PROBE_CAUSE: &str = "AdmissionProbe";
 const REGISTRATION: &str = "admissionregistration.k8s.io";
 const MUTATING_WEBHOOKS: Resource =
     Resource::known(REGISTRATION, "v1", "mutatingwebhookconfigurations", "MutatingWebhookConfiguration", false);
@@ -75,7 +78,7 @@ impl Provisioner {
         for cache in [&shared.configurations, &shared.tenant_owners, &shared.promoted_owners] {
             let queue = queue.clone();
             cache.subscribe(move |change| {
-                if super::is_declared_anew(change) {
+                if is_declared_change(change) {
                     queue.add(KEY.to_owned());
                 }
             });
@@ -88,7 +91,7 @@ impl Provisioner {
         });
         let (own, promoted) = (queue.clone(), shared.promoted_owners.clone());
         shared.tenancy.tenants.subscribe(move |change| {
-            if !promoted.is_empty() && super::is_declared_anew(change) {
+            if !promoted.is_empty() && is_declared_change(change) {
                 own.add(KEY.to_owned());
             }
         });
@@ -108,8 +111,9 @@ impl Provisioner {
         let Err(error) = self.shared.client.api(&NAMESPACES).create_with("", &probe, &params).await else {
             return Ok(false);
         };
+        // An API server names a webhook only in its message.
         let message = error.to_string();
-        if message.contains(PROBE_REJECTED) {
+        if error.has_cause(PROBE_CAUSE) {
             Ok(true)
         } else if message.contains(&format!("webhook \"namespaces.{WEBHOOKS_NAME}")) {
             if self.started.elapsed() > GRACE && client::failures::should_warn("webhooks", "unreachable") {
@@ -126,40 +130,44 @@ impl Provisioner {
         }
     }
 
-    fn subjects(&self) -> Vec<Value> {
+    fn subjects(&self) -> Vec<RbacSubject> {
         let shared = &self.shared;
         let mut subjects = owners::users(shared);
-        subjects.extend(shared.configuration().spec().list("administrators").iter().map(Subject::read));
-        subjects.extend(shared.tenancy.tenants().iter().flat_map(|tenant| owners::promoted_owners(shared, tenant)));
+        subjects.extend(shared.configuration().administrators.iter().cloned());
+        subjects.extend(shared.tenancy.parsed().iter().flat_map(|tenant| owners::promoted_owners(shared, tenant)));
         // One malformed ServiceAccount name must not block the others.
         subjects
             .iter()
             .map(Subject::to_rbac)
-            .filter(|subject| subject.has("apiGroup") || subject.has("namespace"))
+            .filter(|subject| !subject.api_group.is_empty() || !subject.namespace.is_empty())
             .collect()
     }
 
     async fn bind(&self, name: &str, is_active: bool) -> Result<(), Error> {
+        let webhooks = Live::read(&self.shared.client.api(&VALIDATING_WEBHOOKS), "", WEBHOOKS_NAME).await?;
+        let reference = webhooks.and_then(|webhooks| webhooks.owner_reference());
+        // The cache may still show a configuration that is deleted.
+        let is_active = is_active && (reference.is_some() || self.webhooks.is_empty());
         let subjects = if is_active { self.subjects() } else { Vec::new() };
         let api = self.shared.client.api(&CLUSTER_ROLE_BINDINGS);
         let mut metadata = map! { "name" => name, "labels" => map! { CREATED_BY => roles::CREATOR } };
-        if let Some(webhooks) = self.webhooks.get("", WEBHOOKS_NAME) {
+        if let Some(reference) = reference {
             // Uninstalling the webhooks then revokes the permission, even if no manager runs.
-            metadata.insert("ownerReferences", vec![crate::generated::reference(&VALIDATING_WEBHOOKS, &webhooks)]);
+            metadata.insert("ownerReferences", vec![reference]);
         } else if is_active {
             metadata.insert("annotations", map! { roles::IN_PROCESS => "true" });
         }
         let binding = map! {
             "apiVersion" => CLUSTER_ROLE_BINDINGS.api_version(), "kind" => "ClusterRoleBinding", "metadata" => metadata,
-            "roleRef" => map! { "apiGroup" => RBAC, "kind" => "ClusterRole", "name" => name }, "subjects" => subjects,
+            "roleRef" => map! { "apiGroup" => RBAC, "kind" => "ClusterRole", "name" => name }, "subjects" => typed::write(&subjects),
         };
         let live = self.shared.cluster_role_bindings.get("", name);
         let binding = Value::from(binding);
         let is_current = live.is_some_and(|live| {
-            live.list("subjects") == binding.list("subjects")
+            RoleBinding::read(&live).subjects == subjects
                 && live.label(CREATED_BY) == Some(roles::CREATOR)
                 && live.annotation(roles::IN_PROCESS) == binding.annotation(roles::IN_PROCESS)
-                && live.sub("metadata").list("ownerReferences") == binding.sub("metadata").list("ownerReferences")
+                && OwnerReference::of(&live).eq(OwnerReference::of(&binding))
         });
         if !is_current {
             let apply = Patch::Apply { object: binding, manager: MANAGER.to_owned(), force: true };
@@ -167,7 +175,7 @@ impl Provisioner {
         }
         for old in self.shared.cluster_role_bindings.list() {
             if old.label(CREATED_BY) == Some(roles::CREATOR) && old.name() != name {
-                crate::generated::ignore_gone(api.delete("", old.name(), &DeleteParams::background()).await)?;
+                delete_unchanged(&api, &old).await?;
             }
         }
         Ok(())
@@ -195,7 +203,7 @@ impl Reconciler for Provisioner {
         }
         let configuration = self.shared.configuration();
         let applied = roles::apply(&self.shared.client, &configuration).await;
-        self.bind(configuration.provisioner(), is_active).await?;
+        self.bind(&configuration.rbac.provisioner, is_active && configuration.error.is_none()).await?;
         let is_expected = !is_active && (is_starting || is_registered);
         applied.map(|()| Some(Duration::from_secs(if is_expected { 1 } else { 60 })))
     }

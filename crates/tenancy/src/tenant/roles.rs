@@ -63,8 +63,8 @@ pub(crate) async fn apply(client: &Client, configuration: &Configuration) -> Res
     let deleter = vec![rule("", "namespaces", &["delete"])];
     let reader = ["rulestatuses", "customquotas"].map(|resource| rule(GROUP, resource, &["get", "list", "watch"]));
     for (name, rules, mut labels) in [
-        (configuration.provisioner(), provisioner, map! {}),
-        (configuration.deleter(), deleter, map! {}),
+        (configuration.rbac.provisioner.as_str(), provisioner, map! {}),
+        (configuration.rbac.deleter.as_str(), deleter, map! {}),
         (LIMITS_READER, reader.to_vec(), map! { AGGREGATE_TO_ADMIN => "true" }),
     ] {
         labels.insert(keeper::tracking::CREATED_BY, CREATOR);

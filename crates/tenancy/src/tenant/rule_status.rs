@@ -1,97 +1,88 @@
 //! The RuleStatus of a namespace, and the managed metadata of the objects that already exist in it.
-//!
-//! `status.rules` records the rules that were last applied, so metadata that is no longer managed can be removed.
 
-use super::metadata::{self, api_groups, entries, of_options, of_rules};
+use super::keys::Keys;
+use super::metadata;
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
-use crate::api::{RULE_STATUSES, TENANTS, discovery};
-use crate::generated::{Generated, ignore_gone};
+use crate::api::metadata::Metadata;
+use crate::api::rule::{GroupVersionKind, Rendered, managed};
+use crate::api::tenant::Tenant;
+use crate::api::{RULE_STATUSES, discovery};
+use crate::generated::Generated;
 use crate::shared::Shared;
 use crate::status::{ready_status, write_status};
 use client::resources::{ENDPOINT_SLICES, PODS, SERVICES};
-use client::{Error, ListParams, PatchParams, Resource};
-use kinds::read::{Read, list_mut};
+use client::{Client, ListParams, Resource};
 use object::Value;
-use runtime::status;
+use runtime::internal::controller::{Error, Handle, ignore_gone};
 
 /// The name of the RuleStatus in each namespace.
 pub const NAME: &str = "capsule-managed-rules";
 
-/// Publishes the rendered `rules` of a namespace. Existing objects are updated if the rules changed or `is_stale` is set.
-pub async fn reconcile(
-    shared: &Shared,
-    generated: &Generated,
-    tenant: &Value,
+/// The rules to publish in a namespace.
+pub struct Publication {
+    /// The RuleStatus, without its status.
+    pub object: Value,
+    pub rules: Vec<Rendered>,
+    /// Every key that may have been applied.
+    pub applied: Keys,
+    pub updates_objects: bool,
+}
+
+impl Publication {
+    /// Writes the RuleStatus. Its status comes last, because it replaces the record of what has to be withdrawn.
+    pub async fn execute(&self, shared: &Shared, generated: &Generated, tenant: &Tenant) -> Result<(), Error> {
+        let stored = generated.write(&self.object).await?;
+        if !self.applied.contains(&Keys::published(&stored)) {
+            return Err(Error::Stale(format!("RuleStatus {}", client::cache::key(&stored))));
+        }
+        if self.updates_objects {
+            update_objects(&shared.client, stored.namespace(), &self.applied, tenant, &self.rules).await?;
+        }
+        let mut status = ready_status(shared, &stored, &[], &[]);
+        status.insert("rules", self.rules.iter().map(Rendered::to_status).collect::<Vec<_>>());
+        Ok(write_status(&shared.client.api(&RULE_STATUSES), &stored, status).await?)
+    }
+}
+
+/// Returns the resources to which a Tenant's `podOptions` and `serviceOptions` add metadata.
+pub fn resources_with_options(tenant: &Tenant) -> Vec<Resource> {
+    [PODS, SERVICES, ENDPOINT_SLICES].into_iter().filter(|it| tenant.added_metadata(kind(it)).is_some()).collect()
+}
+
+/// Replaces the `applied` keys of the objects in a namespace with the metadata that a Tenant and its rules specify.
+pub async fn update_objects(
+    client: &Client,
     namespace: &str,
-    mut rules: Vec<Value>,
-    is_stale: bool,
+    applied: &Keys,
+    tenant: &Tenant,
+    rules: &[Rendered],
 ) -> Result<(), Error> {
-    let mut desired = generated.object((&TENANTS, tenant), namespace, NAME, NAME);
-    if !rules.is_empty() {
-        desired.set_at(&["spec"], rules.clone().into());
+    let mut resources = resources_with_options(tenant);
+    let keys = applied.union(&Keys::of(&Metadata::default(), rules)).on_objects();
+    for (group, kind) in keys.kinds() {
+        let found = discovery::find_kind(client, group, kind).await?;
+        resources.extend(found.filter(|found| found.namespaced && !resources.contains(found)));
     }
-    let live = generated.write(&desired).await?;
-    for rule in
-        rules.iter_mut().filter_map(|rule| rule.get_mut("enforce")).flat_map(|enforce| list_mut(enforce, "metadata"))
-    {
-        rule.set_at(&["apiGroups"], api_groups(rule).into());
-    }
-    if is_stale || !status::is_observed(&live) {
-        let (old, new) = (bodies(live.sub("status").list("rules")), bodies(&rules));
-        for resource in managed_resources(shared, tenant, &[&old[..], &new].concat()).await? {
-            update_objects(shared, tenant, &resource, namespace, &old, &new).await?;
-        }
-    }
-    let mut status = ready_status(shared, &live, &[], &[]);
-    status.insert("rules", rules);
-    write_status(&shared.client.api(&RULE_STATUSES), &live, status).await
-}
-
-/// Returns the `enforce` bodies of rules.
-pub fn bodies(rules: &[Value]) -> Vec<&Value> {
-    rules.iter().map(|rule| rule.sub("enforce")).collect()
-}
-
-async fn managed_resources(shared: &Shared, tenant: &Value, rules: &[&Value]) -> Result<Vec<Resource>, Error> {
-    let mut resources = vec![PODS, SERVICES, ENDPOINT_SLICES];
-    resources.retain(|resource| !of_options(tenant, (&resource.group, &resource.version, &resource.kind)).is_null());
-    let rules: Vec<&Value> = rules.iter().flat_map(|enforce| enforce.list("metadata")).collect();
-    for rule in rules {
-        if !entries(rule).any(|(_, _, policy)| policy.has("managed")) {
-            continue;
-        }
-        for group in api_groups(rule) {
-            for kind in rule.strings("kinds") {
-                let found = discovery::find_kind(&shared.client, group, kind.trim()).await?;
-                resources.extend(found.filter(|found| found.namespaced && !resources.contains(found)));
-            }
-        }
-    }
-    Ok(resources)
-}
-
-async fn update_objects(
-    shared: &Shared,
-    tenant: &Value,
-    resource: &Resource,
-    namespace: &str,
-    old: &[&Value],
-    new: &[&Value],
-) -> Result<(), Error> {
-    let kind = (&*resource.group, &*resource.version, &*resource.kind);
-    let (old, new) = (of_rules(old, kind, "managed"), of_rules(new, kind, "managed"));
-    let params = ListParams { metadata_only: true, ..ListParams::default() };
     let mut result = Ok(());
-    for live in discovery::list(&shared.client, resource, namespace, params).await? {
-        let mut desired = live.clone();
-        metadata::remove(&mut desired, &old);
-        metadata::set(&mut desired, of_options(tenant, kind));
-        metadata::set(&mut desired, &new);
-        if let Some(patch) = metadata::patch(&live, &desired).filter(|_| live.label(MANAGED_BY) != Some(CONTROLLER)) {
-            let patched =
-                shared.client.api(resource).patch(namespace, live.name(), &patch, &PatchParams::default()).await;
-            result = result.and(ignore_gone(patched));
+    for resource in &resources {
+        let (api, kind) = (client.api(resource), kind(resource));
+        let (old, new) =
+            (applied.on(kind), tenant.added_metadata(kind).cloned().unwrap_or_default().with(managed(rules, kind)));
+        let update = |object: &Value| {
+            let mut desired = object.clone();
+            old.remove_from(&mut desired);
+            new.set_on(&mut desired);
+            metadata::patch(object, &desired).filter(|_| object.label(MANAGED_BY) != Some(CONTROLLER))
+        };
+        let params = ListParams { metadata_only: true, ..ListParams::default() };
+        for object in discovery::list(client, resource, namespace, params).await? {
+            let object = Handle::new(&api, object);
+            result = result.and(ignore_gone(object.patch(&update).await));
         }
     }
     result
+}
+
+fn kind(resource: &Resource) -> GroupVersionKind<'_> {
+    (&*resource.group, &*resource.version, &*resource.kind)
 }

@@ -9,7 +9,7 @@ pub(super) mod unmanaged;
 pub(crate) mod webhooks;
 
 use super::rejection::Rejection;
-use super::{Context, catch_up, is, namespaces};
+use super::{Context, is, namespaces};
 use crate::api::amounts::{Amounts, excess};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
 use crate::api::ledger::ObjectRef;
@@ -152,8 +152,7 @@ async fn observe_limits(shared: &Shared, request: &Request<'_>) -> Result<(), Re
         // The API server may have selected the webhook by a label that the cache lacks.
         let limits = Limit::cluster_scoped(shared, "");
         if !limits.is_empty() && !limits.iter().any(applies) {
-            let caught_up = catch_up(shared, &shared.tenancy.namespaces, &NAMESPACES, request.namespace).await;
-            caught_up.map_err(|why| Rejection::Unavailable(why.into()))?;
+            shared.tenancy.catch_up(&shared.tenancy.namespaces, request.namespace).await?;
         }
     }
     if let Some(name) = tenant {

@@ -4,13 +4,16 @@ use super::super::confinement::is_allowed;
 use super::super::rejection::Rejection;
 use super::super::{Context, namespaces};
 use crate::api::labels::{NAME, PROTECT_LIMITS};
+use crate::api::metadata::{Field, Metadata};
+use crate::api::rule::{NAMESPACE, defaults, managed};
+use crate::api::tenant::Tenant;
 use crate::api::{GROUP, TENANTS_CRD};
 use crate::index::TENANT_LABEL;
 use crate::limits::{Kind, Limit};
 use crate::quota;
 use crate::shared::{Shared, rules};
+use crate::tenant::metadata;
 use crate::tenant::owners::{is_owner, is_tenant_user};
-use crate::tenant::{metadata, rule_status};
 use client::Error;
 use client::resources::CUSTOM_RESOURCE_DEFINITIONS;
 use kinds::read::Read;
@@ -28,12 +31,13 @@ pub(in crate::admission) async fn validate(
     namespace: &Value,
     context: &mut Context<'_>,
 ) -> Result<(), Rejection> {
-    let labels = |namespace: &Value| namespace.sub("metadata").members("labels").clone();
-    let tenant = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name));
-    let Some(tenant) = tenant.filter(|_| request.old.map(labels) != Some(labels(namespace))) else { return Ok(()) };
+    if request.old.is_some_and(|old| Field::Labels.of(old) == Field::Labels.of(namespace)) {
+        return Ok(());
+    }
     if namespaces::is_exempt(shared, request) || shared.is_administrator(request) {
         return Ok(());
     }
+    let Some(tenant) = shared.tenancy.of(namespace).map_err(String::from)? else { return Ok(()) };
     let is_member = is_tenant_user(shared, request) || is_owner(shared, &tenant, request);
     for (limit, direction) in moves(shared, &tenant, request.old, namespace)? {
         // Every tenant user may patch all namespaces, but an owner can grant that to others only for her own.
@@ -86,7 +90,7 @@ pub(crate) async fn report_unprotected(shared: Arc<Shared>) {
 /// Returns the limits that a namespace leaves, and those of others that it joins.
 fn moves(
     shared: &Shared,
-    tenant: &Value,
+    tenant: &Tenant,
     old: Option<&Value>,
     new: &Value,
 ) -> Result<Vec<(Limit, &'static str)>, String> {
@@ -95,15 +99,14 @@ fn moves(
         None => {
             let labels = map! { TENANT_LABEL => tenant.name(), NAME => new.name() };
             let mut bare = Value::from(map! { "metadata" => map! { "name" => new.name(), "labels" => labels } });
-            let defaults = of_rules(tenant, &bare, "default")?;
-            metadata::set(&mut bare, &defaults);
+            defaults(&rules::render(tenant, &bare)?, NAMESPACE).set_on(&mut bare);
             converge(tenant, &bare, &bare)?
         }
     };
     let after = converge(tenant, &before, new)?;
     // An administrator has chosen the labels that the Tenant sets.
     let mut granted = before.clone();
-    metadata::set(&mut granted, &declared(tenant, &after)?);
+    declared(tenant, &after)?.set_on(&mut granted);
     let mut elsewhere = after.clone();
     elsewhere.set_at(&["metadata", "labels", TENANT_LABEL], "another tenant".into());
     let siblings = shared.tenancy.all_namespaces(tenant.name());
@@ -113,8 +116,8 @@ fn moves(
 
     // The cache may lack the quotas of a Tenant that has just changed.
     let mut limits = Limit::cluster_scoped(shared, tenant.name());
-    limits.retain(|limit| !crate::index::is_owned_by(&limit.object, tenant));
-    limits.extend(quota::of_rules(tenant).into_iter().map(Limit::of_rule));
+    limits.retain(|limit| !crate::index::is_owned_by(&limit.object, &tenant.object));
+    limits.extend(quota::of_rules(&tenant.object).into_iter().map(Limit::of_rule));
     limits.retain(|limit| limit.selects(&before) != limit.selects(&after));
     let (mut left, mut joined): (Vec<_>, Vec<_>) = limits.into_iter().partition(|limit| limit.selects(&before));
     // A new namespace may take one of its tenant's limits instead of another.
@@ -126,23 +129,19 @@ fn moves(
 }
 
 /// Returns a namespace as the Tenant controller is going to label it, after a change from `previous`.
-fn converge(tenant: &Value, previous: &Value, namespace: &Value) -> Result<Value, String> {
+fn converge(tenant: &Tenant, previous: &Value, namespace: &Value) -> Result<Value, String> {
     let (mut applied, mut namespace) = (declared(tenant, previous)?, namespace.clone());
     for _ in 0..ROUNDS {
         let next = declared(tenant, &namespace)?;
-        metadata::remove(&mut namespace, &applied);
-        metadata::set(&mut namespace, &next);
+        applied.entries().for_each(|(field, key, _)| field.remove(&mut namespace, key));
+        next.set_on(&mut namespace);
         applied = next;
     }
     Ok(namespace)
 }
 
-fn declared(tenant: &Value, namespace: &Value) -> Result<Value, String> {
-    Ok(metadata::union(&[&metadata::of_namespace(tenant, namespace)?, &of_rules(tenant, namespace, "managed")?]))
-}
-
-fn of_rules(tenant: &Value, namespace: &Value, mode: &str) -> Result<Value, String> {
-    Ok(metadata::of_rules(&rule_status::bodies(&rules::render(tenant, namespace)?), metadata::NAMESPACE, mode))
+fn declared(tenant: &Tenant, namespace: &Value) -> Result<Metadata, String> {
+    Ok(metadata::of_namespace(tenant, namespace)?.with(managed(&rules::render(tenant, namespace)?, NAMESPACE)))
 }
 
 async fn is_protected(shared: &Shared) -> Result<bool, Error> {

@@ -1,6 +1,7 @@
 //! `rules[].audience`: the users to whom a rule applies.
 
-use crate::api::subject::Subject;
+use crate::api::rule::Rendered;
+use crate::api::tenant::Tenant;
 use crate::resources::boundary::is_restricted;
 use crate::shared::Shared;
 use crate::tenant::{identity, owners};
@@ -11,15 +12,21 @@ use runtime::admission::Request;
 
 /// Returns whether a write of `object` is in the audience of a rule. A write on behalf of members counts as an owner's, so
 /// that no controller is a way around the rule.
-pub(super) fn includes(shared: &Shared, tenant: &Value, rule: &Value, request: &Request<'_>, object: &Value) -> bool {
-    let audience = rule.list("audience");
+pub(super) fn includes(
+    shared: &Shared,
+    tenant: &Tenant,
+    rule: &Rendered,
+    request: &Request<'_>,
+    object: &Value,
+) -> bool {
+    let audience = &rule.audience;
     if audience.is_empty() {
         return true;
     }
     let is_controller = shared.is_controller(request.user);
     let is_delegated =
         request.user.starts_with(identity::PREFIX) || is_controller && is_declared_in_namespace(shared, object);
-    audience.iter().any(|entry| match (entry.text("kind"), entry.text("name")) {
+    audience.iter().any(|subject| match (subject.kind.as_str(), subject.name.as_str()) {
         ("Custom", "CapsuleUser") => {
             is_delegated || !shared.is_administrator(request) && owners::is_tenant_user(shared, request)
         }
@@ -27,11 +34,10 @@ pub(super) fn includes(shared: &Shared, tenant: &Value, rule: &Value, request: &
         ("Custom", "TenantOwner") => is_delegated || owners::is_owner(shared, tenant, request),
         ("Custom", "Controller") => is_controller,
         _ => {
-            let subject = Subject::read(entry);
             subject.includes(request)
                 || is_delegated
-                    && (owners::declared(shared, tenant).contains_key(&subject)
-                        || owners::users(shared).contains(&subject))
+                    && (owners::declared(shared, tenant).contains_key(subject)
+                        || owners::users(shared).contains(subject))
         }
     })
 }

@@ -1,7 +1,8 @@
 //! Allowed and default storage, priority, runtime, ingress, gateway and device classes.
 
 use super::{Check, Write, deny};
-use crate::api::matching::describe_allowed;
+use crate::api::objects::DeviceClaimSpec;
+use crate::api::tenant::read_spec;
 use crate::shared::classes::{Class, DEVICE, GATEWAY, INGRESS, PRIORITY, RUNTIME, STORAGE};
 use kinds::read::Read;
 use object::Value;
@@ -63,11 +64,11 @@ const DEVICE_CLASS: Reference =
 pub(super) async fn mutate(write: &Write<'_>, object: &mut Value) -> Check<bool> {
     let mut changed = false;
     for reference in references(write) {
-        let default = reference.class.restriction(write.tenant).map_or("", |restriction| restriction.text("default"));
+        let default = reference.class.restriction(write.tenant).map_or("", |restriction| restriction.default.as_str());
         if default.is_empty() {
             continue;
         }
-        if let Some(name) = reference.names(object).first()
+        if let Some(name) = reference.names(object)?.first()
             && (*name == default
                 || !find(write, reference, name).await?.is_some_and(|class| is_cluster_default(&class)))
         {
@@ -99,12 +100,9 @@ pub(super) async fn validate(write: &Write<'_>, object: &Value) -> Check {
     for reference in references(write) {
         let class = reference.class;
         let Some(restriction) = class.restriction(write.tenant) else { continue };
-        let names = reference.names(object);
+        let names = reference.names(object)?;
         if names.is_empty() && reference.is_required {
-            return deny(
-                reference.reason,
-                format!("A valid {} Class must be used: {}", class.name, describe_allowed(restriction)),
-            );
+            return deny(reference.reason, format!("A valid {} Class must be used: {restriction}", class.name));
         }
         for name in names {
             let must_exist = [GATEWAY.name, DEVICE.name].contains(&class.name);
@@ -117,11 +115,7 @@ pub(super) async fn validate(write: &Write<'_>, object: &Value) -> Check {
                 _ => {
                     return deny(
                         reference.reason,
-                        format!(
-                            "{} Class {name} is forbidden for the current Tenant: {}",
-                            class.name,
-                            describe_allowed(restriction)
-                        ),
+                        format!("{} Class {name} is forbidden for the current Tenant: {restriction}", class.name),
                     );
                 }
             }
@@ -144,21 +138,13 @@ fn references(write: &Write<'_>) -> &'static [Reference] {
 
 impl Reference {
     /// Returns every class that an object names.
-    fn names<'a>(&self, object: &'a Value) -> Vec<&'a str> {
-        let spec = object.sub("spec");
+    fn names<'a>(&self, object: &'a Value) -> Check<Vec<&'a str>> {
         if self.class.name == DEVICE.name {
-            let requests = spec.get("spec").unwrap_or(spec).sub(self.field).list("requests").iter();
-            let choices = requests.flat_map(|request| {
-                [request, request.sub("exactly")].into_iter().chain(request.list("firstAvailable"))
-            });
-            return choices
-                .filter_map(|choice| choice.str_at(&["deviceClassName"]))
-                .filter(|name| !name.is_empty())
-                .collect();
+            return Ok(read_spec::<DeviceClaimSpec<'_>>(object)?.classes());
         }
         // An empty storage class is a choice: it disables dynamic provisioning.
-        let names = [spec.str_at(&[self.field]), object.annotation(self.annotation)].into_iter().flatten();
-        names.filter(|name| !name.is_empty() || self.class.name == STORAGE.name).collect()
+        let names = [object.str_at(&["spec", self.field]), object.annotation(self.annotation)].into_iter().flatten();
+        Ok(names.filter(|name| !name.is_empty() || self.class.name == STORAGE.name).collect())
     }
 }
 

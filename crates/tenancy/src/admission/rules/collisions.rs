@@ -5,8 +5,10 @@
 //! replica sees a competing route. Tenants with the scope `Cluster` share one Lease, and every other tenant has its own.
 
 use super::{Check, Write, deny};
+use crate::api::objects::IngressSpec;
+use crate::api::tenant::{CollisionScope, Tenant, read_spec};
 use crate::api::{TENANTS, discovery};
-use crate::generated::reference;
+use crate::generated::{is_lost_race, reference};
 use crate::quota::digest;
 use crate::quota::ledger::{self, ATTEMPTS, LIFETIME};
 use crate::shared::Shared;
@@ -16,7 +18,9 @@ use client::{Cache, Error, ListParams, Resource};
 use kinds::read::Read;
 use object::{Value, json, map};
 use runtime::admission::Request;
+use runtime::internal::typed;
 use runtime::status::generation;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -44,8 +48,8 @@ pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -
     let competes = |namespace: &str, name: &str| match namespace == request.namespace {
         true => name != request.name,
         false => shared.tenancy.tenant_of(namespace).is_some_and(|other| match scope(tenant) {
-            "Cluster" => true,
-            "Tenant" => other == tenant.name(),
+            CollisionScope::Cluster => true,
+            CollisionScope::Tenant => other == tenant.name(),
             _ => false,
         }),
     };
@@ -65,8 +69,8 @@ pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -
             let live = shared.client.api(&INGRESSES).find(other.namespace(), other.name()).await?;
             check_free(&added, live.as_ref().map(routes).unwrap_or_default().keys().map(String::as_str))?;
         }
-        for entry in reservations.entries.iter().filter(|entry| competes(entry.text("namespace"), entry.text("name"))) {
-            check_free(&added, entry.strings("routes"))?;
+        for entry in reservations.entries.iter().filter(|entry| competes(&entry.namespace, &entry.name)) {
+            check_free(&added, entry.routes.iter().map(String::as_str))?;
         }
         reservations.insert(request, ingress, tenant.name(), &added, shared.now().as_second() + LIFETIME.as_secs());
         if lease == SHARED_LEASE && reservations.size_of(tenant.name()) > TENANT_SHARE {
@@ -86,7 +90,7 @@ pub(super) async fn reserve(write: &Write<'_>, ingress: &Value, dry_run: bool) -
 
 /// Drops the reservations of the stored routes that a write removes, so that they are free as soon as it succeeds.
 pub async fn release(shared: &Shared, request: &Request<'_>, ingress: Option<&Value>) {
-    let tenant = shared.tenancy.tenant_of(request.namespace).and_then(|name| shared.tenancy.tenants.get("", &name));
+    let tenant = shared.tenancy.namespace(request.namespace).and_then(|it| shared.tenancy.of(&it).ok()?);
     let Some(lease) = tenant.as_deref().and_then(lease_name) else { return };
     let removed = difference(request.old, ingress);
     if removed.is_empty() {
@@ -107,10 +111,24 @@ pub async fn release(shared: &Shared, request: &Request<'_>, ingress: Option<&Va
     }
 }
 
+/// The routes that one write adds to an Ingress.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Reservation {
+    tenant: String,
+    namespace: String,
+    name: String,
+    uid: String,
+    generation: i64,
+    routes: Vec<String>,
+    /// In Unix seconds.
+    expires: i64,
+}
+
 /// The unexpired reservations in a Lease.
 struct Reservations {
     lease: Option<Value>,
-    entries: Vec<Value>,
+    entries: Vec<Reservation>,
     /// See [`WATERMARK`].
     watermark: (u64, i64),
 }
@@ -124,8 +142,8 @@ impl Reservations {
     /// Parses a Lease at a time in Unix seconds.
     fn of(lease: Option<Value>, now: i64) -> Self {
         let stored = lease.as_ref().and_then(|lease| json::parse(lease.annotation(ANNOTATION)?.as_bytes()).ok());
-        let mut entries = stored.as_ref().and_then(Value::as_array).unwrap_or_default().to_vec();
-        entries.retain(|entry| entry.int("expires") > now);
+        let mut entries: Vec<Reservation> = stored.and_then(|stored| typed::read(&stored).ok()).unwrap_or_default();
+        entries.retain(|entry| entry.expires > now);
         let watermark = lease.as_ref().and_then(|lease| {
             let (version, until) = lease.annotation(WATERMARK)?.split_once(' ')?;
             version.parse().ok().zip(until.parse().ok().filter(|until| *until > now))
@@ -137,14 +155,14 @@ impl Reservations {
     fn drop_stored(&mut self, ingresses: &Cache) {
         let watermark = &mut self.watermark;
         self.entries.retain(|entry| {
-            let stored = ingresses.get(entry.text("namespace"), entry.text("name")).filter(|stored| {
-                let routes = stored.strings("routes");
-                stored.meta_str("uid") == entry.text("uid")
-                    && generation(stored) >= entry.int("generation")
-                    && entry.strings("routes").iter().all(|route| routes.binary_search(route).is_ok())
+            let stored = ingresses.get(&entry.namespace, &entry.name).filter(|stored| {
+                let routes = indexed_routes(stored);
+                stored.meta_str("uid") == entry.uid
+                    && generation(stored) >= entry.generation
+                    && entry.routes.iter().all(|route| routes.binary_search(route).is_ok())
             });
             let Some(version) = stored.and_then(|stored| version(&stored)) else { return true };
-            *watermark = (watermark.0.max(version), watermark.1.max(entry.int("expires")));
+            *watermark = (watermark.0.max(version), watermark.1.max(entry.expires));
             false
         });
     }
@@ -153,31 +171,31 @@ impl Reservations {
     fn insert(&mut self, request: &Request<'_>, ingress: &Value, tenant: &str, routes: &Routes<'_>, expires: i64) {
         let Request { namespace, name, .. } = *request;
         self.remove(namespace, name, routes);
-        let routes: Vec<String> = routes.keys().cloned().collect();
-        let entry = map! {
-            "tenant" => tenant, "namespace" => namespace, "name" => name, "routes" => routes, "expires" => expires,
-            "uid" => request.old.unwrap_or(ingress).meta_str("uid"), "generation" => request.old.map_or(0, generation) + 1,
-        };
-        self.entries.push(entry.into());
+        let uid = request.old.unwrap_or(ingress).meta_str("uid");
+        let [tenant, namespace, name, uid] = [tenant, namespace, name, uid].map(str::to_owned);
+        let (generation, routes) = (request.old.map_or(0, generation) + 1, routes.keys().cloned().collect());
+        self.entries.push(Reservation { tenant, namespace, name, uid, generation, routes, expires });
     }
 
     /// Returns the bytes that a tenant's reservations take.
     fn size_of(&self, tenant: &str) -> usize {
-        self.entries.iter().filter(|entry| entry.text("tenant") == tenant).map(|entry| json::to_vec(entry).len()).sum()
+        self.entries
+            .iter()
+            .filter(|entry| entry.tenant == tenant)
+            .map(|entry| json::to_vec(&typed::write(entry)).len())
+            .sum()
     }
 
     /// Removes routes from the reservations of an Ingress. Returns whether it had any reservation.
     fn remove(&mut self, namespace: &str, name: &str, routes: &Routes<'_>) -> bool {
         let mut is_found = false;
         self.entries.retain_mut(|entry| {
-            if (entry.text("namespace"), entry.text("name")) != (namespace, name) {
+            if entry.namespace != namespace || entry.name != name {
                 return true;
             }
             is_found = true;
-            entry.get_mut("routes").and_then(Value::as_array_mut).is_some_and(|reserved| {
-                reserved.retain(|route| route.as_str().is_some_and(|route| !routes.contains_key(route)));
-                !reserved.is_empty()
-            })
+            entry.routes.retain(|route| !routes.contains_key(route));
+            !entry.routes.is_empty()
         });
         is_found
     }
@@ -185,20 +203,20 @@ impl Reservations {
     /// Stores the reservations. Returns false if the Lease is missing or has changed.
     async fn write(&self, shared: &Shared) -> Result<bool, Error> {
         let Some(mut lease) = self.lease.clone() else { return Ok(false) };
-        lease.set_at(&["metadata", "annotations", ANNOTATION], json::to_string(&self.entries.clone().into()).into());
+        lease.set_at(&["metadata", "annotations", ANNOTATION], json::to_string(&typed::write(&self.entries)).into());
         let (version, until) = self.watermark;
         lease.set_at(&["metadata", "annotations", WATERMARK], format!("{version} {until}").into());
         match shared.client.api(&LEASES).update(&lease).await {
-            Err(error) if error.is_conflict() || error.is_not_found() => Ok(false),
+            Err(error) if is_lost_race(&error) => Ok(false),
             written => written.map(|_| true),
         }
     }
 }
 
-async fn create(shared: &Shared, name: &str, tenant: &Value) -> Result<(), Error> {
+async fn create(shared: &Shared, name: &str, tenant: &Tenant) -> Result<(), Error> {
     let mut metadata = map! { "name" => name };
     if name != SHARED_LEASE {
-        metadata.insert("ownerReferences", vec![reference(&TENANTS, tenant)]);
+        metadata.insert("ownerReferences", vec![reference(&TENANTS, &tenant.object)]);
     }
     let lease = map! { "apiVersion" => LEASES.api_version(), "kind" => &*LEASES.kind, "metadata" => metadata };
     ledger::create_internal(shared, &LEASES, &lease.into()).await
@@ -240,8 +258,8 @@ fn version(ingress: &Value) -> Option<u64> {
 async fn list(write: &Write<'_>) -> Result<Arc<Cache>, Error> {
     let own = write.shared.tenancy.all_namespaces(write.tenant.name());
     let namespaces = match scope(write.tenant) {
-        "Namespace" => vec![write.request.namespace],
-        "Tenant" => own.iter().map(|namespace| namespace.name()).collect(),
+        CollisionScope::Namespace => vec![write.request.namespace],
+        CollisionScope::Tenant => own.iter().map(|namespace| namespace.name()).collect(),
         _ => vec![""],
     };
     let mut ingresses = Vec::new();
@@ -262,24 +280,23 @@ fn check_free<'a>(added: &Routes<'_>, used: impl IntoIterator<Item = &'a str>) -
     )
 }
 
-fn scope(tenant: &Value) -> &str {
-    tenant.sub("spec").sub("ingressOptions").text("hostnameCollisionScope")
+fn scope(tenant: &Tenant) -> CollisionScope {
+    tenant.spec.ingress_options.hostname_collision_scope
 }
 
 /// Returns the name of a tenant's Lease, or `None` if the tenant allows collisions.
-fn lease_name(tenant: &Value) -> Option<String> {
+fn lease_name(tenant: &Tenant) -> Option<String> {
     match scope(tenant) {
-        "Cluster" => Some(SHARED_LEASE.to_owned()),
-        "Tenant" | "Namespace" => Some(format!("{SHARED_LEASE}-{}", tenant.meta_str("uid"))),
-        _ => None,
+        CollisionScope::Cluster => Some(SHARED_LEASE.to_owned()),
+        CollisionScope::Tenant | CollisionScope::Namespace => Some(format!("{SHARED_LEASE}-{}", tenant.uid())),
+        CollisionScope::Disabled => None,
     }
 }
 
 fn routes(ingress: &Value) -> Routes<'_> {
     let mut routes = Routes::new();
-    for rule in ingress.sub("spec").list("rules") {
-        let (host, paths) = (rule.text("host"), rule.sub("http").list("paths"));
-        routes.extend(paths.iter().map(|path| (digest(&format!("{host} {}", path.text("path")), 10), host)));
+    for rule in read_spec::<IngressSpec<'_>>(ingress).unwrap_or_default().rules.into_iter().flatten() {
+        routes.extend(rule.http.paths.iter().map(|it| (digest(&format!("{} {}", rule.host, it.path), 10), rule.host)));
     }
     routes
 }

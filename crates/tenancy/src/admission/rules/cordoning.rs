@@ -5,22 +5,21 @@ use crate::api::labels::CORDONED;
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::Shared;
 use crate::tenant::owners::{is_owner, is_tenant_user};
-use kinds::read::Read;
 use runtime::admission::Request;
 
 pub fn validate(shared: &Shared, request: &Request<'_>) -> Result<(), String> {
     let Some(namespace) = shared.tenancy.namespace(request.namespace) else { return Ok(()) };
-    let Some(tenant) = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.tenants.get("", name)) else {
+    let Some(tenant) = namespace.label(TENANT_LABEL).and_then(|name| shared.tenancy.find(name).transpose()) else {
         return Ok(());
     };
-    let is_cordoned = tenant.sub("spec").flag("cordoned") || namespace.label(CORDONED) == Some("true");
+    let is_cordoned = !tenant.as_ref().is_ok_and(|it| !it.spec.cordoned) || namespace.label(CORDONED) == Some("true");
     if !is_cordoned || !request.subresource.is_empty() || super::is_ephemeral(request) || is_terminating(&namespace) {
         return Ok(());
     }
-    if is_exempt(shared, request)
-        || shared.is_administrator(request)
-        || !is_tenant_user(shared, request) && !is_owner(shared, &tenant, request)
-    {
+    if is_exempt(shared, request) || shared.is_administrator(request) {
+        return Ok(());
+    }
+    if !is_owner(shared, &*tenant?, request) && !is_tenant_user(shared, request) {
         return Ok(());
     }
     let Request { namespace, operation, kind, name, .. } = request;

@@ -4,57 +4,53 @@
 //! allow rule for the property.
 
 use super::{Check, Write, deny};
-use crate::api::matching;
-use kinds::read::Read;
-use object::Value;
+use crate::api::matching::Matcher;
+use crate::api::rule::{Action, Enforce};
 
 /// The number of allowed entries that a message lists.
 const MAX_LISTED: usize = 10;
 
-/// A property of objects that rules restrict.
-pub struct Property {
+/// A property of objects that rules restrict with entries of type `T`.
+pub struct Property<T> {
     pub name: &'static str,
     /// The reason of the event for a denial.
     pub reason: &'static str,
     /// The plural that introduces the allowed entries.
     pub plural: &'static str,
     /// Returns whether an entry of a rule matches a value.
-    pub matches: fn(&Value, &str) -> Result<bool, String>,
+    pub matches: fn(&T, &str) -> Result<bool, String>,
     /// Describes an entry.
-    pub describe: fn(&Value) -> String,
+    pub describe: fn(&T) -> String,
     /// Formats the message for a deny or audit rule that matched.
-    pub message: fn(&Hit<'_>) -> String,
+    pub message: fn(&Hit<'_, T>) -> String,
 }
 
 /// A deny or audit entry that matched a value.
-pub struct Hit<'a> {
-    pub property: &'a Property,
-    pub entry: &'a Value,
+pub struct Hit<'a, T> {
+    pub property: &'a Property<T>,
+    pub entry: &'a T,
     pub value: &'a str,
     pub path: &'a str,
     pub is_audit: bool,
 }
 
-impl Property {
-    /// Returns a property whose entries are `{exact, exp, negate}`.
+impl Property<Matcher> {
     pub const fn matched(name: &'static str, reason: &'static str, plural: &'static str) -> Self {
-        let message: fn(&Hit<'_>) -> String = |hit| {
-            hit.because(&format!("matched {} rule {}", if hit.is_audit { "audit" } else { "denied" }, hit.rule()))
-        };
-        Property { name, reason, plural, matches: matching::matches, describe: matching::describe, message }
-    }
-
-    /// Returns a property whose entries are strings.
-    pub const fn listed(name: &'static str, reason: &'static str, plural: &'static str) -> Self {
-        Property {
-            matches: |entry, value| Ok(entry.as_str() == Some(value)),
-            describe: |entry| entry.as_str().unwrap_or_default().to_owned(),
-            ..Property::matched(name, reason, plural)
-        }
+        Property { name, reason, plural, matches: Matcher::matches, describe: |entry| entry.to_string(), message }
     }
 }
 
-impl Hit<'_> {
+impl Property<String> {
+    pub const fn listed(name: &'static str, reason: &'static str, plural: &'static str) -> Self {
+        Property { name, reason, plural, matches: |entry, value| Ok(entry == value), describe: String::clone, message }
+    }
+}
+
+fn message<T>(hit: &Hit<'_, T>) -> String {
+    hit.because(&format!("matched {} rule {}", if hit.is_audit { "audit" } else { "denied" }, hit.rule()))
+}
+
+impl<T> Hit<'_, T> {
     /// Describes the entry.
     pub fn rule(&self) -> String {
         (self.property.describe)(self.entry)
@@ -74,29 +70,30 @@ impl Hit<'_> {
 impl<'a> Write<'a> {
     /// Evaluates a non-empty value. `entries` returns the property's entries in an `enforce` body. Returns the entry that
     /// allowed the value, if any.
-    pub(super) fn evaluate<I>(
+    pub(super) fn evaluate<T, I>(
         &self,
-        property: &Property,
+        property: &Property<T>,
         value: &str,
         path: &str,
-        entries: impl Fn(&'a Value) -> I,
-    ) -> Check<Option<&'a Value>>
+        entries: impl Fn(&'a Enforce) -> I,
+    ) -> Check<Option<&'a T>>
     where
-        I: IntoIterator<Item = &'a Value>,
+        T: 'a,
+        I: IntoIterator<Item = &'a T>,
     {
-        let message = |entry, is_audit| (property.message)(&Hit { property, entry, value, path, is_audit });
+        let message = |entry: &T, is_audit| (property.message)(&Hit { property, entry, value, path, is_audit });
         let (mut allowed, mut decision) = (Vec::new(), None);
-        for rule in self.rules.iter().filter(|_| !value.is_empty()) {
-            let (action, mut first) = (rule.text("action"), None);
+        for rule in self.enforced().filter(|_| !value.is_empty()) {
+            let (action, mut first) = (rule.action, None);
             for entry in entries(rule) {
-                allowed.extend((action == "allow").then_some(entry));
+                allowed.extend((action == Action::Allow).then_some(entry));
                 if first.is_none() && (property.matches)(entry, value)? {
                     first = Some(entry);
                 }
             }
             match first {
-                Some(entry) if action == "audit" => self.audit(message(entry, true)),
-                Some(entry) => decision = Some((action == "allow", entry)),
+                Some(entry) if action == Action::Audit => self.audit(message(entry, true)),
+                Some(entry) => decision = Some((action == Action::Allow, entry)),
                 None => {}
             }
         }
@@ -122,15 +119,5 @@ impl<'a> Write<'a> {
     /// Records that an audit rule matched.
     pub(super) fn audit(&self, message: String) {
         self.audits.lock().push(message);
-    }
-}
-
-/// Returns the `workloads` of an `enforce` body if they apply to a target such as `pod/containers`, or else null.
-pub fn workloads<'a>(rule: &'a Value, target: &str) -> &'a Value {
-    let targets = rule.sub("workloads").list("targets");
-    if targets.is_empty() || targets.iter().any(|entry| entry.as_str() == Some(target)) {
-        rule.sub("workloads")
-    } else {
-        &Value::Null
     }
 }

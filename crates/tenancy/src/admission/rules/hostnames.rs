@@ -2,26 +2,30 @@
 
 use super::evaluation::Property;
 use super::{Check, Write, deny};
-use kinds::read::Read;
+use crate::api::matching::Matcher;
+use crate::api::objects::{IngressSpec, RouteSpec};
+use crate::api::rule::{Action, Enforce};
+use crate::api::tenant::read_spec;
 use object::Value;
 
-const HOSTNAME: Property = Property::matched("ingress hostname", "ForbiddenIngressHostname", "hostnames");
+const HOSTNAME: Property<Matcher> = Property::matched("ingress hostname", "ForbiddenIngressHostname", "hostnames");
 
 pub(super) fn validate<'a>(write: &Write<'a>, object: &Value) -> Check {
     let kind = write.request.kind;
-    let entries = |rule: &'a Value| match rule.sub("ingress") {
-        ingress if ingress.strings("types").contains(&kind) => ingress.list("hostnames"),
-        _ => &[],
+    let entries = |rule: &'a Enforce| -> &'a [Matcher] {
+        if rule.ingress.types.iter().any(|it| it == kind) { &rule.ingress.hostnames } else { &[] }
     };
-    let actions: Vec<&str> =
-        write.rules.iter().filter(|rule| !entries(rule).is_empty()).map(|rule| rule.text("action")).collect();
-    let hosts = hosts(kind, object.sub("spec"));
+    let actions: Vec<Action> = write.enforced().filter(|rule| !entries(rule).is_empty()).map(|it| it.action).collect();
+    if actions.is_empty() {
+        return Ok(());
+    }
+    let hosts = hosts(kind, object)?;
     // An empty hostname matches all traffic.
     for (path, _) in hosts.iter().filter(|(_, host)| host.is_empty()) {
-        if actions.contains(&"audit") {
+        if actions.contains(&Action::Audit) {
             write.audit(format!("empty hostname detected at {path} for {kind} by audit namespace rule"));
         }
-        if actions.iter().any(|action| *action != "audit") {
+        if actions.iter().any(|action| *action != Action::Audit) {
             return deny(
                 HOSTNAME.reason,
                 format!("hostname is required at {path} because hostname rules target {kind}"),
@@ -32,25 +36,25 @@ pub(super) fn validate<'a>(write: &Write<'a>, object: &Value) -> Check {
 }
 
 /// Returns each hostname with its path, and an empty one where a list has none.
-fn hosts<'a>(kind: &str, spec: &'a Value) -> Vec<(String, &'a str)> {
-    let each = |items: &'a [Value], path: &str, field: &str| -> Vec<(String, &'a str)> {
-        let host = |(i, item): (usize, &'a Value)| {
-            (path.replace("[]", &format!("[{i}]")), item.as_str().unwrap_or(item.text(field)).trim())
-        };
-        if items.is_empty() { vec![(path.to_owned(), "")] } else { items.iter().enumerate().map(host).collect() }
+fn hosts<'a>(kind: &str, object: &'a Value) -> Check<Vec<(String, &'a str)>> {
+    let each = |hosts: Vec<&'a str>, path: &str| -> Vec<(String, &'a str)> {
+        let host = |(i, host): (usize, &'a str)| (path.replace("[]", &format!("[{i}]")), host.trim());
+        if hosts.is_empty() { vec![(path.to_owned(), "")] } else { hosts.into_iter().enumerate().map(host).collect() }
     };
-    match kind {
-        "Route" => vec![("spec.host".to_owned(), spec.text("host").trim())],
-        "Gateway" | "ListenerSet" => each(spec.list("listeners"), "spec.listeners[].hostname", "hostname"),
-        "Ingress" => {
-            let tls = spec
-                .list("tls")
-                .iter()
-                .enumerate()
-                .flat_map(|(i, tls)| each(tls.list("hosts"), &format!("spec.tls[{i}].hosts[]"), ""));
-            let rules = each(spec.list("rules"), "spec.rules[].host", "host");
-            rules.into_iter().filter(|_| spec.has("rules") || !spec.has("tls")).chain(tls).collect()
-        }
-        _ => each(spec.list("hostnames"), "spec.hostnames[]", ""),
+    if kind == "Ingress" {
+        let IngressSpec { rules, tls } = read_spec(object)?;
+        let has_only_tls = rules.is_none() && tls.is_some();
+        let rules = each(rules.iter().flatten().map(|rule| rule.host).collect(), "spec.rules[].host");
+        let tls = tls.into_iter().flatten().enumerate();
+        let tls = tls.flat_map(|(i, tls)| each(tls.hosts, &format!("spec.tls[{i}].hosts[]")));
+        return Ok(rules.into_iter().filter(|_| !has_only_tls).chain(tls).collect());
     }
+    let spec: RouteSpec<'_> = read_spec(object)?;
+    Ok(match kind {
+        "Route" => each(vec![spec.host], "spec.host"),
+        "Gateway" | "ListenerSet" => {
+            each(spec.listeners.iter().map(|it| it.hostname).collect(), "spec.listeners[].hostname")
+        }
+        _ => each(spec.hostnames, "spec.hostnames[]"),
+    })
 }

@@ -20,17 +20,24 @@ pub(super) mod services;
 mod volumes;
 
 use super::protection::is_part_of_the_cluster;
+use super::rejection::Rejection;
 use super::{Context, is};
 use crate::api::labels::{CONTROLLER, MANAGED_BY};
+use crate::api::metadata::{Field, Metadata};
+use crate::api::objects::{PodSpec, ServiceSpec};
+use crate::api::rule::{Enforce, GroupVersionKind, Rendered};
 use crate::api::subject::is_superuser;
+use crate::api::tenant::{Tenant, Unparsable, read_spec};
 use crate::index::{TENANT_LABEL, is_terminating};
 use crate::shared::{Shared, rules};
+use crate::tenant::keys::Keys;
 use client::events::EventType;
 use client::resources::NAMESPACES;
 use kinds::read::Read;
 use object::Value;
 use parking_lot::Mutex;
 use runtime::admission::Request;
+use runtime::internal::controller::{Handle, ignore_gone};
 use std::sync::Arc;
 
 /// Why a write is rejected.
@@ -43,6 +50,18 @@ struct Denial {
 impl From<String> for Denial {
     fn from(message: String) -> Self {
         Denial { reason: "AdmissionFailed", message }
+    }
+}
+
+impl From<Unparsable> for Denial {
+    fn from(error: Unparsable) -> Self {
+        error.to_string().into()
+    }
+}
+
+impl From<Denial> for Rejection {
+    fn from(denial: Denial) -> Self {
+        Rejection::Denied(denial.message)
     }
 }
 
@@ -62,30 +81,39 @@ fn deny<T>(reason: &'static str, message: impl Into<String>) -> Check<T> {
 struct Write<'a> {
     shared: &'a Shared,
     request: &'a Request<'a>,
-    tenant: &'a Value,
-    /// The Tenant's `spec`.
-    spec: &'a Value,
-    /// The `enforce` bodies of the rules that apply to this namespace and user, in order.
-    rules: Vec<&'a Value>,
+    tenant: &'a Tenant,
+    /// The rules that apply to this namespace and user, in order.
+    rules: Vec<&'a Rendered>,
     /// The messages of the audit rules that matched.
     audits: Mutex<Vec<String>>,
 }
 
+impl<'a> Write<'a> {
+    fn enforced(&self) -> impl Iterator<Item = &'a Enforce> {
+        self.rules.iter().copied().map(|rule| &rule.enforce)
+    }
+}
+
 /// Applies the tenant's defaults to an object. Returns whether it changed.
-pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, String> {
-    let Some(scope) = Scope::of(shared, request, object)?.filter(|_| request.subresource.is_empty()) else {
+pub(super) async fn mutate(shared: &Shared, request: &Request<'_>, object: &mut Value) -> Result<bool, Rejection> {
+    if !request.subresource.is_empty() {
         return Ok(false);
-    };
+    }
+    let Some(mut scope) = Scope::of(shared, request, object)? else { return Ok(false) };
+    // The controller may already have withdrawn what an outdated Tenant manages, and would not do so again.
+    if !scope.managed_keys(request, object).is_empty() {
+        Box::pin(shared.tenancy.catch_up(&shared.tenancy.tenants, scope.tenant.name())).await?;
+        let Some(current) = Scope::of(shared, request, object)? else { return Ok(false) };
+        scope = current;
+    }
     let write = scope.write(shared, request, object);
     let changed = match (request.group, request.resource, request.old) {
         ("", "namespaces", _) => namespace_options::mutate(&write, object)?,
         ("", "pods", None) => resources::mutate(&write, object) | node_selector::mutate(&write, object),
-        ("", "persistentvolumeclaims", None) => volumes::mutate(&write, object),
+        ("", "persistentvolumeclaims", None) => volumes::mutate(&write, object)?,
         _ => false,
     };
-    Ok(changed
-        | metadata::mutate(&write, object)
-        | classes::mutate(&write, object).await.map_err(|denial| denial.message)?)
+    Ok(changed | metadata::mutate(&write, object) | classes::mutate(&write, object).await?)
 }
 
 /// Checks an object against the tenant's restrictions, and records events for audit rules and denials.
@@ -94,7 +122,7 @@ pub(super) async fn validate(
     request: &Request<'_>,
     object: &Value,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     let Some(scope) = Scope::of(shared, request, object)? else { return Ok(()) };
     let write = scope.write(shared, request, object);
     let result = check(&write, object, context.dry_run).await;
@@ -104,7 +132,19 @@ pub(super) async fn validate(
         result.as_ref().err().into_iter().for_each(|denial| shared.warn(object, denial.reason, &denial.message));
     }
     context.warnings.extend(audits);
-    result.map_err(|denial| denial.message)
+    result?;
+    // The statuses record the managed keys only once the controller has seen this generation of the Tenant.
+    let keys = scope.managed_keys(request, object);
+    if !keys.is_empty()
+        && !context.dry_run
+        && !scope.tenant.is_deleted()
+        && let Some(namespace) =
+            shared.tenancy.namespace(request.namespace).filter(|it| !scope.tenant.has_configured(it))
+    {
+        let namespace = Handle::new(&shared.client.api(&NAMESPACES), namespace);
+        ignore_gone(Box::pin(keys.store(&namespace)).await)?;
+    }
+    Ok(())
 }
 
 async fn check(write: &Write<'_>, object: &Value, dry_run: bool) -> Check {
@@ -115,21 +155,23 @@ async fn check(write: &Write<'_>, object: &Value, dry_run: bool) -> Check {
     match (request.group, request.resource) {
         ("", "namespaces") => namespace_options::validate(write, object)?,
         ("", "pods") => {
-            resources::validate(write, object)?;
-            schedulers::validate(write, object)?;
+            let spec: PodSpec<'_> = read_spec(object)?;
+            resources::validate(write, &spec)?;
+            schedulers::validate(write, &spec)?;
             qos::validate(write, object)?;
-            registries::validate(write, object)?;
-            node_selector::validate(write, object)?;
+            registries::validate(write, &spec)?;
+            node_selector::validate(write, &spec)?;
         }
         ("", "services") => {
-            services::validate(write, object)?;
-            service_options::validate(write, object)?;
+            let spec: ServiceSpec<'_> = read_spec(object)?;
+            services::validate(write, &spec)?;
+            service_options::validate(write, object, &spec)?;
         }
         ("", "serviceaccounts") => promotion::validate(write, object)?,
         ("", "persistentvolumeclaims") => Box::pin(volumes::validate(write, object)).await?,
         ("networking.k8s.io", "ingresses") => {
             hostnames::validate(write, object)?;
-            ingress_options::validate(write, object)?;
+            ingress_options::validate(write, &read_spec(object)?)?;
         }
         ("gateway.networking.k8s.io" | "route.openshift.io", _) => hostnames::validate(write, object)?,
         _ => {}
@@ -144,34 +186,40 @@ async fn check(write: &Write<'_>, object: &Value, dry_run: bool) -> Check {
 
 /// The Tenant and the rendered rules that govern a request.
 struct Scope {
-    tenant: Arc<Value>,
-    rules: Arc<[Value]>,
+    tenant: Arc<Tenant>,
+    rules: Arc<[Rendered]>,
 }
 
 impl Scope {
     fn of(shared: &Shared, request: &Request<'_>, object: &Value) -> Result<Option<Self>, String> {
-        let tenant_of = |namespace: &Value| shared.tenancy.tenants.get("", namespace.label(TENANT_LABEL)?);
         if is(request, &NAMESPACES) {
             let is_exempt = super::namespaces::is_exempt(shared, request) || request.old.is_some_and(is_terminating);
-            let Some(tenant) = tenant_of(object).filter(|_| !is_exempt) else { return Ok(None) };
+            let Some(tenant) = (if is_exempt { None } else { shared.tenancy.of(object)? }) else { return Ok(None) };
             // Moving a namespace into a tenant is not subject to that tenant's rules.
             let is_moved = request.old.is_some_and(|old| old.label(TENANT_LABEL) != Some(tenant.name()));
             let rules =
                 if is_moved || is_superuser(request) { Arc::default() } else { rules::render(&tenant, object)?.into() };
             return Ok(Some(Scope { tenant, rules }));
         }
-        let Some(namespace) = shared.tenancy.namespace(request.namespace) else { return Ok(None) };
-        let Some(tenant) = tenant_of(&namespace).filter(|_| !is_exempt(shared, request, object)) else {
-            return Ok(None);
-        };
+        let namespace = shared.tenancy.namespace(request.namespace).filter(|it| it.label(TENANT_LABEL).is_some());
+        let Some(namespace) = namespace.filter(|_| !is_exempt(shared, request, object)) else { return Ok(None) };
+        let Some(tenant) = shared.tenancy.of(&namespace)? else { return Ok(None) };
         Ok(Some(Scope { rules: shared.rules.get(&tenant, &namespace)?, tenant }))
     }
 
     fn write<'a>(&'a self, shared: &'a Shared, request: &'a Request<'a>, object: &Value) -> Write<'a> {
         let rules = self.rules.iter().filter(|rule| audience::includes(shared, &self.tenant, rule, request, object));
-        let rules = rules.map(|rule| rule.sub("enforce")).collect();
-        Write { shared, request, tenant: &self.tenant, spec: self.tenant.sub("spec"), rules, audits: Mutex::default() }
+        Write { shared, request, tenant: &self.tenant, rules: rules.collect(), audits: Mutex::default() }
     }
+
+    /// Returns the keys that the rules manage on a namespaced object.
+    fn managed_keys(&self, request: &Request<'_>, object: &Value) -> Keys {
+        Keys::of(&Metadata::default(), &self.rules).on_objects().on(kind(request, object))
+    }
+}
+
+fn kind<'a>(request: &Request<'a>, object: &'a Value) -> GroupVersionKind<'a> {
+    (request.group, object.text("apiVersion").rsplit('/').next().unwrap_or_default(), request.kind)
 }
 
 /// Returns whether a write to a namespaced object is outside the rules. Objects that the cluster's controllers create are
@@ -180,8 +228,9 @@ fn is_exempt(shared: &Shared, request: &Request<'_>, object: &Value) -> bool {
     let is_controller = shared.is_controller(request.user);
     // A rule that is newer than an object must not block its finalization.
     let is_finalizing = |old: &Value| {
-        let paths: [&[&str]; 3] = [&["spec"], &["metadata", "labels"], &["metadata", "annotations"]];
-        runtime::status::is_deleted(old) && paths.iter().all(|path| old.at(path) == object.at(path))
+        runtime::status::is_deleted(old)
+            && old.get("spec") == object.get("spec")
+            && Field::ALL.iter().all(|field| field.of(old) == field.of(object))
     };
     is_ephemeral(request)
         || !matches!(request.subresource, "" | "ephemeralcontainers" | "resize")

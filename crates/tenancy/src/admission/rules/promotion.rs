@@ -2,7 +2,7 @@
 
 use super::{Check, Write, deny};
 use crate::api::labels::{PROMOTE, PROMOTE_OWNER};
-use crate::tenant::owners::{allows_owner_promotion, is_owner};
+use crate::tenant::owners::is_owner;
 use object::Value;
 
 pub(super) fn validate(write: &Write<'_>, account: &Value) -> Check {
@@ -10,9 +10,9 @@ pub(super) fn validate(write: &Write<'_>, account: &Value) -> Check {
     for (label, promotion) in [(PROMOTE, "promotion"), (PROMOTE_OWNER, "owner promotion")] {
         let message = if account.label(label).is_none() {
             continue;
-        } else if !shared.configuration().allows_promotion() {
+        } else if !shared.configuration().allow_service_account_promotion {
             format!("service account {promotion} is disabled. Contact your system administrators")
-        } else if label == PROMOTE_OWNER && !allows_owner_promotion(tenant) {
+        } else if label == PROMOTE_OWNER && !tenant.spec.permissions.allow_owner_promotion {
             format!("service account {promotion} is disabled for this tenant. Contact your system administrators")
         } else if shared.is_controller(request.user)
             || shared.is_administrator(request)

@@ -1,39 +1,44 @@
 //! `enforce.workloads.registries`, and the deprecated `containerRegistries` and `imagePullPolicies`.
 
-use super::evaluation::{Hit, Property, workloads};
+use super::evaluation::{Hit, Property};
 use super::{Check, Write, deny};
-use crate::api::matching::{describe_allowed, is_allowed};
-use kinds::read::Read;
-use object::Value;
+use crate::api::matching::Matcher;
+use crate::api::objects::{Container, PodSpec};
 
-const REGISTRY: Property =
+const REGISTRY: Property<Matcher> =
     Property { message, ..Property::matched("registry", "ForbiddenContainerRegistry", "registries") };
 const PULL_POLICY: &str = "ForbiddenPullPolicy";
 
-pub(super) fn validate(write: &Write<'_>, pod: &Value) -> Check {
-    let spec = pod.sub("spec");
-    for (field, target) in [
-        ("initContainers", "pod/initcontainers"),
-        ("containers", "pod/containers"),
-        ("ephemeralContainers", "pod/ephemeralcontainers"),
+pub(super) fn validate(write: &Write<'_>, pod: &PodSpec<'_>) -> Check {
+    for (field, target, containers) in [
+        ("initContainers", "pod/initcontainers", &pod.init_containers),
+        ("containers", "pod/containers", &pod.containers),
+        ("ephemeralContainers", "pod/ephemeralcontainers", &pod.ephemeral_containers),
     ] {
-        for (i, container) in spec.list(field).iter().enumerate() {
-            let (image, policy) = (container.text("image"), container.text("imagePullPolicy"));
-            check_rules(write, target, &format!("{field}[{i}]"), image, policy)?;
-            check_deprecated(write, container.text("name"), image, policy)?;
+        for (i, Container { name, image, image_pull_policy, .. }) in containers.iter().enumerate() {
+            check_rules(write, target, &format!("{field}[{i}]"), image, image_pull_policy)?;
+            check_deprecated(write, name, image, image_pull_policy)?;
         }
     }
-    for (i, volume) in spec.list("volumes").iter().enumerate().filter(|(_, volume)| volume.has("image")) {
-        let (path, image) = (format!("volumes[{i}]({})", volume.text("name")), volume.sub("image"));
-        check_rules(write, "pod/volumes", &path, image.text("reference"), image.text("pullPolicy"))?;
+    for (i, volume) in pod.volumes.iter().enumerate() {
+        let Some(image) = &volume.image else { continue };
+        check_rules(
+            write,
+            "pod/volumes",
+            &format!("volumes[{i}]({})", volume.name),
+            image.reference,
+            image.pull_policy,
+        )?;
     }
     Ok(())
 }
 
 fn check_rules(write: &Write<'_>, target: &str, path: &str, image: &str, policy: &str) -> Check {
-    let entry = write.evaluate(&REGISTRY, image.trim(), path, |rule| workloads(rule, target).list("registries"))?;
-    let mut allowed = entry.map(|entry| entry.strings("policy")).unwrap_or_default();
-    if allowed.is_empty() || allowed.contains(&policy) {
+    let entry = write.evaluate(&REGISTRY, image.trim(), path, |rule| {
+        rule.workloads_for(target).into_iter().flat_map(|workloads| &workloads.registries)
+    })?;
+    let mut allowed = entry.map(|entry| entry.policy.clone()).unwrap_or_default();
+    if allowed.is_empty() || allowed.iter().any(|it| it == policy) {
         return Ok(());
     }
     allowed.sort_unstable();
@@ -47,8 +52,8 @@ fn check_rules(write: &Write<'_>, target: &str, path: &str, image: &str, policy:
 }
 
 fn check_deprecated(write: &Write<'_>, container: &str, image: &str, policy: &str) -> Check {
-    let policies = write.spec.strings("imagePullPolicies");
-    if !policies.is_empty() && !policies.contains(&policy) {
+    let policies = &write.tenant.spec.image_pull_policies;
+    if !policies.is_empty() && !policies.iter().any(|it| it == policy) {
         return deny(
             PULL_POLICY,
             format!(
@@ -57,26 +62,23 @@ fn check_deprecated(write: &Write<'_>, container: &str, image: &str, policy: &st
             ),
         );
     }
-    let Some(registries) = write.spec.get("containerRegistries") else { return Ok(()) };
+    let Some(registries) = &write.tenant.spec.container_registries else { return Ok(()) };
     match image.split_once('/') {
-        Some((registry, _)) if is_allowed(registries, registry)? => Ok(()),
+        Some((registry, _)) if registries.contains(registry)? => Ok(()),
         _ => deny(
             REGISTRY.reason,
-            format!(
-                "Container image {image} registry is forbidden for the current Tenant: {}",
-                describe_allowed(registries)
-            ),
+            format!("Container image {image} registry is forbidden for the current Tenant: {registries}"),
         ),
     }
 }
 
-fn message(hit: &Hit<'_>) -> String {
-    let mut exact = hit.entry.strings("exact");
+fn message(hit: &Hit<'_, Matcher>) -> String {
+    let mut exact = hit.entry.exact.clone();
     exact.sort_unstable();
-    let negate = if hit.entry.flag("negate") { ",negate=true" } else { "" };
+    let negate = if hit.entry.negate { ",negate=true" } else { "" };
     let parts = [
         (!exact.is_empty()).then(|| format!("exact={}", exact.join(","))),
-        hit.entry.str_at(&["exp"]).map(|exp| format!("exp={exp}")),
+        (!hit.entry.exp.is_empty()).then(|| format!("exp={}", hit.entry.exp)),
     ];
     let rule = parts.into_iter().flatten().collect::<Vec<_>>().join(";") + negate;
     format!("{} reference {:?} {} registry rule {rule:?}", hit.path, hit.value, hit.outcome())

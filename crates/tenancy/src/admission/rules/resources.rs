@@ -1,11 +1,13 @@
 //! `enforce.workloads.resources`: defaults and constraints for requests and limits.
 
-use super::evaluation::workloads;
 use super::{Check, Write, deny};
+use crate::api::objects::{PodSpec, Requirements};
+use crate::api::rule::{Action, Policy, ResourcePolicy};
 use crate::quota::usage::quantity;
 use kinds::quantity::Quantity;
-use kinds::read::{Read, list_mut};
+use kinds::read::list_mut;
 use object::Value;
+use runtime::internal::typed::{self, Raw};
 use std::collections::BTreeMap;
 
 const CONTAINERS: [(&str, &str); 2] = [("initContainers", "pod/initcontainers"), ("containers", "pod/containers")];
@@ -13,7 +15,7 @@ const CONTAINERS: [(&str, &str); 2] = [("initContainers", "pod/initcontainers"),
 const PARTS: [&str; 2] = ["requests", "limits"];
 
 /// The action and the policy of each rule, by resource name.
-type Policies<'a> = BTreeMap<&'a str, Vec<(&'a str, &'a Value)>>;
+type Policies<'a> = BTreeMap<&'a str, Vec<(Action, &'a ResourcePolicy)>>;
 
 /// Returns whether a resource can be set at the level of the Pod.
 pub fn is_pod_level(name: &str) -> bool {
@@ -26,7 +28,7 @@ pub(super) fn mutate(write: &Write<'_>, pod: &mut Value) -> bool {
     for (field, target) in CONTAINERS {
         list_mut(spec, field).iter_mut().for_each(|container| changed |= apply(write, target, container));
     }
-    if changed && !spec.sub("resources").members("limits").is_empty() {
+    if changed && !requirements(spec).limits.is_empty() {
         // The server defaults the requests of a Pod that has limits, but did so before these changes.
         for (name, total) in kinds::admission::quota::usage("", "pods", pod, write.request.now) {
             if let Some(name) = name.strip_prefix("requests.").filter(|name| is_pod_level(name)) {
@@ -40,19 +42,17 @@ pub(super) fn mutate(write: &Write<'_>, pod: &mut Value) -> bool {
     changed
 }
 
-pub(super) fn validate(write: &Write<'_>, pod: &Value) -> Check {
-    let spec = pod.sub("spec");
+pub(super) fn validate(write: &Write<'_>, pod: &PodSpec<'_>) -> Check {
     if write.request.subresource == "ephemeralcontainers" {
         return Ok(());
     }
     // A server without the PodLevelResources feature drops the field, so a rule checks it by default only if it is present.
-    if spec.has("resources") || write.rules.iter().any(|rule| rule.sub("workloads").strings("targets").contains(&"pod"))
-    {
-        check(write, "pod", "spec", spec)?;
+    if pod.resources.is_some() || write.enforced().any(|rule| rule.workloads.targets.iter().any(|it| it == "pod")) {
+        check(write, "pod", "spec", pod.resources.as_ref().unwrap_or(&Requirements::default()))?;
     }
-    for (field, target) in CONTAINERS {
-        for (i, container) in spec.list(field).iter().enumerate() {
-            check(write, target, &format!("spec.{field}[{i}]"), container)?;
+    for ((field, target), containers) in CONTAINERS.into_iter().zip([&pod.init_containers, &pod.containers]) {
+        for (i, container) in containers.iter().enumerate() {
+            check(write, target, &format!("spec.{field}[{i}]"), &container.resources)?;
         }
     }
     Ok(())
@@ -60,10 +60,11 @@ pub(super) fn validate(write: &Write<'_>, pod: &Value) -> Check {
 
 fn policies<'a>(write: &Write<'a>, target: &str, part: &str) -> Policies<'a> {
     let mut policies = Policies::new();
-    for rule in &write.rules {
-        for (name, policy) in workloads(rule, target).sub("resources").members(part).iter() {
+    for rule in write.enforced() {
+        let Some(resources) = rule.workloads_for(target).and_then(|it| it.resources.as_ref()) else { continue };
+        for (name, policy) in if part == "requests" { &resources.requests } else { &resources.limits } {
             if target != "pod" || is_pod_level(name) {
-                policies.entry(name).or_default().push((rule.text("action"), policy));
+                policies.entry(name.as_str()).or_default().push((rule.action, policy));
             }
         }
     }
@@ -76,14 +77,14 @@ fn apply(write: &Write<'_>, target: &str, holder: &mut Value) -> bool {
     for part in PARTS {
         for (name, policies) in policies(write, target, part) {
             let Some((_, policy)) = policies.last() else { continue };
-            let (path, request) = (["resources", part, name], amount(holder, "requests", name));
-            let current = amount(holder, part, name);
-            let desired = match policy.text("policy") {
-                "Default" => current.or(quantity(policy.sub("value"))),
-                "Remove" => None,
-                "MatchRequest" => request.or(current),
-                "Ratio" => current.or_else(|| maximum(name, request?, policy)),
-                _ => current,
+            let (path, present) = (["resources", part, name], requirements(holder));
+            let (request, current) = (amount(&present, "requests", name), amount(&present, part, name));
+            let desired = match policy.policy {
+                Policy::Default => current.or(quantity(&policy.value)),
+                Policy::Remove => None,
+                Policy::MatchRequest => request.or(current),
+                Policy::Ratio => current.or_else(|| maximum(name, request?, policy)),
+                Policy::Preserve => current,
             };
             match desired {
                 _ if desired == current => continue,
@@ -96,7 +97,7 @@ fn apply(write: &Write<'_>, target: &str, holder: &mut Value) -> bool {
     changed
 }
 
-fn check(write: &Write<'_>, target: &str, path: &str, holder: &Value) -> Check {
+fn check(write: &Write<'_>, target: &str, path: &str, holder: &Requirements) -> Check {
     for part in PARTS {
         for (name, policies) in policies(write, target, part) {
             let subject = || {
@@ -107,21 +108,20 @@ fn check(write: &Write<'_>, target: &str, path: &str, holder: &Value) -> Check {
             };
             // Preserve and Default lift the constraints of earlier rules.
             let constraints = policies
-                .rsplit(|(_, policy)| matches!(policy.text("policy"), "Preserve" | "Default"))
+                .rsplit(|(_, policy)| matches!(policy.policy, Policy::Preserve | Policy::Default))
                 .next()
                 .unwrap_or_default();
-            let has_allow = constraints.iter().any(|(action, _)| *action == "allow");
+            let has_allow = constraints.iter().any(|(action, _)| *action == Action::Allow);
             let mut denial = has_allow.then(|| format!("{} does not satisfy any allowed resource policy", subject()));
             for (action, policy) in constraints {
                 let violation = violation(holder, part, name, policy);
                 match (
                     *action,
-                    violation
-                        .map(|detail| format!("{} violates policy {}: {detail}", subject(), policy.text("policy"))),
+                    violation.map(|detail| format!("{} violates policy {:?}: {detail}", subject(), policy.policy)),
                 ) {
-                    ("allow", None) => denial = None,
-                    ("allow", Some(_)) | (_, None) => {}
-                    ("audit", Some(message)) => write.audit(message),
+                    (Action::Allow, None) => denial = None,
+                    (Action::Allow, Some(_)) | (_, None) => {}
+                    (Action::Audit, Some(message)) => write.audit(message),
                     (_, message) => denial = message,
                 }
             }
@@ -133,13 +133,13 @@ fn check(write: &Write<'_>, target: &str, path: &str, holder: &Value) -> Check {
     Ok(())
 }
 
-fn violation(holder: &Value, part: &str, name: &str, policy: &Value) -> Option<String> {
+fn violation(holder: &Requirements, part: &str, name: &str, policy: &ResourcePolicy) -> Option<String> {
     let (request, limit) = (amount(holder, "requests", name), amount(holder, "limits", name));
     let shown = |amount: Option<Quantity>| amount.map_or_else(|| "<undefined>".to_owned(), |amount| amount.to_string());
-    match policy.text("policy") {
-        "Remove" => amount(holder, part, name)
+    match policy.policy {
+        Policy::Remove => amount(holder, part, name)
             .map(|_| format!("{} must be undefined for policy Remove", part.trim_end_matches('s'))),
-        "MatchRequest" => {
+        Policy::MatchRequest => {
             (limit != request).then(|| format!("limit {} must equal request {}", shown(limit), shown(request)))
         }
         _ => match (request.and_then(|request| maximum(name, request, policy)), limit) {
@@ -149,20 +149,26 @@ fn violation(holder: &Value, part: &str, name: &str, policy: &Value) -> Option<S
                 format!(
                     "limit {limit} must not exceed {maximum} (request {} x ratio {})",
                     shown(request),
-                    shown(quantity(policy.sub("value")))
+                    shown(quantity(&policy.value))
                 )
             }),
         },
     }
 }
 
-fn amount(holder: &Value, part: &str, name: &str) -> Option<Quantity> {
-    quantity(holder.at(&["resources", part, name])?)
+/// Returns the `resources` of a container or a Pod's `spec`. Validation rejects those that cannot be parsed.
+fn requirements(holder: &Value) -> Requirements {
+    holder.get("resources").and_then(|resources| typed::read(resources).ok()).unwrap_or_default()
+}
+
+fn amount(present: &Requirements, part: &str, name: &str) -> Option<Quantity> {
+    let Raw(value) = if part == "requests" { &present.requests } else { &present.limits }.get(name)?;
+    quantity(value)
 }
 
 /// Returns request × ratio in the request's format, rounded down to a millicore or a byte. The ratio has three decimals.
-fn maximum(name: &str, request: Quantity, policy: &Value) -> Option<Quantity> {
-    let ratio = i128::from(quantity(policy.sub("value"))?.milli_value());
+fn maximum(name: &str, request: Quantity, policy: &ResourcePolicy) -> Option<Quantity> {
+    let ratio = i128::from(quantity(&policy.value)?.milli_value());
     let (units, suffix) = if name == "cpu" { (request.milli_value(), "m") } else { (request.value(), "") };
     let product = Quantity::parse(&format!("{}{suffix}", i128::from(units) * ratio / 1000)).ok()?;
     (units > 0).then(|| request.plus(product.minus(request)))

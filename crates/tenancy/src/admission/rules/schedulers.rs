@@ -2,12 +2,12 @@
 
 use super::evaluation::Property;
 use super::{Check, Write};
-use kinds::read::Read;
-use object::Value;
+use crate::api::matching::Matcher;
+use crate::api::objects::PodSpec;
 
-const SCHEDULER: Property = Property::matched("scheduler", "ForbiddenScheduler", "schedulers");
+const SCHEDULER: Property<Matcher> = Property::matched("scheduler", "ForbiddenScheduler", "schedulers");
 
-pub(super) fn validate(write: &Write<'_>, pod: &Value) -> Check {
-    let name = pod.sub("spec").text("schedulerName").trim();
-    write.evaluate(&SCHEDULER, name, "spec.schedulerName", |rule| rule.sub("workloads").list("schedulers")).map(drop)
+pub(super) fn validate(write: &Write<'_>, pod: &PodSpec<'_>) -> Check {
+    let name = pod.scheduler_name.trim();
+    write.evaluate(&SCHEDULER, name, "spec.schedulerName", |rule| &rule.workloads.schedulers).map(drop)
 }

@@ -3,32 +3,28 @@
 use super::metadata::check_forbidden;
 use super::services::contains;
 use super::{Check, Write, deny};
-use kinds::read::Read;
+use crate::api::objects::ServiceSpec;
 use object::Value;
 
-pub(super) fn validate(write: &Write<'_>, service: &Value) -> Check {
-    let (options, spec) = (write.spec.sub("serviceOptions"), service.sub("spec"));
-    for (kind, field, reason) in [
-        ("NodePort", "nodePort", "ForbiddenNodePort"),
-        ("ExternalName", "externalName", "ForbiddenExternalName"),
-        ("LoadBalancer", "loadBalancer", "ForbiddenLoadBalancer"),
+pub(super) fn validate(write: &Write<'_>, service: &Value, spec: &ServiceSpec<'_>) -> Check {
+    let options = &write.tenant.spec.service_options;
+    for (kind, is_allowed, reason) in [
+        ("NodePort", options.allowed_services.node_port, "ForbiddenNodePort"),
+        ("ExternalName", options.allowed_services.external_name, "ForbiddenExternalName"),
+        ("LoadBalancer", options.allowed_services.load_balancer, "ForbiddenLoadBalancer"),
     ] {
-        if spec.text("type") == kind && options.at(&["allowedServices", field]) == Some(&Value::Bool(false)) {
-            return deny(
-                reason,
-                format!(
-                    "{kind} service types are forbidden for the tenant: please, reach out to the system administrators"
-                ),
+        if spec.kind == Some(kind) && is_allowed == Some(false) {
+            let message = format!(
+                "{kind} service types are forbidden for the tenant: please, reach out to the system administrators"
             );
+            return deny(reason, message);
         }
     }
-    check_forbidden("service", options, service, &[options.sub("additionalMetadata")])?;
-    let Some(allowed) = options.get("externalIPs").map(|external| external.strings("allowed")) else { return Ok(()) };
-    match spec
-        .strings("externalIPs")
-        .into_iter()
-        .find(|address| !allowed.iter().any(|cidr| contains(cidr, address) == Ok(true)))
-    {
+    check_forbidden("service", options.forbidden(), service, |field, key, value| {
+        options.additional_metadata.as_ref().is_some_and(|added| added.value(field, key) == value)
+    })?;
+    let Some(allowed) = options.external_ips.as_ref().map(|external| &external.allowed) else { return Ok(()) };
+    match spec.external_ips.iter().find(|address| !allowed.iter().any(|cidr| contains(cidr, address) == Ok(true))) {
         Some(address) => deny(
             "ForbiddenExternalServiceIP",
             format!(

@@ -1,32 +1,31 @@
 //! A PersistentVolumeClaim may name or select only the volumes of its own tenant.
 
 use super::{Check, Write, deny};
+use crate::api::objects::{ClaimSpec, Expression};
+use crate::api::tenant::read_spec;
 use crate::index::TENANT_LABEL;
 use client::resources::PERSISTENT_VOLUMES;
-use kinds::read::Read;
-use object::{Value, map};
+use object::Value;
+use runtime::internal::typed;
 
 const REASON: &str = "CrossTenantReference";
 
-pub(super) fn mutate(write: &Write<'_>, claim: &mut Value) -> bool {
-    let spec = claim.sub("spec");
-    if !spec.has("selector") && spec.text("volumeName").is_empty() {
-        return false;
+pub(super) fn mutate(write: &Write<'_>, claim: &mut Value) -> Check<bool> {
+    let spec: ClaimSpec = read_spec(claim)?;
+    if spec.selector.is_none() && spec.volume_name.is_empty() {
+        return Ok(false);
     }
-    let mut expressions = spec.sub("selector").list("matchExpressions").to_vec();
-    expressions.retain(|expression| expression.text("key") != TENANT_LABEL);
+    let mut expressions = spec.selector.unwrap_or_default().match_expressions;
+    expressions.retain(|expression| expression.key != TENANT_LABEL);
     expressions.push(own_volumes(write));
     claim.remove_at(&["spec", "selector", "matchLabels", TENANT_LABEL]);
-    claim.set_at(&["spec", "selector", "matchExpressions"], expressions.into());
-    true
+    claim.set_at(&["spec", "selector", "matchExpressions"], typed::write(&expressions));
+    Ok(true)
 }
 
 pub(super) async fn validate(write: &Write<'_>, claim: &Value) -> Check {
-    let (spec, old) = (claim.sub("spec"), write.request.old);
-    if old.is_none()
-        && spec.has("selector")
-        && !spec.sub("selector").list("matchExpressions").contains(&own_volumes(write))
-    {
+    let (spec, old) = (read_spec::<ClaimSpec>(claim)?, write.request.old.map(read_spec::<ClaimSpec>).transpose()?);
+    if old.is_none() && spec.selector.is_some_and(|it| !it.match_expressions.contains(&own_volumes(write))) {
         return deny(
             REASON,
             format!(
@@ -35,8 +34,8 @@ pub(super) async fn validate(write: &Write<'_>, claim: &Value) -> Check {
             ),
         );
     }
-    let name = spec.text("volumeName");
-    if name.is_empty() || old.is_some_and(|old| old.sub("spec").text("volumeName") == name) {
+    let name = spec.volume_name.as_str();
+    if name.is_empty() || old.is_some_and(|old| old.volume_name == name) {
         return Ok(());
     }
     let volume = match object::names::dns1123_subdomain(name).is_empty() {
@@ -56,6 +55,6 @@ pub(super) async fn validate(write: &Write<'_>, claim: &Value) -> Check {
     }
 }
 
-fn own_volumes(write: &Write<'_>) -> Value {
-    map! { "key" => TENANT_LABEL, "operator" => "In", "values" => vec![write.tenant.name()] }.into()
+fn own_volumes(write: &Write<'_>) -> Expression {
+    Expression { key: TENANT_LABEL.to_owned(), operator: "In".to_owned(), values: vec![write.tenant.name().to_owned()] }
 }

@@ -7,8 +7,11 @@ mod rules;
 mod tenants;
 
 use super::Context;
-use crate::api::matching::regex;
-use crate::api::subject::split_account;
+use super::rejection::Rejection;
+use crate::api::configuration::{Configuration, NodeMetadata};
+use crate::api::matching::{Selector, regex};
+use crate::api::subject::{Subject, split_account};
+use crate::api::tenant::{Spec, Tenant, TenantOwner, read_spec};
 use crate::api::{labels, unenforced};
 use crate::limits::Kind;
 use crate::permit::template::PermitTemplate;
@@ -53,8 +56,7 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         };
     }
     let Some(object) = object else {
-        let is_protected =
-            request.resource == "tenants" && request.old.is_some_and(|old| old.sub("spec").flag("preventDeletion"));
+        let is_protected = request.resource == "tenants" && request.old.is_some_and(Tenant::prevents_deletion);
         return if is_protected { Err("tenant is protected and cannot be deleted".to_owned()) } else { Ok(()) };
     };
     if request.resource == "tenants" {
@@ -66,11 +68,16 @@ pub(super) fn validate(shared: &Shared, request: &Request<'_>, object: Option<&V
         "resourcepermittemplates" | "globalresourcepermittemplates" => {
             replications::validate(object).and_then(|()| PermitTemplate::read(object).map(drop))
         }
-        "tenants" => tenants::validate(object)
-            .and_then(|()| rules::validate(object))
-            .and_then(|()| quotas::validate_rules(shared, object, request.old)),
-        "tenantowners" => check_subject("spec", object.sub("spec")),
-        "capsuleconfigurations" => validate_configuration(object.sub("spec")),
+        "tenants" => {
+            let spec: Spec = read_spec(object)?;
+            tenants::validate(&spec)?;
+            rules::validate(&spec.rules)?;
+            quotas::validate_rules(shared, object, request.old)
+        }
+        "tenantowners" => {
+            read_spec::<Option<TenantOwner>>(object)?.iter().try_for_each(|it| check_subject("spec", &it.subject()))
+        }
+        "capsuleconfigurations" => validate_configuration(&read_spec(object)?),
         "globalresourcequotas" => {
             // A Tenant that was stored with an invalid entry still generates its quota.
             let tolerated = if shared.is_controller(request.user) { Some(object) } else { request.old };
@@ -91,7 +98,7 @@ pub(super) async fn review(
     request: &Request<'_>,
     object: &Value,
     context: &mut Context<'_>,
-) -> Result<(), String> {
+) -> Result<(), Rejection> {
     if shared.is_controller(request.user) {
         return Ok(());
     }
@@ -104,9 +111,11 @@ pub(super) async fn review(
             custom_quotas::review(shared, request, object, context).await?;
         }
         "tenants" => {
-            context.warnings.extend(unenforced::of_tenant(object));
+            // Validation has rejected a changed spec that cannot be parsed.
+            let spec: Spec = read_spec(object).unwrap_or_default();
+            context.warnings.extend(unenforced::of_tenant(&spec));
             if !is_spec_unchanged(request, object) {
-                rules::validate_kinds(shared, object).await?;
+                rules::validate_kinds(shared, &spec.rules).await?;
             }
         }
         "capsuleconfigurations" => context.warnings.extend(unenforced::of_configuration(object)),
@@ -129,24 +138,31 @@ fn is_spec_unchanged(request: &Request<'_>, object: &Value) -> bool {
     request.old.is_some_and(|old| old.get("spec") == object.get("spec"))
 }
 
-fn validate_configuration(spec: &Value) -> Result<(), String> {
-    let nodes = spec.sub("nodeMetadata");
+fn validate_configuration(spec: &Configuration) -> Result<(), String> {
+    let none = NodeMetadata::default();
+    let nodes = spec.node_metadata.as_ref().unwrap_or(&none);
     for (path, pattern) in [
-        ("protectedNamespaceRegex", spec.text("protectedNamespaceRegex")),
-        ("nodeMetadata.forbiddenAnnotations.regex", nodes.sub("forbiddenAnnotations").text("deniedRegex")),
-        ("nodeMetadata.forbiddenLabels.regex", nodes.sub("forbiddenLabels").text("deniedRegex")),
+        ("protectedNamespaceRegex", &spec.protected_namespace_regex),
+        ("nodeMetadata.forbiddenAnnotations.regex", &nodes.forbidden_annotations.denied_regex),
+        ("nodeMetadata.forbiddenLabels.regex", &nodes.forbidden_labels.denied_regex),
     ] {
         regex(pattern)
             .map_err(|error| format!("spec.{path} {pattern:?} is not a valid regular expression: {error}"))?;
     }
-    let is_set = |field| !spec.sub("impersonation").text(field).is_empty();
-    if is_set("globalDefaultServiceAccount") != is_set("globalDefaultServiceAccountNamespace") {
+    let account = &spec.impersonation;
+    if account.global_default_service_account.is_empty() != account.global_default_service_account_namespace.is_empty()
+    {
         return Err(
             "both globalDefaultServiceAccount and globalDefaultServiceAccountNamespace must be set together".to_owned()
         );
     }
-    each("spec", spec, "users", check_subject)?;
-    each("spec", spec, "administrators", check_subject)
+    check_each("spec.users", spec.listed_users(), check_subject)?;
+    check_each("spec.administrators", &spec.administrators, check_subject)
+}
+
+/// Checks each item of the list at `path`, passing its own path.
+fn check_each<T>(path: &str, items: &[T], check: impl Fn(&str, &T) -> Result<(), String>) -> Result<(), String> {
+    items.iter().enumerate().try_for_each(|(i, item)| check(&format!("{path}[{i}]"), item))
 }
 
 /// Checks each item of the list at the dotted path `field`, passing its full path.
@@ -157,7 +173,7 @@ fn each(
     check: impl Fn(&str, &Value) -> Result<(), String>,
 ) -> Result<(), String> {
     let items = field.split('.').fold(parent, Value::sub).as_array().unwrap_or_default();
-    items.iter().enumerate().try_for_each(|(i, item)| check(&format!("{path}.{field}[{i}]"), item))
+    check_each(&format!("{path}.{field}"), items, check)
 }
 
 /// Fails with `PATH is invalid: WHY` unless the condition holds.
@@ -169,17 +185,21 @@ fn require_none(path: &str, problems: Vec<String>) -> Result<(), String> {
     require(problems.is_empty(), path, &problems.join("; "))
 }
 
-fn check_subject(path: &str, subject: &Value) -> Result<(), String> {
-    let account = split_account(subject.text("name"));
+fn check_subject(path: &str, subject: &Subject) -> Result<(), String> {
+    let account = split_account(&subject.name);
     let is_account = account.is_some_and(|(namespace, name)| {
         names::dns1123_label(namespace).is_empty() && names::dns1123_subdomain(name).is_empty()
     });
-    require(!subject.text("name").is_empty(), path, "name is empty")?;
+    require(!subject.name.is_empty(), path, "name is empty")?;
     require(
-        subject.text("kind") != "ServiceAccount" || is_account,
+        subject.kind != "ServiceAccount" || is_account,
         path,
         "Username must be in the form system:serviceaccount:namespace:name",
     )
+}
+
+fn require_valid(path: &str, selector: &Selector) -> Result<(), String> {
+    require_none(path, selector.0.as_ref().err().cloned().into_iter().collect())
 }
 
 fn check_selector(path: &str, selector: &Value) -> Result<(), String> {

@@ -1,0 +1,52 @@
+//! The annotations by which a write to a namespace leaves work for the controllers. No client can set or remove them.
+
+use super::namespaces::is_exempt;
+use crate::api::labels::{BOOKKEEPING, RELABEL};
+use crate::api::metadata::Field;
+use crate::api::rule::NAMESPACE;
+use crate::index::{TENANT_LABEL, is_terminating};
+use crate::shared::{Shared, rules};
+use crate::tenant::keys::Keys;
+use crate::tenant::metadata::of_namespace;
+use object::Value;
+use runtime::admission::Request;
+
+/// Notes a move, and the keys that the namespace's Tenant may not have recorded. Call it after all other mutations.
+pub(super) fn mutate(shared: &Shared, request: &Request<'_>, namespace: &mut Value) -> bool {
+    if is_exempt(shared, request) || !request.subresource.is_empty() {
+        return false;
+    }
+    let (old, before) = (request.old.unwrap_or(&Value::Null), Field::Annotations.of(namespace).clone());
+    for key in BOOKKEEPING {
+        match old.annotation(key) {
+            Some(value) => Field::Annotations.set(namespace, key, value),
+            None => Field::Annotations.remove(namespace, key),
+        }
+    }
+    let is_moved = old.label(TENANT_LABEL) != namespace.label(TENANT_LABEL);
+    if is_moved && request.old.is_some() {
+        Field::Annotations.set(namespace, RELABEL, old.meta_str("resourceVersion"));
+    }
+    if let Ok(Some(tenant)) = shared.tenancy.of(namespace)
+        && !is_terminating(old)
+    {
+        // What cannot be rendered is not applied either.
+        let keys = |it: &Value| {
+            Keys::of(&of_namespace(&tenant, it).unwrap_or_default(), &rules::render(&tenant, it).unwrap_or_default())
+        };
+        let wanted = keys(namespace);
+        if is_moved || wanted.on(NAMESPACE).are_added(old, namespace) || !keys(old).contains(&wanted) {
+            wanted.annotate(namespace);
+        }
+    }
+    before != *Field::Annotations.of(namespace)
+}
+
+/// Rejects a change through a subresource, which is not mutated.
+pub(super) fn validate(request: &Request<'_>, namespace: &Value) -> Result<(), String> {
+    let Some(old) = request.old.filter(|_| !request.subresource.is_empty()) else { return Ok(()) };
+    match BOOKKEEPING.into_iter().find(|key| old.annotation(key) != namespace.annotation(key)) {
+        Some(key) => Err(format!("only the manager changes the annotation {key}")),
+        None => Ok(()),
+    }
+}

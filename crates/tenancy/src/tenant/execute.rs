@@ -1,0 +1,184 @@
+//! Executes the plan of a Tenant. The caches suggest each step; a live read confirms those that delete or grant.
+
+use super::plan::{Applied, Configuration, Kinds, Observed, Step};
+use crate::api::labels::{FINALIZER, NAME, UNRECORDED};
+use crate::api::tenant::Tenant;
+use crate::generated::{ignore_gone, is_lost_race};
+use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
+use crate::shared::Shared;
+use client::resources::NAMESPACES;
+use client::{ListParams, Patch, PatchParams, Propagation};
+use object::{Value, map};
+use runtime::internal::controller::{Error, Handle, Live};
+use runtime::status::{generation, is_deleted};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+
+/// The execution of one plan.
+pub struct Execution<'a> {
+    shared: &'a Shared,
+    kinds: &'a Kinds,
+    handle: &'a Handle,
+    tenant: &'a Tenant,
+    /// The names of the namespaces that the plan takes for members.
+    members: HashSet<&'a str>,
+    /// The namespaces that have been read from the server.
+    confirmed: HashMap<String, Option<Live>>,
+    /// The namespaces whose annotation with the unrecorded keys can be removed once the status is stored.
+    annotated: Vec<Arc<Value>>,
+    /// An error after which the records in the status must not be replaced.
+    interruption: Option<Error>,
+    /// The errors to report, each with the namespace whose metadata or rules it concerns.
+    pub errors: Vec<(Option<String>, client::Error)>,
+}
+
+impl<'a> Execution<'a> {
+    pub fn new(shared: &'a Shared, observed: &'a Observed<'a>, handle: &'a Handle, tenant: &'a Tenant) -> Self {
+        let (kinds, members) = (observed.kinds, observed.namespaces.iter().map(|it| it.name()).collect());
+        let (confirmed, annotated, errors) = Default::default();
+        Execution { shared, kinds, handle, tenant, members, confirmed, annotated, interruption: None, errors }
+    }
+
+    /// Executes all steps, so that a failure does not delay a revocation. Fails if the status must not be written.
+    pub async fn run(&mut self, steps: &[Step<'_>]) -> Result<(), Error> {
+        if steps.is_empty() {
+            return Ok(());
+        }
+        let live = self.handle.confirm().await?;
+        let seen = self.handle.seen();
+        if (generation(&live), is_deleted(&live), live.get("status"))
+            != (generation(seen), is_deleted(seen), seen.get("status"))
+        {
+            return Err(Error::Stale(self.handle.describe()));
+        }
+        for step in steps {
+            let Err(error) = self.step(step, &live).await else { continue };
+            match step {
+                _ if error.is_race() => self.interruption = Some(error),
+                Step::Release(..) => self.interruption = Some(error),
+                Step::Configure(it) => self.errors.push((Some(it.namespace.name().to_owned()), error.into())),
+                _ => self.errors.push((None, error.into())),
+            }
+        }
+        self.interruption.take().map_or(Ok(()), Err)
+    }
+
+    /// Removes the annotations whose keys the statuses now record. A namespace that has changed is reconciled again.
+    pub async fn forget_recorded_keys(&self) -> Result<(), Error> {
+        let patch = map! { "metadata" => map! { "annotations" => map! { UNRECORDED => Value::Null } } };
+        for namespace in &self.annotated {
+            match self.patch_unchanged(namespace, &patch.clone().into()).await {
+                Err(error) if !is_lost_race(&error) => return Err(error.into()),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn step(&mut self, step: &Step<'_>, tenant: &Live) -> Result<(), Error> {
+        match step {
+            Step::Label => {
+                let patch = map! { "metadata" => map! { "labels" => map! { NAME => tenant.name() } } };
+                self.handle.patch(|_| Some(patch.clone().into())).await
+            }
+            Step::SetFinalizer(false) | Step::Finalize(_) if self.interruption.is_some() => Ok(()),
+            Step::SetFinalizer(is_wanted) => self.handle.set_finalizer(FINALIZER, *is_wanted).await,
+            Step::Configure(configuration) => match self.configure(configuration).await {
+                Err(Error::Request(error)) => Ok(ignore_gone::<()>(Err(error))?),
+                outcome => outcome,
+            },
+            Step::Write(kind, object) => Ok(ignore_gone(kind.write(object).await)?),
+            Step::Grant(binding) => match self.confirm_namespace(binding.namespace()).await? {
+                Some(_) => Ok(ignore_gone(self.kinds.bindings.write(binding).await)?),
+                None => Ok(()),
+            },
+            Step::Prune(kind, object) => {
+                let namespace = object.namespace();
+                if !namespace.is_empty() && !self.members.contains(namespace) {
+                    self.confirm_namespace(namespace).await?;
+                }
+                Ok(kind.delete(object).await?)
+            }
+            Step::Release(name, applied) => {
+                if let Some(namespace) = self.confirm_namespace(name).await? {
+                    self.hand_over(namespace, applied).await?;
+                }
+                let Some(rule_status) = &applied.rule_status else { return Ok(()) };
+                Ok(self.kinds.rule_statuses.delete(rule_status).await?)
+            }
+            Step::Finalize(records) => self.finalize(tenant, records).await,
+        }
+    }
+
+    async fn configure(&mut self, configuration: &Configuration) -> Result<(), Error> {
+        let namespace = match &configuration.patch {
+            Some(patch) => Arc::new(self.patch_unchanged(&configuration.namespace, patch).await?),
+            None => configuration.namespace.clone(),
+        };
+        if let Some(publication) = &configuration.publication {
+            publication.execute(self.shared, &self.kinds.rule_statuses, self.tenant).await?;
+        }
+        self.annotated.extend(configuration.is_annotated.then_some(namespace));
+        Ok(())
+    }
+
+    /// Patches exactly this version of a namespace, because the plan depends on all its labels.
+    async fn patch_unchanged(&self, namespace: &Value, patch: &Value) -> Result<Value, client::Error> {
+        let mut patch = patch.clone();
+        patch.set_at(&["metadata", "resourceVersion"], namespace.meta_str("resourceVersion").into());
+        self.shared
+            .client
+            .api(&NAMESPACES)
+            .patch("", namespace.name(), &Patch::Merge(patch), &PatchParams::default())
+            .await
+    }
+
+    /// Returns a namespace unless it is terminating or gone. Fails if the plan is wrong about whether it is a member.
+    async fn confirm_namespace(&mut self, name: &str) -> Result<Option<Live>, Error> {
+        if !self.confirmed.contains_key(name) {
+            let live = Live::read(&self.shared.client.api(&NAMESPACES), "", name).await?;
+            self.confirmed.insert(name.to_owned(), live.filter(|it| !is_terminating(it)));
+        }
+        let live = self.confirmed.get(name).cloned().flatten();
+        match live.as_ref().map(|it| it.label(TENANT_LABEL) == Some(self.tenant.name())) {
+            Some(is_member) if is_member != self.members.contains(name) => {
+                Err(Error::Stale(format!("Namespace {name}")))
+            }
+            _ => Ok(live),
+        }
+    }
+
+    /// Leaves the applied keys on a namespace, so that whoever is responsible for it next can withdraw them.
+    async fn hand_over(&self, namespace: Live, applied: &Applied) -> Result<(), Error> {
+        if applied.uid.as_deref().is_some_and(|uid| uid != namespace.meta_str("uid")) {
+            return Ok(());
+        }
+        applied.keys.store(&Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value())).await
+    }
+
+    async fn finalize(&self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
+        let params = ListParams {
+            label_selector: format!("{TENANT_LABEL}={}", tenant.name()),
+            limit: 500,
+            ..ListParams::default()
+        };
+        let namespaces = Live::list(&self.shared.client.api(&NAMESPACES), "", &params).await?;
+        let (owned, spared): (Vec<_>, Vec<_>) = namespaces.into_iter().partition(|it| is_owned_by(it, tenant));
+        let mut result = Ok(());
+        for namespace in owned.iter().filter(|namespace| !is_deleted(namespace)) {
+            result = result.and(namespace.delete(Some(Propagation::Background)).await);
+        }
+        if !owned.is_empty() {
+            return result;
+        }
+        for namespace in spared.into_iter().filter(|it| !is_terminating(it)) {
+            if let Some(applied) = records.get(namespace.name()) {
+                self.hand_over(namespace, applied).await?;
+            }
+        }
+        for quota in self.kinds.global_quotas.cache.owned_by(self.tenant.uid()) {
+            self.kinds.global_quotas.delete(&quota).await?;
+        }
+        self.handle.set_finalizer(FINALIZER, false).await
+    }
+}
