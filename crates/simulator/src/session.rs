@@ -190,10 +190,11 @@ impl Session {
     }
 
     async fn observe(&mut self) -> Result<(), Error> {
-        let Session { mirror, invariants, report, last_commit, .. } = self;
+        let Session { mirror, invariants, report, last_commit, history, .. } = self;
         mirror
             .catch_up(|state, commit| {
                 *last_commit = (Instant::now(), Some(commit.id.clone()));
+                history.note_commit(state, commit);
                 invariants.iter_mut().for_each(|invariant| invariant.commit(state, commit, report));
             })
             .await

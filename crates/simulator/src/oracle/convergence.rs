@@ -3,7 +3,7 @@
 use super::limits::number;
 use crate::id::{Id, TENANT, is_terminating, items, label, text};
 use crate::outcome::Report;
-use crate::state::State;
+use crate::state::{Commit, State};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -94,6 +94,8 @@ pub struct History {
     pub namespaces: BTreeSet<String>,
     /// The names of the claims that a user has declared with `deletion: Orphan`.
     pub retained_claims: BTreeSet<String>,
+    /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
+    unowned: BTreeSet<String>,
 }
 
 impl History {
@@ -102,6 +104,21 @@ impl History {
         for block in items(object, "/spec/resources").iter().filter(|block| block["policy"]["deletion"] == "Orphan") {
             self.retained_claims
                 .extend(items(block, "/rawItems").iter().map(|item| text(item, "/metadata/name").to_owned()));
+        }
+    }
+
+    /// Notes the namespaces that get no owner reference. They outlive their Tenant as orphaned ones do.
+    pub fn note_commit(&mut self, state: &State, Commit { id, before, after }: &Commit) {
+        let [old, new] = [before, after].map(|object| object.as_deref().map_or("", |it| label(it, TENANT)));
+        if id.kind == "Namespace" && old != new {
+            self.unowned.remove(&id.name);
+            if !new.is_empty() && state.get(&Id::new("Tenant", new)).is_none_or(is_terminating) {
+                self.unowned.insert(id.name.clone());
+            }
+        } else if id.kind == "Tenant" && after.is_none() {
+            let is_member =
+                |name: &&String| state.get(&Id::new("Namespace", name)).is_some_and(|it| label(it, TENANT) == id.name);
+            self.namespaces.extend(self.unowned.iter().filter(is_member).cloned());
         }
     }
 
@@ -129,6 +146,11 @@ impl History {
         let is_retained = |id: &Id| self.retained_claims.contains(&id.name) || id.name.starts_with("state-");
         actual.retain(|id, _| is_compared(id) && (fresh.contains_key(id) || !is_retained(id)));
         fresh.retain(|id, _| is_compared(id));
+        for name in &self.unowned {
+            if let Some(fields) = fresh.get_mut(&Id::new("Namespace", name)) {
+                fields.retain(|path, _| !path.starts_with(".owners."));
+            }
+        }
         // A claim that is declared again is adopted instead of created, which its labels record.
         actual.iter_mut().chain(fresh).filter(|(id, _)| is_retained(id)).for_each(|(_, fields)| fields.clear());
     }
