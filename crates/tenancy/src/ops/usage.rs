@@ -2,15 +2,13 @@
 
 use super::part::Part;
 use super::quota::Quota;
-use crate::api::{GROUP, RULE_STATUSES, TENANTS, discovery};
+use crate::api::{CUSTOM_QUOTAS, RULE_STATUSES, TENANTS, discovery};
 use crate::index::TENANT_LABEL;
 use crate::tenant::rule_status;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
-use client::{Client, ListParams, Resource, Result};
+use client::{Client, ListParams, Result};
 use kinds::read::Read;
 use object::{Value, map};
-
-const CUSTOM_QUOTAS: Resource = Resource::known(GROUP, "v1beta2", "customquotas", "CustomQuota", true);
 
 /// The tenant, rules and quotas of one namespace.
 #[derive(Clone, Debug)]

@@ -175,8 +175,11 @@ impl Pools {
         errors.extend(self.update_claims(&object, pool, &plan, &failures).await);
         errors.extend(failures.into_values());
 
-        if is_deleted(&object) && errors.is_empty() && allocation.grants.is_empty() {
-            return handle.set_finalizer(FINALIZER, false).await.map(|()| None);
+        if allocation.limits.is_empty() && allocation.grants.is_empty() && errors.is_empty() {
+            handle.set_finalizer(FINALIZER, false).await?;
+            if is_deleted(&object) {
+                return Ok(None);
+            }
         }
         let idle = pool.entries().idle_entries(&self.shared).await;
         // Only the next allocation can grant the capacity that this one has returned.
