@@ -19,6 +19,9 @@ use tokio::time::Instant;
 
 /// How long a ledger counts as blocking after its reservations have kept a write out.
 const BLOCKING: Duration = Duration::from_secs(3);
+/// How long a request waits for its ledger, whose lock a stalled write may hold. The API server would give up after 34
+/// seconds, with a status that clients do not retry.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What a request does with its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +97,13 @@ impl Batches {
         if let (true, Ok(runtime)) = (is_first, Handle::try_current()) {
             runtime.spawn(Box::pin(self.clone().drain(shared.clone(), budget.clone(), key)));
         }
-        async { result.await.unwrap_or_else(|_| Err(Error::Content("the manager is stopping".to_owned()))) }
+        async {
+            match tokio::time::timeout(TIMEOUT, result).await {
+                Ok(Ok(result)) => result,
+                Ok(Err(_)) => Err(Error::Content("the manager is stopping".to_owned())),
+                Err(_) => Err(Error::Transport("timed out waiting for the QuantityLedger; try again".to_owned())),
+            }
+        }
     }
 
     /// Returns whether the reservations in a budget's ledger have recently kept a write out.
