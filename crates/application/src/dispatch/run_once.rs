@@ -15,7 +15,7 @@ use super::write::{MANAGER, Writer};
 use super::{Dispatcher, Error};
 use crate::api::names;
 use crate::merge::normalize::is_core;
-use crate::tracker::{Entry, Tracker};
+use crate::tracker::{Entry, ResourceKey, Tracker};
 
 /// Annotation of a tracker: the last restart for which its outcomes were forgotten, as a JSON string.
 const RESTART: &str = "tracker.stanchion.dev/restart";
@@ -209,6 +209,10 @@ impl Dispatcher<'_> {
     pub(crate) async fn sync_runs(&mut self) -> Result<(), Error> {
         let (api, writer) = (self.api(), self.writer);
         let (mut held, mut errors) = (Vec::new(), Vec::new());
+        // After a return to a version, a later version's run of the same workload is no longer watched.
+        let current =
+            self.trackers.current.iter().flat_map(|it| it.entries.iter().filter(|entry| it.has_finished(entry)));
+        let finished: Vec<ResourceKey> = current.map(Entry::key).collect();
         let all = self.trackers.history.iter_mut().chain(&mut self.trackers.current).chain(&mut self.trackers.root);
         for tracker in all.filter(|tracker| !tracker.is_archived() && !tracker.is_deleting()) {
             let mut runs = tracker.runs();
@@ -219,7 +223,11 @@ impl Dispatcher<'_> {
                     (None, _) => continue,
                 };
                 match writer.update_run(entry, &mut run, is_legacy).await {
-                    Ok(Some(live)) if is_deleted(&live) || outcome(&live).is_some() => held.push((entry.clone(), live)),
+                    Ok(Some(live))
+                        if is_deleted(&live) || outcome(&live).is_some() || finished.contains(&entry.key()) =>
+                    {
+                        held.push((entry.clone(), live))
+                    }
                     Err(error) if writer.fleet.trouble(&entry.cluster).is_none() => errors.push(error),
                     _ => {}
                 }

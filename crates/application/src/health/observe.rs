@@ -242,8 +242,13 @@ impl Look<'_> {
                     writer.fleet.journal.note_secrets(writer.owner, live);
                 }
                 let live = match live {
-                    Some(live) if !is_deleted(&live) => Some(live),
-                    gone => writer.finished(&entry, object).or(gone),
+                    Some(live)
+                        if !is_deleted(&live)
+                            && live.label(names::APP_REVISION) == object.label(names::APP_REVISION) =>
+                    {
+                        Some(live)
+                    }
+                    other => writer.finished(&entry, object).or(other),
                 };
                 Some(live.ok_or_else(|| format!("{} not found", named(&entry))))
             } else {

@@ -119,6 +119,9 @@ pub(super) async fn request(
     .await?;
     let warning = share_record(client, &application).await.err();
     let warning = warning.map(|error| format!("the next `app up` may remove the record of rollbacks: {error}"));
+    let unowned = own_fields(client, &application).await.err();
+    let warning =
+        unowned.map(|error| format!("the next `app up` may keep fields of the restored spec: {error}")).or(warning);
     Ok(Requested { application, record, warning })
 }
 
@@ -176,8 +179,34 @@ async fn declare(client: &Client, application: Value) -> Result<Value, client::E
     if tried.is_ok_and(|tried| parts.iter().all(|path| tried.at(path) == application.at(path))) {
         return api.patch(namespace, name, &apply, &PatchParams::default()).await;
     }
-    api.update_with(&application, "", &WriteParams { field_manager: FIELD_MANAGER.into(), ..WriteParams::default() })
-        .await
+    let params = WriteParams { field_manager: FIELD_MANAGER.into(), ..WriteParams::default() };
+    api.update_with(&application, "", &params).await
+}
+
+/// Makes the fields that [`declare`] had to update count as applied, so that the next `up` can remove them.
+async fn own_fields(client: &Client, application: &Value) -> Result<(), OperationError> {
+    let (namespace, name) = (application.namespace(), application.name());
+    if as_applied(application).is_none() {
+        return Ok(());
+    }
+    update(client, namespace, name, |current| async move {
+        let Some(patch) = as_applied(&current) else { return Ok(()) };
+        client.api(&APPLICATIONS).patch(namespace, name, &Patch::Merge(patch), &PatchParams::default()).await.map(drop)
+    })
+    .await
+}
+
+/// Returns the patch that merges the updates of [`FIELD_MANAGER`] into its applied fields, if it has any.
+fn as_applied(application: &Value) -> Option<Value> {
+    let mut entries = application.at(&["metadata", "managedFields"])?.as_array()?.to_vec();
+    let is_own =
+        |entry: &Value| entry.str_at(&["manager"]) == Some(FIELD_MANAGER) && entry.get("subresource").is_none();
+    entries.iter().find(|entry| is_own(entry) && entry.str_at(&["operation"]) == Some("Update"))?;
+    let mut own = entries.extract_if(.., |entry| is_own(entry)).reduce(patch::merge::apply)?;
+    own.set_at(&["operation"], "Apply".into());
+    entries.push(own);
+    let metadata = map! { "resourceVersion" => application.meta_str("resourceVersion"), "managedFields" => entries };
+    Some(map! { "metadata" => metadata }.into())
 }
 
 async fn share_record(client: &Client, application: &Value) -> Result<Value, client::Error> {

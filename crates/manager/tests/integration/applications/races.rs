@@ -1,6 +1,7 @@
 //! A user's request or a failure at one exact point of a reconciliation.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use application::api::kinds::APPLICATIONS;
 use application::ops::workflow::{self, Control};
@@ -84,9 +85,15 @@ impl Proxy {
         let _gate = self.gate.write().await;
         *self.holding.lock() = Some(pattern.to_vec());
         cause.await;
-        self.held.notified().await;
+        fired(&self.held).await;
         meanwhile.await;
     }
+}
+
+async fn fired(event: &Notify) {
+    tokio::time::timeout(Duration::from_secs(60), event.notified())
+        .await
+        .expect("the controller sends no such request");
 }
 
 /// Returns the steps that apply a component after an approval.
@@ -159,7 +166,7 @@ async fn a_job_stays_until_its_outcome_is_stored() {
     f.phase("app", "workflowSuspending").await;
     proxy.fail(&["PUT ", "/resourcetrackers/", "succeeded"], 1);
     finish_job(&f, "once", true).await;
-    proxy.failed.notified().await;
+    fired(&proxy.failed).await;
     f.gone(&JOBS, "once").await;
     resume(&f, "check").await.unwrap();
     f.ready("app").await;
@@ -181,7 +188,7 @@ async fn a_restart_runs_a_job_once_while_the_status_cannot_be_written() {
     finish_job(&f, "once", true).await;
     f.gone(&JOBS, "once").await;
     for _ in 0..3 {
-        proxy.failed.notified().await;
+        fired(&proxy.failed).await;
     }
     proxy.fail(&[], 0);
     f.until("the restart has succeeded", async |f: &Fixture| {
@@ -254,4 +261,45 @@ async fn a_shared_object_waits_for_the_application_that_is_joining() {
         f.delete(&APPLICATIONS, "heir").await;
         f.gone(&CONFIG_MAPS, "common").await;
     }
+}
+
+#[tokio::test]
+async fn a_return_to_a_version_releases_the_job_of_the_later_one() {
+    let f = Fixture::new().await;
+    let first = spec(&[job("once")]);
+    f.apply("app", "{}", &first).await;
+    f.phase("app", "runningWorkflow").await;
+    finish_job(&f, "once", true).await;
+    f.ready("app").await;
+    f.gone(&JOBS, "once").await;
+    f.apply("app", "{}", &spec(&[job("once"), component("a", "a", "{k: v}")])).await;
+    f.phase("app", "runningWorkflow").await;
+    f.apply("app", "{}", &first).await;
+    f.phase("app", "running").await;
+    finish_job(&f, "once", false).await;
+    f.gone(&JOBS, "once").await;
+}
+
+#[tokio::test]
+async fn the_next_apply_removes_what_a_rollback_had_to_write_with_an_update() {
+    let f = Fixture::new().await;
+    let up = async |spec: &str| {
+        let text =
+            format!("{{apiVersion: core.oam.dev/v1beta1, kind: Application, metadata: {{name: app}}, spec: {spec}}}");
+        let patch = client::Patch::Apply {
+            object: Fixture::parse(&text),
+            manager: application::ops::FIELD_MANAGER.into(),
+            force: true,
+        };
+        f.client.api(&APPLICATIONS).patch("default", "app", &patch, &client::PatchParams::default()).await.unwrap();
+        f.ready("app").await
+    };
+    let components = [component("a", "a", "{k: v}")];
+    up(&with(&components, "policies: [{name: once, type: apply-once, properties: {enable: false}}]")).await;
+    up(&spec(&components)).await;
+    f.edit(&APPLICATIONS, "app", "{spec: {workflow: {mode: {steps: DAG}}}}").await;
+    f.ready("app").await;
+    application::ops::rollback::rollback(&f.client, "default", "app", Some("app-v1")).await.unwrap();
+    assert!(f.ready("app").await.at(&["spec", "policies"]).is_some());
+    assert_eq!(up(&spec(&components)).await.at(&["spec", "policies"]), None);
 }
