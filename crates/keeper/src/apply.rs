@@ -211,7 +211,7 @@ impl Work<'_> {
             return failed("replacing immutable object failed", &error);
         }
         match self.delete(id, live.meta_str("uid"), live.meta_str("resourceVersion")).await {
-            Err(error) if !error.is_conflict() && !error.is_not_found() => {
+            Err(error) if !runtime::internal::controller::Error::from(error.clone()).is_race() => {
                 failed("replacing immutable object failed", &error)
             }
             _ => Attempt::Again(error),

@@ -259,9 +259,22 @@ impl Index {
         self.claims(key).any(|claim| *claim.manager == *manager && claim.leaving.is_some())
     }
 
-    /// Who else wants the object that `manager` lets go of; those who have yet to take it are told. If it is `bequeathed`,
-    /// one of them has to know durably that it is theirs: by a record, or by what the object itself tells.
-    pub fn heirs(&mut self, key: &ObjectKey, live: &Value, manager: &str, bequeathed: bool, now: Timestamp) -> Heirs {
+    /// Returns who else wants the object that `manager` releases, and notifies those who have yet to take it. If it is
+    /// `bequeathed`, one of them has to know durably that it now owns the object: from its record, or from the object.
+    /// The wait ends when it `is_overdue`, except for an heir that already holds an object which `bears_data`: without that
+    /// knowledge, it would never delete the object.
+    pub fn heirs(
+        &mut self,
+        key: &ObjectKey,
+        live: &Value,
+        manager: &str,
+        bequeathed: bool,
+        is_overdue: bool,
+        bears_data: bool,
+    ) -> Heirs {
+        // After a lost response, only the object shows who created it.
+        let claims = self.objects.get_mut(key).into_iter().flat_map(|entry| &mut entry.claims);
+        claims.filter(|claim| *claim.manager == *manager).for_each(|claim| claim.created |= bequeathed);
         let staying = |claim: &&Claim| *claim.manager != *manager && claim.leaving.is_none();
         let holds = |claim: &Claim| managed::applied(live, &claim.manager).is_some();
         let is_held = self.claims(key).filter(staying).any(holds);
@@ -272,7 +285,7 @@ impl Index {
         }
         // What becomes of it when nobody takes it in time.
         let late = if is_held { Heirs::Holding } else { Heirs::None };
-        if self.is_overdue(key, manager, now) {
+        if is_overdue && !(is_held && bears_data) {
             return late;
         }
         let waiting: Vec<Arc<str>> = self.claims(key).filter(staying).map(|claim| claim.parent.clone()).collect();

@@ -140,7 +140,7 @@ pub(crate) struct Shared {
     pub drifted: Notify,
     pub options: Options,
     pub outages: Mutex<Outages>,
-    prune_rules: Mutex<Rules>,
+    pub prune_rules: Mutex<Rules>,
     /// The number of held objects of each parent that has any.
     held: Mutex<HashMap<String, usize>>,
 }

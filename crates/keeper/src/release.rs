@@ -83,11 +83,13 @@ impl Work<'_> {
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
         let (heirs, rivals, family_protects) = {
             let shared = &self.keeper.shared;
+            let bears_data = shared.prune_rules.lock().bears_data(&key);
             let mut index = shared.index.lock();
+            let is_overdue = index.is_overdue(&key, manager, shared.now());
             let rivals = index.rivals(&key, manager);
             let heirs = live.as_ref().map_or(Heirs::None, |live| {
                 let bequeathed = !is_orphaned && plan::is_created(live, target, rivals);
-                index.heirs(&key, live, manager, bequeathed, shared.now())
+                index.heirs(&key, live, manager, bequeathed, is_overdue, bears_data)
             });
             let family_protects = index.family_protects(&key, manager, self.parent.family);
             (heirs, rivals, family_protects)
@@ -108,12 +110,15 @@ impl Work<'_> {
         let Planned { release, live, heirs, rivals } = self.plan_release(item, manager).await?;
         let (id, target) = (&item.identity, Target { item, manager, parent: self.parent });
         let is_orphaned = plan::deletion(item, self.parent) == Deletion::Orphan;
+        let shared = &self.keeper.shared;
+        let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
         match (release, &live) {
             (Release::Forget, _) | (_, None) => Ok(None),
+            (Release::Wait(why), _) if heirs == Heirs::Waiting && is_overdue => {
+                Ok(Some(Waiting { message: why.to_owned(), delay: self.retry_delay(item) }))
+            }
             (Release::Wait(why), _) => Ok(Some(Waiting::briefly(why))),
             (Release::Delete { uid, resource_version }, Some(live)) => {
-                let shared = &self.keeper.shared;
-                let is_overdue = shared.index.lock().is_overdue(&id.object(), manager, shared.now());
                 if let Some(successors) = self.successors
                     && let Some(message) = successors.objection(item, live, is_overdue).await?
                 {
@@ -141,7 +146,7 @@ impl Work<'_> {
                     self.take_fields(target, live).await?;
                 }
                 if heirs == Heirs::Holding && !is_orphaned && plan::is_created(live, target, rivals) {
-                    self.keeper.shared.index.lock().hand_over(&id.object());
+                    shared.index.lock().hand_over(&id.object());
                 }
                 Ok(None)
             }

@@ -320,3 +320,29 @@ async fn people_are_told_of_each_step_once_and_of_what_is_missing() {
     }
     assert_eq!(told, expected);
 }
+
+#[tokio::test]
+async fn a_phase_in_which_users_decide_has_one_version() {
+    let f = Fixture::new().await;
+    template(&f, &format!("{{resources: [{{targets: [{MAP}]}}]}}")).await;
+    let cache = client::Cache::open(f.client.api(&manager::kinds::PERMITS), Default::default());
+    cache.synced().await;
+    let (sender, mut versions) = tokio::sync::mpsc::unbounded_channel();
+    cache.subscribe(move |change| drop(sender.send(change.new.clone())));
+    request(&f, "p", ", params: {name: x}").await;
+    // Each decision names the first version of its phase, as a review in the console does.
+    for (from, to) in [("Requested", "Approved"), ("Active", "Expired")] {
+        let seen = loop {
+            let permit = versions.recv().await.unwrap().unwrap();
+            if permit.str_at(&["status", "phase"]) == Some(from) {
+                break permit;
+            }
+        };
+        let transitions = seen.at(&["status", "transitions"]).and_then(Value::as_array).unwrap();
+        assert!(transitions[1..].iter().all(|transition| transition.get("eventTime").is_some()), "{from}");
+        let version = seen.meta_str("resourceVersion");
+        let decision = format!("{{phase: {to}}}\nmetadata: {{resourceVersion: '{version}'}}");
+        move_to(&f, "p", &decision).await;
+    }
+    f.gone("solar-a", "cm-x").await;
+}
