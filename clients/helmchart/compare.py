@@ -33,6 +33,7 @@ DIFFERENCES = {
     "leaked": "A failed operation creates an object that the next one lacks. Helm forgets it; Stanchion prunes it.",
     "interrupted": "Helm is killed. Its user has to remove the pending revision; the manager marks it as failed by itself.",
     "reinstalled": "An installation fails before it writes an object. `helm upgrade --install` would skip its hooks; the manager installs again.",
+    "never installed": "Such a release is deleted. Helm runs its delete hooks; Stanchion does not.",
     "hook claim": "An installation is repeated. Helm deletes and recreates a claim that is a hook; Stanchion retains it.",
 }
 SERVER = ["--in-memory", "--workloads=simulated", "--simulated-pod-start=20ms", "--simulated-pod-run=50ms"]
@@ -259,7 +260,8 @@ class Sequence:
     def delete(self) -> None:
         self.note("deletion", "")
         assert self.pair.hub.delete("Application", f"{self.ours.namespace}/app").ok
-        self.theirs.run(os.environ["HELM"], "uninstall", "shop")
+        self.counts["never installed"] += not self.is_installed()
+        self.theirs.run(os.environ["HELM"], "uninstall", "shop", *["--no-hooks"] * (not self.is_installed()))
         eventually(self.application, {})
         self.successes, self.exists, self.has_failed, self.spared = [], False, False, set()
         self.remove_leaks(set(HOOKS))
@@ -273,6 +275,7 @@ class Sequence:
     def conclude(self, helm: subprocess.Popen[str], succeeds: bool, is_repeated: bool = False) -> None:
         errors = helm.communicate(timeout=TIMEOUT * 2)[1]
         assert (helm.returncode == 0) == succeeds, f"Helm exited with {helm.returncode}: {errors}"
+        self.log += [f"  Helm: {errors.strip()}"] * (not succeeds)
         eventually(lambda: bool(self.outcome()))
         assert self.outcome() == ("succeeded" if succeeds else "failed"), json.dumps(self.application()["status"])
         self.has_failed = not succeeds

@@ -5,7 +5,8 @@ import os
 import subprocess
 
 from cluster import Json, eventually, new, stanchion
-from fixture import Environment, Release, hook
+from fixture import Environment, Release, helm, hook
+from operations import TAKE_OVER
 from releases import CLAIM, POD
 
 SPEC = {
@@ -120,3 +121,19 @@ def test_the_guard_holds_the_password_of_a_database_that_the_values_disable(e: E
     release.deploy(values={"objects": [database, new("Secret", "key")]})
     eventually(lambda: held(release), set())
     assert release.get("Secret", "key")["metadata"]["uid"] == key
+
+
+def test_previews_cover_a_take_over_and_changed_values(e: Environment) -> None:
+    release = Release(e.cluster, "successor", e.allowed.publish("successor", "1.0.0"))
+    e.allowed.publish("predecessor", "1.0.0", CLAIM, new("Secret", "key"), new("ConfigMap", "old"))
+    helm(e.cluster, "install", "shop", f"{e.allowed.url}/predecessor-1.0.0.tgz", "--namespace=successor")
+    e.cluster.apply(new("ConfigMap", "successor/values", data={"values.yaml": "color: red"}))
+    release.properties["valuesFrom"] = [{"kind": "ConfigMap", "name": "values"}]
+    forecast = diff(release)
+    assert "needs a take-over policy" in forecast["warnings"][0] and not forecast["changes"], forecast
+    release.spec["policies"] = [TAKE_OVER]
+    forecast = diff(release)
+    assert {"data": "NotRemovedByEdit", "key": "NeededByData", "old": "delete"}.items() <= actions(forecast).items() and not forecast["warnings"], forecast
+    release.deploy()
+    assert not diff(release)["changes"]
+    assert actions(diff(release, new("ConfigMap", "values", data={"values.yaml": "color: green"})))["settings"] == "update"

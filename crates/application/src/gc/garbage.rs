@@ -15,6 +15,7 @@ use crate::api::names;
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Error, side_by_side};
 use crate::merge::three_way;
+use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey, Tracker, TrackerKind, Trackers};
 
 /// The trackers and objects that an Application no longer needs.
@@ -199,6 +200,19 @@ impl Garbage {
         let inventory = before.map(Entry::key).chain(pruned).collect::<HashSet<_>>().len();
         let trackers = doomed.into_iter().map(|(tracker, fate)| (tracker.clone(), fate)).collect();
         Garbage { trackers, items, wanted, is_partial, inventory, remainder }
+    }
+
+    /// Adds a live object of a Helm release that no tracker lists yet, for a forecast.
+    pub fn add(&mut self, entry: &Entry, mut live: Value, policies: &Policies) {
+        live.set_at(&["metadata", "annotations", names::PRODUCER], names::HELM_PRODUCER.into());
+        let is_protected = policies.protects(&live);
+        self.items.push(Item {
+            found: Found::Present(live),
+            is_protected,
+            ..Item::new(entry, None, Cause::Unexplained)
+        });
+        self.inventory += 1;
+        needs::relate(&mut self.items, &self.remainder);
     }
 
     /// Returns the name of the ApplicationRevision that dispatched an item, or an empty string.

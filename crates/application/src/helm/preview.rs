@@ -21,12 +21,14 @@ use super::plan::{self, Action, History};
 use super::record::{Record, secret_name};
 use super::request::{Location, Request};
 use super::settings::{self, Settings};
-use super::tracked::Target;
+use super::tracked::{Release, Target};
 use super::versions::Deployed;
-use super::{deploy, download, input, inventory, is_parsable, process, values};
+use super::{deploy, download, input, inventory, is_parsable, process, sha256, values};
+use crate::api::names;
 use crate::api::spec::{list, text};
 use crate::merge::three_way::owner_of;
 use crate::multicluster::Fleet;
+use crate::policy::Policies;
 use crate::render::{Context, cluster_version};
 use crate::tracker::{Entry, Tracker};
 
@@ -72,6 +74,7 @@ pub(crate) struct Installation<'a> {
     pub fleet: &'a Fleet,
     /// `NAMESPACE/NAME` of the Application.
     pub owner: &'a str,
+    pub policies: &'a Policies,
     /// The root tracker, if the user can read it.
     pub root: Option<&'a Tracker>,
     /// Whether the version is a rollback to one that was deployed before.
@@ -132,6 +135,24 @@ impl Previewer<'_> {
         has_rendered
     }
 
+    /// Returns the names of the releases in a tracker whose `valuesFrom` sources have changed since their steps ran.
+    pub async fn with_changed_values(
+        files: &[Value],
+        hub: &Client,
+        tracker: &Tracker,
+        app_namespace: &str,
+    ) -> Vec<String> {
+        let (files, mut changed) = (Previewer { files, installation: None }.stored_files(), Vec::new());
+        for Release { target, sources, values_digest, .. } in Release::all(tracker) {
+            // The manager also ignores sources that it cannot load.
+            let loaded = values::load_among(&files, Some(hub), &sources, [app_namespace, &target.namespace]).await;
+            if !sources.is_empty() && loaded.is_ok_and(|it| sha256(&json::to_vec(&it.merged)) != values_digest) {
+                changed.push(target.name);
+            }
+        }
+        changed
+    }
+
     /// Follows the decisions of a workflow step.
     async fn release(&self, call: &Call, redactor: &mut Redactor) -> Result<Rendered> {
         let Call { arguments, component, context } = call;
@@ -141,7 +162,7 @@ impl Previewer<'_> {
             namespace: request.namespace.clone(),
             name: request.name.clone(),
         };
-        let Some(Installation { fleet, owner, root, is_pinned, .. }) = self.installation else {
+        let Some(Installation { fleet, owner, policies, root, is_pinned, .. }) = self.installation else {
             let helm = Helm::locate(request, &target)?;
             let values = self.values(request, context, redactor).await?;
             let chart = self.download(request, context, None).await?;
@@ -177,8 +198,20 @@ impl Previewer<'_> {
         let chart = self.download(request, context, wanted.find_chart(&all)).await?;
         let is_own = history.secrets.last().and_then(owner_of).is_some_and(|it| it == owner);
         let action = plan::decide(&history, is_own, true, &chart, &values);
-        let mut doubts = Vec::new();
-        if is_pinned && root.is_none() {
+        let is_adoption = action == Action::Upgrade && !is_own;
+        if let Some(latest) = history.latest.as_ref().filter(|it| is_adoption && it.chart("name") != chart.name) {
+            let mut secret = latest.manifest();
+            secret.set_at(&["metadata", "labels", names::COMPONENT], component.as_str().into());
+            if !policies.rights(&secret).take_over {
+                let (name, other) = (&target.name, latest.chart("name"));
+                return Err(format!(
+                    "release {name} exists with chart {other}, and replacing it needs a take-over policy"
+                )
+                .into());
+            }
+        }
+        let (mut doubts, is_blind_rollback) = (Vec::new(), is_pinned && root.is_none());
+        if is_blind_rollback {
             let name = &target.name;
             doubts.push(format!(
                 "release {name} is rendered from its spec, because the revision that it would restore is not visible"
@@ -199,13 +232,10 @@ impl Previewer<'_> {
                 helm.template(&chart, &values, &version).await?
             }
         };
-        let mut rendered = Rendered::of(&target, &next, Some(operation(action, request, &target, &next)))?;
-        if action == Action::Upgrade && !is_own {
+        let shown = if is_blind_rollback && action == Action::Upgrade { Action::Rollback(0) } else { action };
+        let mut rendered = Rendered::of(&target, &next, Some(operation(shown, request, &target, &next)))?;
+        if is_adoption {
             rendered.dropped = dropped(&history, &next, &target)?;
-            let other = history.latest.as_ref().map(|latest| latest.chart("name")).filter(|name| *name != chart.name);
-            doubts.extend(other.map(|other| {
-                format!("release {} has chart {other}, so replacing it needs a take-over policy", target.name)
-            }));
         }
         Ok(Rendered { doubts, ..rendered })
     }
@@ -328,11 +358,13 @@ async fn read(client: Option<&Client>, request: http::Request<Bytes>) -> Respons
     forward(client, request).await.unwrap_or_else(|error| rejection(StatusCode::BAD_GATEWAY, &error.to_string()))
 }
 
-/// Describes the operation that results in a revision, with the Jobs and Pods that its hooks run.
+/// Describes the operation that results in a revision, with the Jobs and Pods that its hooks run. A rollback to 0 is one to an
+/// unknown revision.
 fn operation(action: Action, request: &Request, target: &Target, revision: &Record) -> String {
     let chart = format!("chart {} {}", revision.chart("name"), revision.chart("version"));
     let change = match action {
         Action::Install => format!("installed with {chart}"),
+        Action::Rollback(0) => "rolled back".to_owned(),
         Action::Rollback(number) => format!("rolled back to revision {number} with {chart}"),
         Action::Keep | Action::Upgrade => format!("upgraded with {chart}"),
     };

@@ -1,6 +1,7 @@
 //! The parts of a forecast that concern Helm releases and the claims of StatefulSets.
 
-use keeper::internal::prune::{Guard, Reason, has_claims};
+use client::Client;
+use keeper::internal::prune::{Guard, Verdict, has_claims};
 use keeper::{Identity, Kind};
 use object::Value;
 
@@ -9,10 +10,12 @@ use super::clusters::Clusters;
 use super::forecast::Forecast;
 use crate::api::names;
 use crate::api::spec::list;
-use crate::helm::Charts;
+use crate::gc::garbage::Garbage;
+use crate::helm::{Charts, Previewer};
 use crate::merge::{normalize, three_way};
 use crate::policy::Policies;
-use crate::tracker::Entry;
+use crate::tracker::{Entry, Trackers};
+use crate::version::publish_version;
 
 /// The most replicas whose claims are named for one StatefulSet.
 const MAX_REPLICAS: usize = 1000;
@@ -20,6 +23,20 @@ const MAX_REPLICAS: usize = 1000;
 /// Returns whether Helm writes an object.
 pub(super) fn is_written_by_helm(entry: &Entry) -> bool {
     entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER))
+}
+
+/// Returns the releases that the manager would upgrade without a new version, because their values have changed.
+pub(super) async fn with_changed_values(
+    client: &Client,
+    application: &Value,
+    trackers: &Trackers,
+    files: &[Value],
+) -> Vec<String> {
+    let is_pinned = !publish_version(application).is_empty() || application.annotation(names::ROLLBACK_TO).is_some();
+    match trackers.current.as_ref().filter(|_| !is_pinned) {
+        Some(current) => Previewer::with_changed_values(files, client, current, application.namespace()).await,
+        None => Vec::new(),
+    }
 }
 
 /// Returns what Helm would change. Like Helm, it compares the new manifest with the `recorded` one if there is one.
@@ -54,23 +71,28 @@ impl Forecast {
             self.outlook.extend(rendered.operation.clone());
             self.warnings.extend(rendered.doubts.iter().cloned());
             self.is_uncertain |= !rendered.doubts.is_empty();
-            for entry in &rendered.dropped {
-                let is_data = |live: &Value| guard.rules.destroys_data(&entry.identity.object(), live);
-                self.changes.extend(match clusters.read(entry).await {
-                    Ok(None) => None,
-                    Ok(Some(_)) if policies.protects(&entry.to_object()) => {
-                        Some(Change::bare(entry, Effect::Action(Action::Orphan)))
-                    }
-                    Ok(Some(live)) if guard.rules.is_enabled && is_data(&live) => {
-                        Some(Change::bare(entry, Effect::Hold(Reason::NotRemovedByEdit)))
-                    }
-                    Ok(live) => Change::new(entry, Action::Delete, live, None),
-                    Err(why) => Some(Change::unknown(entry, why)),
-                });
-            }
+            self.add_dropped(&rendered.dropped, clusters, guard, policies).await;
         }
         let states = self.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]);
         states.flatten().for_each(|state| charts.redact(state));
+    }
+
+    /// Adds the guard's verdicts about the objects that an adoption would drop from one release.
+    async fn add_dropped(&mut self, dropped: &[Entry], clusters: Clusters<'_>, guard: &Guard, policies: &Policies) {
+        let mut garbage = Garbage::default();
+        for entry in dropped {
+            match clusters.read(entry).await {
+                Ok(live) => live.into_iter().for_each(|live| garbage.add(entry, live, policies)),
+                Err(why) => self.changes.push(Change::unknown(entry, why)),
+            }
+        }
+        for (item, verdict) in garbage.items.iter().zip(garbage.decide(guard)) {
+            self.changes.extend(match verdict {
+                Verdict::Hold(reason) => Some(Change::bare(&item.entry, Effect::Hold(reason))),
+                Verdict::Release => Some(Change::bare(&item.entry, Effect::Action(Action::Orphan))),
+                Verdict::Delete => Change::new(&item.entry, Action::Delete, Some(item.object().clone()), None),
+            });
+        }
     }
 
     /// Adds the claims that Kubernetes would delete because of the changes of StatefulSets.

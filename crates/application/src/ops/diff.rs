@@ -169,6 +169,7 @@ pub(super) async fn forecast(
     if let Some(live) = &live
         && history::current(live) == revision
         && live.str_at(&["status", "workflow", "status"]) == Some("succeeded")
+        && charts::with_changed_values(client, application, &trackers, files).await.is_empty()
     {
         // The manager does not render a deployed version again.
         let mut forecast = Forecast::of_deployed(client, clusters, live, &trackers, files).await?;
@@ -187,7 +188,9 @@ pub(super) async fn forecast(
     let owner = &client::cache::key(application);
     let succeeded: Vec<&Value> = revisions.iter().filter(|it| it.succeeded).map(Revision::application).collect();
     let root = trackers.root.as_ref().filter(|_| !namespaced::are_inferred(&trackers));
-    let installation = Installation { fleet, owner, root, is_pinned: pinned.is_some(), succeeded: &succeeded };
+    let policies = Policies::read(&version.application).map_err(Error::Rejected)?;
+    let installation =
+        Installation { fleet, owner, policies: &policies, root, is_pinned: pinned.is_some(), succeeded: &succeeded };
     let (previewer, context) = (Previewer { files, installation: Some(installation) }, version.context(&revision));
     let preview = Box::pin(version.preview_with_charts(&context, directory, &previewer)).await;
     let (Preview { objects, omissions }, releases) = preview.map_err(|error| Error::Rejected(error.into()))?;
@@ -196,7 +199,6 @@ pub(super) async fn forecast(
     );
     let is_uncertain = !omissions.is_empty() || assumed.warning().is_some();
     let mut forecast = Forecast { warnings, is_uncertain, ..Forecast::default() };
-    let policies = Policies::read(&version.application).map_err(Error::Rejected)?;
     let writer = Writer { fleet, owner, policies: &policies, orphans: false, actor: None };
     let desired = desired_entries(client, writer, &version, objects, &trackers).await;
     let deployed = trackers.kept(false);

@@ -42,6 +42,11 @@ impl Forecast {
         files: &[Value],
     ) -> Result<Self, Error> {
         let mut forecast = diff::uncorrected(clusters, application, trackers).await?;
+        for release in charts::with_changed_values(client, application, trackers, files).await {
+            forecast
+                .outlook
+                .push(format!("release {release} would be upgraded, because a valuesFrom source has changed"));
+        }
         let (name, fleet) = (history::current(application), clusters.fleet);
         let revision = match Revision::fetch(client, application.namespace(), name).await {
             Err(error) if error.is_forbidden() => None,
@@ -90,6 +95,8 @@ impl Forecast {
             self.changes.extend(match (&item.found, verdict) {
                 _ if item.tracker.is_none() => None,
                 (Found::Gone, _) => None,
+                // The status does not show that hooks belong to no version.
+                (Found::Present(live), _) if is_inferred && live.annotation("helm.sh/hook").is_some() => None,
                 (Found::Unreachable(why) | Found::Failed(why), _) => match (clusters.read(entry).await, verdict) {
                     (Err(Unreadable::NotVisible(why)), _) => Some(Change::bare(
                         entry,
