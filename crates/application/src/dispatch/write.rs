@@ -382,7 +382,9 @@ impl Writer<'_> {
         self.fleet.journal.note_copy(self.owner, entry, None);
         let released = self.release(entry, live).await?;
         let live = released.as_ref().unwrap_or(live);
-        let propagation = self.policies.propagation(live);
+        // Helm deletes in the background. The server's default for a Job would leave its Pods running.
+        let is_of_release = live.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER);
+        let propagation = self.policies.propagation(live).or(is_of_release.then_some(Propagation::Cascading));
         let patch = three_way::leave(live, self.owner).or_else(|| {
             (entry.skip_gc || self.orphans || self.policies.protects(live)).then(|| {
                 let labels = map! { names::APP_NAME => Value::Null, names::APP_NAMESPACE => Value::Null };

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::resources::SECRETS;
 use client::{Client, Response};
 use futures_util::TryStreamExt;
 use http::header::{ACCEPT, CONTENT_TYPE};
@@ -13,7 +14,7 @@ use object::{Value, json, map};
 use parking_lot::Mutex;
 
 use super::error::Result;
-use super::inventory::{Inventory, Role, is_run};
+use super::inventory::{Inventory, Role, is_held, is_run};
 use super::progress::{Deletion, Fate, Progress, is_of_secrets, is_watch};
 use super::provenance::Trusted;
 use super::record::{Record, parse_name};
@@ -121,6 +122,7 @@ impl Gatekeeper<'_, '_, '_> {
         let live = if write.method == Method::POST { None } else { self.find(&write.path).await? };
         if let Some(live) = live {
             self.inventory.check_access(&live)?;
+            self.note_held_data(&write.path, &live).await?;
             // A JSON patch is a list.
             if write.body.as_object().is_some() {
                 self.inventory.mark(&mut write.body);
@@ -144,6 +146,17 @@ impl Gatekeeper<'_, '_, '_> {
             self.progress.lock().deletable.insert(self.inventory.entry(&object)?.key());
         }
         Ok(response)
+    }
+
+    /// Remembers the data of a held Secret before Helm changes it for the first time.
+    async fn note_held_data(&self, path: &str, live: &Value) -> Result<()> {
+        let entry = self.inventory.entry(live)?;
+        let is_secret = is_of_secrets(path) && self.inventory.role(live) == Role::Member;
+        if is_secret && is_held(&self.inventory.dispatcher.lock().await.trackers, &entry) {
+            let data = live.get("data").cloned().unwrap_or_default();
+            self.progress.lock().held_data.entry(entry.key()).or_insert(data);
+        }
+        Ok(())
     }
 
     /// Names and labels a new object, and removes a leftover of an earlier operation that has its name.
@@ -229,6 +242,13 @@ impl Gatekeeper<'_, '_, '_> {
                 // The object stays in a tracker, so its deletion passes the guard.
                 if role == Role::Member && self.inventory.check_access(&live).is_ok() {
                     self.inventory.adopt(std::slice::from_ref(&live)).await?;
+                }
+                let held_data = self.progress.lock().held_data.get(&key).cloned();
+                if let Some(data) = held_data {
+                    let api = self.inventory.client.api(&SECRETS);
+                    let mut secret = api.get(live.namespace(), live.name()).await?;
+                    secret.set_at(&["data"], data);
+                    api.update(&secret).await?;
                 }
                 self.progress.lock().spared.insert(request.uri().path().to_owned());
             }

@@ -375,7 +375,7 @@ pub(super) fn is_tracked(trackers: &Trackers, entry: &Entry) -> bool {
 }
 
 /// Returns whether the guard holds an object. That ends when the current version lists it again.
-fn is_held(trackers: &Trackers, entry: &Entry) -> bool {
+pub(super) fn is_held(trackers: &Trackers, entry: &Entry) -> bool {
     trackers.root.as_ref().is_some_and(|root| root.holds().contains_key(&entry.key()))
 }
 

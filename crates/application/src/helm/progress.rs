@@ -1,6 +1,6 @@
 //! What an operation has done so far, and the decisions that follow from it. Performs no I/O.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use object::Value;
 
@@ -20,6 +20,8 @@ pub(super) struct Progress {
     pub hooks: HashSet<Name>,
     /// The paths of the objects whose deletion was not forwarded. They are reported as gone, or Helm would wait for that.
     pub spared: HashSet<String>,
+    /// The data of the held Secrets that Helm has changed. They are in no revision from which `atomic` could restore it.
+    pub held_data: HashMap<ResourceKey, Value>,
     pub rollback: Rollback,
     /// Whether the operation has received its slot.
     pub has_started: bool,
