@@ -25,6 +25,14 @@ pub(super) fn is_written_by_helm(entry: &Entry) -> bool {
     entry.raw.as_ref().is_some_and(|raw| raw.annotation(names::PRODUCER) == Some(names::HELM_PRODUCER))
 }
 
+/// Returns whether an object is the ConfigMap that an orphaned Application has left with its release, and is adopted with it.
+pub(super) fn is_orphaned_summary(live: &Value) -> bool {
+    let release = live.str_at(&["data", "releaseName"]);
+    three_way::owner_of(live).is_none()
+        && live.annotation("helm.oam.dev/chart").is_some()
+        && release.is_some_and(|release| live.name().strip_suffix("-helm-release") == Some(release))
+}
+
 /// Returns the releases that the manager would upgrade without a new version, because their values have changed.
 pub(super) async fn with_changed_values(
     client: &Client,

@@ -204,7 +204,7 @@ pub(super) async fn forecast(
     let deployed = trackers.kept(false);
     for (key, entry) in &desired {
         forecast.changes.extend(match clusters.read(entry).await {
-            Ok(live) if charts::is_written_by_helm(entry) => {
+            Ok(live) if charts::is_written_by_helm(entry) || live.as_ref().is_some_and(charts::is_orphaned_summary) => {
                 charts::change(entry, deployed.get(key).and_then(|(_, known)| known.raw.as_ref()), live)
             }
             Ok(live) => predict(writer, entry, live, Stage::Update).await,
