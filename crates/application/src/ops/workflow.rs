@@ -54,6 +54,8 @@ pub(super) async fn control_seen(
 fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<String>), String> {
     let mut workflow = application.at(&["status", "workflow"]).cloned().ok_or("has not started")?;
     let (is_suspended, mut resumed) = (can_resume(application), Vec::new());
+    let observed = application.at(&["status", "observedGeneration"]).and_then(Value::as_int);
+    let is_edited = observed.is_some_and(|observed| observed < runtime::status::generation(application));
     match control {
         _ if workflow.get("finished") == Some(&Value::Bool(true)) => {
             return Err(format!("has already finished: {}", text(&workflow, "status")));
@@ -62,7 +64,7 @@ fn controlled(application: &Value, control: Control<'_>) -> Result<(Value, Vec<S
         Control::Resume(_) if !is_suspended && suspended_steps(&workflow).is_empty() => {
             return Err("is not suspended".to_owned());
         }
-        Control::Resume(_) if !runtime::status::is_observed(application) => {
+        Control::Resume(_) if is_edited => {
             return Err("belongs to an earlier version; review it again once the manager has seen the edit".to_owned());
         }
         Control::Suspend => workflow.set_at(&["suspend"], true.into()),

@@ -41,13 +41,13 @@ async fn a_rollout_is_looked_at_as_often_as_it_changes() {
     f.apply("app", "{}", &with(&[component("one", "a", "{k: '1'}")], "policies: []")).await;
     f.ready("app").await;
     f.quiet().await;
-    let version = f.get(&kinds::APPLICATIONS, "app").await.unwrap().meta_str("resourceVersion").to_owned();
-    // Somebody else's remark in the status is none of the controller's business.
+    // Another client's change of the status is undone with one write.
     f.edit_part(&kinds::APPLICATIONS, "app", "{status: {services: []}}", "status").await;
-    tokio::time::sleep(Duration::from_millis(200)).await;
-    assert_eq!(f.sent(), Vec::<String>::new());
-    assert_ne!(f.get(&kinds::APPLICATIONS, "app").await.unwrap().meta_str("resourceVersion"), version);
-    // An edit of the specification is: its reads and writes do not grow with the number of looks.
+    f.until("the service is reported again", async |f: &Fixture| {
+        f.get(&kinds::APPLICATIONS, "app").await?.at(&["status", "services"])?.as_array()?.first().map(drop)
+    })
+    .await;
+    assert_eq!(f.sent(), ["PATCH /apis/core.oam.dev/v1beta1/namespaces/default/applications/app/status"]);
     f.apply("app", "{}", &spec(&[component("one", "a", "{k: '2'}")])).await;
     f.data_is("a", r#"{"k":"2"}"#).await;
     f.ready("app").await;
