@@ -48,14 +48,14 @@ struct Plan<'a> {
 
 impl Work<'_> {
     /// Applies one target; what became of it is in its item.
-    pub async fn apply(&self, mut item: Item, desired: Desired) -> Done {
+    pub async fn apply(&self, mut item: Item, desired: &Desired) -> Done {
         let key = item.identity.object();
         let manager = manager(self.parent, &item);
         let content = digest(&desired.object, desired.policy);
         item.origin = desired.origin.clone();
         let shared = &self.keeper.shared;
         if !self.dry_run {
-            if self.is_settled(&item, &desired, &manager, content) {
+            if self.is_settled(&item, desired, &manager, content) {
                 return Done::kept(item, 0);
             }
             let index = shared.index.lock();
@@ -70,7 +70,7 @@ impl Work<'_> {
         let total = AtomicUsize::new(0);
         let outcome = retry_on_conflict(|_| async {
             let mut writes = 0;
-            let attempt = self.attempt(&item, &desired, &manager, content, &mut writes).await;
+            let attempt = self.attempt(&item, desired, &manager, content, &mut writes).await;
             total.fetch_add(writes, Ordering::Relaxed);
             match attempt {
                 Attempt::Done(done) => Ok(*done),
@@ -141,7 +141,12 @@ impl Work<'_> {
         let target = Target { item, manager, parent: self.parent };
         if let Some(condition) = &desired.condition {
             match condition(live) {
-                Ok(true) => {}
+                Ok(true) => {
+                    let mut item = item.clone();
+                    if !self.dry_run && item.state.anticipate(desired.policy) {
+                        return Attempt::done(Done { needs_record: true, ..Done::kept(item, 0) });
+                    }
+                }
                 Ok(false) => return Attempt::done(self.skip(target, desired, live, rivals, writes).await),
                 Err(_) => {
                     let message = "ConditionEvaluationFailed: expression could not be evaluated";

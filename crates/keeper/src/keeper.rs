@@ -280,7 +280,10 @@ impl Keeper {
         let holds = slice.map(|slice| slice.holds.clone()).unwrap_or_default();
         let mut remainder = Remainder { unwanted: Vec::new(), rejected: rejected.len(), holds };
         for (item, desired) in matched.wanted.iter_mut().zip(&desired) {
-            matched.is_new |= item.state.anticipate(desired.policy);
+            // As in Capsule, a target whose condition has never been true has no policy in its status.
+            if desired.condition.is_none() || item.state.policy.is_some() || item.state.last_apply.is_some() {
+                matched.is_new |= item.state.anticipate(desired.policy);
+            }
             remainder.holds.remove(&item.identity.object());
         }
         let dry_run = run.extent == Extent::DryRun;
@@ -310,31 +313,32 @@ impl Keeper {
         let mut outcome = Outcome::default();
         let (parent, successors) = (run.parent, slice.map(|slice| slice.successors));
         let work = Work { keeper: self, cluster, parent, dry_run, verify: run.verify, needs_proof: false, successors };
-        let mut groups: HashMap<ObjectKey, Vec<(Item, Desired)>> = HashMap::new();
-        for (item, desired) in matched.wanted.into_iter().zip(desired) {
-            groups.entry(item.identity.object()).or_default().push((item, desired));
-        }
-        let width = self.shared.options.width.max(1);
-        let mut inherited = false;
-        let tenant =
-            |group: &[(Item, Desired)]| group.first().map_or_else(CompactString::default, |(i, _)| i.tenant.clone());
-        let groups = groups.into_values().map(|group| (tenant(&group), group));
-        let work = &work;
+        let (width, work, mut inherited) = (self.shared.options.width.max(1), &work, false);
         let apply = |group: Vec<(Item, Desired)>| async move {
             let mut done = Vec::with_capacity(group.len());
             for (item, desired) in group {
-                done.push(work.apply(item, desired).await);
+                done.push((work.apply(item, &desired).await, desired));
             }
             done
         };
-        in_turns(groups, width, apply, |done| {
-            for done in done {
-                outcome.apply_failures += usize::from(done.is_failure());
-                inherited |= done.inherited;
-                outcome.take(done);
+        let mut pending: Vec<(Item, Desired)> = matched.wanted.into_iter().zip(desired).collect();
+        while !pending.is_empty() {
+            in_turns(by_object(std::mem::take(&mut pending)), width, apply, |done| {
+                for (mut done, desired) in done {
+                    if let Some(item) = done.item.take_if(|_| done.needs_record) {
+                        pending.push((item, desired));
+                    }
+                    outcome.apply_failures += usize::from(done.is_failure());
+                    inherited |= done.inherited;
+                    outcome.take(done);
+                }
+            })
+            .await;
+            if !pending.is_empty() {
+                let unrecorded: Vec<Item> = pending.iter().map(|(item, _)| item.clone()).collect();
+                journal.record(&sorted([&outcome.items[..], &unrecorded, &matched.unwanted, &kept].concat())).await?;
             }
-        })
-        .await;
+        }
         if inherited {
             // Whoever hands an object over lets go of it when this is recorded, and not before.
             journal.record(&sorted([&outcome.items[..], &matched.unwanted, &kept].concat())).await?;
@@ -451,17 +455,19 @@ pub(crate) struct Done {
     pub retry_after: Option<Duration>,
     /// Whether the object was handed over, which its inventory does not say yet.
     pub inherited: bool,
+    /// Whether the target has to be applied again, after the item has been recorded with its policy.
+    pub needs_record: bool,
 }
 
 impl Done {
     /// The target is done with, for now.
     pub fn kept(item: Item, writes: usize) -> Self {
-        Done { item: Some(item), writes, fought_over: false, retry_after: None, inherited: false }
+        Done { item: Some(item), writes, fought_over: false, retry_after: None, inherited: false, needs_record: false }
     }
 
     /// The inventory has the target no longer.
     pub fn dropped(writes: usize) -> Self {
-        Done { item: None, writes, fought_over: false, retry_after: None, inherited: false }
+        Done { item: None, writes, fought_over: false, retry_after: None, inherited: false, needs_record: false }
     }
 
     fn is_failure(&self) -> bool {
@@ -541,6 +547,16 @@ async fn prepare(cluster: &dyn Cluster, inventory: Vec<Item>, desired: Vec<Desir
         kept.push(desired);
     }
     Prepared { matched: match_items(inventory, items), desired: kept }
+}
+
+/// Groups the targets of each object, which must not be written concurrently, and returns each group with its tenant.
+fn by_object(targets: Vec<(Item, Desired)>) -> Vec<(CompactString, Vec<(Item, Desired)>)> {
+    let mut groups: HashMap<ObjectKey, (CompactString, Vec<(Item, Desired)>)> = HashMap::new();
+    for (item, desired) in targets {
+        let group = groups.entry(item.identity.object()).or_insert_with(|| (item.tenant.clone(), Vec::new()));
+        group.1.push((item, desired));
+    }
+    groups.into_values().collect()
 }
 
 fn sorted(mut items: Vec<Item>) -> Vec<Item> {

@@ -222,17 +222,20 @@ async fn what_a_crash_left_behind_is_cleaned_up_even_if_nothing_is_declared_any_
 
 #[tokio::test]
 async fn an_orphan_survives_its_withdrawal_once_a_write_was_sent() {
-    // The object is new, or its policy changes.
-    for earlier in [None, Some(OWNER)] {
+    // The object is new, with or without a condition, or its policy changes.
+    let always: keeper::Condition = std::sync::Arc::new(|_| Ok(true));
+    for (earlier, condition) in [(None, None), (None, Some(always)), (Some(OWNER), None)] {
         for last in 1.. {
             let (f, recorded) = (Fixture::new().await, Recorded::default());
             converge(&f, &recorded, &Vec::from_iter(earlier.map(|policy| map("a", r#"{"k":"1"}"#, policy)))).await;
             let crashing =
                 Crashing { client: &f.client, recorded: &recorded, left: AtomicUsize::new(last), carried_out: true };
-            let (inventory, desired) = (recorded.items(), vec![map("a", r#"{"k":"2"}"#, ORPHAN)]);
+            let target = Desired { condition: condition.clone(), ..map("a", r#"{"k":"2"}"#, ORPHAN) };
+            let (inventory, desired) = (recorded.items(), vec![target]);
             let this = keeper::Run { parent: &parent("p"), inventory, desired, extent: Extent::Whole, verify: false };
             _ = f.keeper.reconcile(&crashing, this, &crashing).await;
             let was_written = f.data("a").await == r#"{"k":"2"}"#;
+            assert!(!was_written || recorded.items()[0].state.policy.is_some(), "request {last}");
             converge(&f, &recorded, &[]).await;
             assert_eq!(f.data("a").await == r#"{"k":"2"}"#, was_written, "{earlier:?}, request {last}");
             if !crashing.is_dead() {

@@ -301,8 +301,7 @@ async fn a_condition_decides_for_each_target() {
     let other = (parent("other"), Recorded::default());
     f.run(&other.0, &other.1, foreign).await;
     assert_eq!(other.1.state("b"), (false, Some(true), "ConditionNotMet: apply skipped".to_owned()));
-    let state = other.1.items().remove(0).state;
-    assert_eq!((state.policy.map(|policy| policy.protect), state.last_apply), (Some(false), None));
+    assert_eq!((other.1.items()[0].state.policy, other.1.items()[0].state.last_apply.clone()), (None, None));
 }
 
 #[tokio::test]

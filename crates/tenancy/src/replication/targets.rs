@@ -332,7 +332,8 @@ impl<'a> Collector<'a> {
         }
         for mut target in rendered {
             render::add_metadata(&mut target.object, block, &names);
-            let is_namespaced = self.loader.is_namespaced(&target.object).await?;
+            let is_complete = keeper::Identity::of(&target.object).is_some();
+            let is_namespaced = if is_complete { self.loader.is_namespaced(&target.object).await? } else { None };
             self.place(&mut target, is_namespaced, turn)?;
             if !is_global && self.parent.account.is_none() {
                 boundary::within_rights(&target.object, &block.policy)
