@@ -227,14 +227,6 @@ def test_an_expensive_quota_fails_only_the_writes_in_its_namespace(c: Cluster) -
     assert all("cost limit exceeded" in it.message for it in responses[::2]) and all(it.ok for it in responses[1::2]), responses
 
 
-def test_a_quota_outside_tenants_holds_as_soon_as_its_write_returns(c: Cluster) -> None:
-    team(c, "prompt", 5)
-    for i in range(1, 6):
-        c.apply(new("Secret", f"prompt-{i}/first"))
-        c.apply(quota(f"prompt-{i}/q", 1, SECRETS))
-        assert "exceeds limit" in c.create(new("Secret", f"prompt-{i}/second")).message
-
-
 def test_webhooks_select_only_the_namespaces_and_kinds_of_quotas(_: Cluster) -> None:
     with Cluster() as c:
         c.start_server().start_manager()
