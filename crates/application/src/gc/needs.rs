@@ -143,7 +143,7 @@ mod tests {
         let [version, kind, name] = <[&str; 3]>::try_from(text.split(' ').collect::<Vec<_>>()).unwrap();
         let text = format!(
             "{{apiVersion: {version}, kind: {kind}, spec: {{volumeClaimTemplates: [{{}}]}},
-              metadata: {{name: {name}, namespace: n, uid: {name}, labels: {{app.oam.dev/component: {component}}}}}}}"
+              metadata: {{name: {name}, namespace: team, uid: {name}, labels: {{app.oam.dev/component: {component}}}}}}}"
         );
         let live = object::yaml::parse(text.as_bytes()).unwrap();
         let entry = Entry { identity: Entry::of(&live).unwrap().identity, ..Entry::default() };
@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn a_revision_with_the_label_of_a_former_component_stays_with_its_release() {
         let mut claim = item(CLAIM, "db");
-        claim.entry.from_trait = "helm/n/shop".into();
+        claim.entry.from_trait = "helm/team/shop".into();
         assert_eq!(verdicts(vec![claim, item(RECORD, "old")], &Remainder::default()), "NotRemovedByEdit NeededByData");
     }
 
@@ -190,7 +190,7 @@ mod tests {
         assert_eq!(verdicts(vec![kept, item(PASSWORD, "db")], &none), "Release NotRemovedByEdit");
 
         let (mut remainder, mut hook) = (Remainder::default(), item(CLAIM, "db").entry);
-        hook.from_trait = "helm/n/shop".into();
+        hook.from_trait = "helm/team/shop".into();
         remainder.add(&hook, true);
         assert_eq!(verdicts(vec![item(RECORD, "db")], &remainder), "NotRemovedByEdit");
         remainder.add(&item("v1 Secret sh.helm.release.v1.shop.v2", "db").entry, false);
