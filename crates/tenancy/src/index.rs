@@ -153,6 +153,15 @@ pub(crate) fn is_owned_by(object: &Value, owner: &Value) -> bool {
     OwnerReference::of(object).any(|reference| reference.uid == owner.meta_str("uid"))
 }
 
+/// Returns the patch that removes a namespace's references to Tenants other than the one that its label names. A move that
+/// admission has not seen leaves one, and the garbage collector would delete the namespace with its former Tenant.
+pub(crate) fn without_former_owners(namespace: &Value) -> Option<Value> {
+    let is_former = |owner: &OwnerReference<'_>| owner.is_tenant() && namespace.label(TENANT_LABEL) != Some(owner.name);
+    let (former, kept): (Vec<_>, Vec<_>) = OwnerReference::all(namespace).partition(|(owner, _)| is_former(owner));
+    let kept: Vec<Value> = kept.into_iter().map(|(_, entry)| entry.clone()).collect();
+    (!former.is_empty()).then(|| object::map! { "metadata" => object::map! { "ownerReferences" => kept } }.into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

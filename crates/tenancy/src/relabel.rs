@@ -9,7 +9,7 @@ use crate::api::labels::{CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECOR
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::api::tenant::Tenant;
-use crate::index::{TENANT_LABEL, is_terminating};
+use crate::index::{TENANT_LABEL, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use crate::tenant::keys::Keys;
 use crate::tenant::{metadata, rule_status};
@@ -61,7 +61,8 @@ impl Relabeler {
         shared.tenancy.namespaces.subscribe(move |change| {
             let Some(new) = &change.new else { return own.after(change.key(), SUCCESSOR_DELAY) };
             let is_moved = change.old.as_ref().is_some_and(|old| old.label(TENANT_LABEL) != new.label(TENANT_LABEL));
-            if is_moved || new.annotation(RELABEL).is_some() || has_leftovers(new) {
+            let has_former_owner = new.label(TENANT_LABEL).is_some() && without_former_owners(new).is_some();
+            if is_moved || has_former_owner || new.annotation(RELABEL).is_some() || has_leftovers(new) {
                 own.add(change.key());
             }
         });
@@ -71,6 +72,10 @@ impl Relabeler {
 
     async fn follow(&self, namespace: &Live) -> Result<(), Error> {
         let (client, name, tenant) = (&self.shared.client, namespace.name(), namespace.label(TENANT_LABEL));
+        let handle = Handle::new(&client.api(&NAMESPACES), Value::clone(namespace));
+        if tenant.is_some() {
+            handle.patch(without_former_owners).await?;
+        }
         if namespace.annotation(RELABEL).is_some()
             || self.default_accounts(name).await?.iter().any(|account| account.label(SELECTED) != tenant)
         {
@@ -86,7 +91,6 @@ impl Relabeler {
         if let Some(keys) = &withdrawn {
             rule_status::update_objects(client, name, keys, &Tenant::default(), &[]).await?;
         }
-        let handle = Handle::new(&client.api(&NAMESPACES), Value::clone(namespace));
         let finish = |latest: &Value| -> Result<Option<Patch>, Error> {
             let is_same = |key: &str| latest.annotation(key) == namespace.annotation(key);
             if latest.label(TENANT_LABEL) != tenant || !is_same(RELABEL) || withdrawn.is_some() && !is_same(UNRECORDED)

@@ -3,12 +3,12 @@
 //! [`validate`] does not rely on [`mutate`] having run.
 
 use super::protection::is_part_of_the_cluster;
+use crate::api::TENANTS;
 use crate::api::labels::TENANT_LABELS;
 use crate::api::matching::regex;
 use crate::api::objects::OwnerReference;
 use crate::api::subject::{is_superuser, split_account};
 use crate::api::tenant::Tenant;
-use crate::api::{GROUP, TENANTS};
 use crate::generated::reference;
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
 use crate::shared::Shared;
@@ -274,12 +274,8 @@ fn tenant_label(namespace: &Value) -> Option<&str> {
     namespace.label(TENANT_LABEL).filter(|name| !name.is_empty())
 }
 
-fn is_tenant_reference(owner: &OwnerReference<'_>) -> bool {
-    owner.kind == TENANTS.kind && owner.api_version.split('/').next() == Some(GROUP)
-}
-
 fn references(namespace: &Value) -> Vec<OwnerReference<'_>> {
-    OwnerReference::of(namespace).filter(is_tenant_reference).collect()
+    OwnerReference::of(namespace).filter(OwnerReference::is_tenant).collect()
 }
 
 /// Makes `tenant` the only Tenant that a namespace references, and sets the label. The cache must have caught up with it.
@@ -287,7 +283,7 @@ fn assign(namespace: &mut Value, tenant: Option<&Value>) {
     let is_kept = |owner: &OwnerReference<'_>| {
         tenant.is_some_and(|it| owner.uid == it.meta_str("uid") && owner.name == it.name())
     };
-    let kept = OwnerReference::all(namespace).filter(|(owner, _)| !is_tenant_reference(owner) || is_kept(owner));
+    let kept = OwnerReference::all(namespace).filter(|(owner, _)| !owner.is_tenant() || is_kept(owner));
     let mut owners: Vec<Value> = kept.map(|(_, entry)| entry.clone()).collect();
     // A reference to a Tenant that is being deleted would delete the namespace.
     let lacks_reference = !references(namespace).iter().any(is_kept);

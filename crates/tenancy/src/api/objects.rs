@@ -28,6 +28,10 @@ impl<'a> OwnerReference<'a> {
             .map(|entry| (typed::read(entry).unwrap_or_default(), entry))
     }
 
+    pub fn is_tenant(&self) -> bool {
+        self.kind == super::TENANTS.kind && self.api_version.split('/').next() == Some(super::GROUP)
+    }
+
     pub fn of(object: &'a Value) -> impl Iterator<Item = Self> {
         OwnerReference::all(object).map(|(reference, _)| reference)
     }

@@ -4,7 +4,7 @@ use super::plan::{Applied, Configuration, Kinds, Observed, Step};
 use crate::api::labels::{FINALIZER, NAME, UNRECORDED};
 use crate::api::tenant::Tenant;
 use crate::generated::{ignore_gone, is_lost_race};
-use crate::index::{TENANT_LABEL, is_owned_by, is_terminating};
+use crate::index::{TENANT_LABEL, is_owned_by, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use client::resources::NAMESPACES;
 use client::{ListParams, Patch, PatchParams, Propagation};
@@ -148,12 +148,12 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Leaves the applied keys on a namespace, so that whoever is responsible for it next can withdraw them.
+    /// Gives up a namespace, and leaves the applied keys on it, so that whoever is responsible for it next can withdraw them.
     async fn hand_over(&self, namespace: Live, applied: &Applied) -> Result<(), Error> {
-        if applied.uid.as_deref().is_some_and(|uid| uid != namespace.meta_str("uid")) {
-            return Ok(());
-        }
-        applied.keys.store(&Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value())).await
+        let is_same = applied.uid.as_deref().is_none_or(|uid| uid == namespace.meta_str("uid"));
+        let namespace = Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value());
+        namespace.patch(without_former_owners).await?;
+        if is_same { applied.keys.store(&namespace).await } else { Ok(()) }
     }
 
     async fn finalize(&self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
