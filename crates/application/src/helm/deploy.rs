@@ -167,6 +167,9 @@ impl Step<'_, '_, '_> {
         let history = self.recover().await?;
         let Plan { action, wanted, work } = self.plan(&history, wanted, values).await?;
         let Some((command, progress)) = work else { return self.accept(history, wanted).await };
+        if action == Action::Upgrade && !self.request.options.skip_hooks {
+            self.check_skipped_hooks(&history, &inputs).await?;
+        }
         self.record_predecessor(&history).await?;
         let change = Arc::new(Change {
             is_adoption: action != Action::Install && self.is_adoption(&history).await,
@@ -224,6 +227,27 @@ impl Step<'_, '_, '_> {
         let wanted = Deployed { chart_version: chart.version.clone(), chart_digest: chart.digest.clone(), ..wanted };
         let work = if action == Action::Keep { None } else { Some(self.deployment(action, chart, values).await) };
         Ok(Plan { action, wanted, work })
+    }
+
+    /// Fails until the user restarts the workflow, if an upgrade would otherwise skip hooks of the installation unnoticed.
+    async fn check_skipped_hooks(&self, history: &History, inputs: &str) -> Result<()> {
+        let (hooks, target) = (plan::skipped_hooks(history).join(", "), &self.inventory.target);
+        let Some(latest) = history.latest.as_ref().filter(|_| !hooks.is_empty()) else { return Ok(()) };
+        let mut dispatcher = self.inventory.dispatcher.lock().await;
+        let failure = dispatcher.trackers.current.as_ref().and_then(|tracker| Failure::of(tracker, target));
+        if plan::is_acknowledged(latest, failure.as_ref()) {
+            self.warn(&format!(
+                "the installation did not complete, and the upgrade does not run its post-install hooks: {hooks}"
+            ));
+            return Ok(());
+        }
+        let message = format!(
+            "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow; to install the release again, remove the component and add it back",
+            target.name
+        );
+        let failure = Failure { inputs: inputs.to_owned(), message, attempts: 1, is_final: true, is_rollback: false };
+        dispatcher.update(Slot::Current, |tracker| failure.store(tracker, target)).await?;
+        Err(Error::Failed(failure.message))
     }
 
     /// Handles the requests of an operation, and returns its outcome if it has ended.

@@ -3,9 +3,10 @@
 use object::{Value, json};
 
 use super::archive::Chart;
-use super::record::Record;
+use super::record::{INTERRUPTED, Record};
 use super::sha256;
-use super::versions::Deployed;
+use super::versions::{Deployed, Failure};
+use crate::api::spec::{list, text};
 
 const DESCRIPTION: &str = "Stanchion sha256:";
 /// How often one run of the workflow attempts an operation that writes and then meets an outage.
@@ -92,6 +93,25 @@ pub(super) fn retry(has_written: bool, is_outage: bool, attempts: u64) -> Retry 
     }
 }
 
+/// Returns the `post-install` hooks that an incomplete installation still owes, and that an upgrade would not run.
+pub(super) fn skipped_hooks(history: &History) -> Vec<String> {
+    let is_skipped = |hook: &&Value| {
+        let has = |event: &str| list(hook, &["events"]).contains(&event.into());
+        has("post-install") && !has("post-upgrade") && hook.str_at(&["last_run", "phase"]) != Some("Succeeded")
+    };
+    let hooks = history.latest.iter().filter(|_| !history.was_deployed()).flat_map(Record::hooks);
+    hooks.filter(is_skipped).map(|hook| format!("{} {}", text(hook, "kind"), text(hook, "name"))).collect()
+}
+
+/// Returns whether the user has asked to go on after an incomplete installation. No failed step reports one that was
+/// interrupted or has met an outage. A restart resets the attempts of a `failure`.
+pub(super) fn is_acknowledged(latest: &Record, failure: Option<&Failure>) -> bool {
+    match failure {
+        Some(failure) if !failure.is_final => failure.attempts == 0,
+        _ => latest.description() != INTERRUPTED,
+    }
+}
+
 /// A running operation, compared with what its component declares now.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Running {
@@ -172,6 +192,25 @@ mod tests {
         assert_eq!(decide(&["failed"]), Action::Upgrade);
         assert_eq!(decide(&["superseded", "uninstalled"]), Action::Install);
         assert_eq!(decide(&[]), Action::Install);
+    }
+
+    #[test]
+    fn install_hooks_are_not_skipped_unnoticed() {
+        let hooks = "[{kind: Job, name: owed, events: [post-install]}, {events: [post-install, post-upgrade]}, \
+                     {events: [post-install], last_run: {phase: Succeeded}}, {events: [pre-install]}]";
+        let latest =
+            |description| record(&format!("{{info: {{status: failed, description: {description}}}, hooks: {hooks}}}"));
+        let skipped = |statuses| skipped_hooks(&History { latest: Some(latest("a")), ..history(statuses, "") });
+        assert_eq!((skipped(&["failed"]), skipped(&["deployed", "failed"])), (vec!["Job owed".to_owned()], Vec::new()));
+        for (description, failure, expected) in [
+            (INTERRUPTED, None, false),
+            (INTERRUPTED, Some((0, false)), true),
+            ("timeout", None, true),
+            ("outage", Some((1, false)), false),
+        ] {
+            let failure = failure.map(|(attempts, is_final)| Failure { attempts, is_final, ..Failure::default() });
+            assert_eq!(is_acknowledged(&latest(description), failure.as_ref()), expected, "{description} {failure:?}");
+        }
     }
 
     #[test]

@@ -15,6 +15,8 @@ use crate::api::secret::secret_data;
 use crate::api::spec::{list, text};
 
 const PREFIX: &str = "sh.helm.release.v1.";
+/// The description of a revision that Helm has left pending.
+pub(super) const INTERRUPTED: &str = "Interrupted";
 /// The largest revision after decompression, in bytes.
 const MAX_UNPACKED: u64 = 32 << 20;
 
@@ -144,7 +146,7 @@ impl Record {
     /// Returns the Secret with the status `failed`, after which Helm accepts another operation.
     pub fn interrupted(mut self) -> std::io::Result<Value> {
         self.content.set_at(&["info", "status"], "failed".into());
-        self.content.set_at(&["info", "description"], "Interrupted".into());
+        self.content.set_at(&["info", "description"], INTERRUPTED.into());
         let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::best());
         encoder.write_all(&json::to_vec(&self.content))?;
         self.secret.set_at(&["data", "release"], STANDARD.encode(STANDARD.encode(encoder.finish()?)).into());

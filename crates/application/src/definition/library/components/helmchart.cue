@@ -1,4 +1,7 @@
-import "vela/helm"
+import (
+	"regexp"
+	"vela/helm"
+)
 
 "helmchart": {
 	type:        "component"
@@ -90,6 +93,8 @@ template: {
 
 	_name: [if parameter.release.name != _|_ {parameter.release.name}, context.name][0]
 	_namespace: [if parameter.release.namespace != _|_ {parameter.release.namespace}, context.namespace][0]
+	// A URL may contain a password.
+	_source: regexp.ReplaceAll("://[^/]*@", parameter.chart.source, "://")
 	_installed: helm.#Render & {$params: {for key, value in parameter if key != "healthStatus" {(key): value}}}
 
 	output: {
@@ -98,7 +103,7 @@ template: {
 		metadata: {
 			name:      "\(_name)-helm-release"
 			namespace: _namespace
-			annotations: "helm.oam.dev/chart": parameter.chart.source
+			annotations: "helm.oam.dev/chart": _source
 			if parameter.chart.source =~ "^[[:alnum:]]([-._[:alnum:]]{0,61}[[:alnum:]])?$" {
 				labels: "helm.oam.dev/chart": parameter.chart.source
 			}
@@ -107,9 +112,9 @@ template: {
 			releaseName:      _name
 			releaseNamespace: _namespace
 			resourceCount:    "\(len(_installed.$returns.resources))"
-			chartSource:      parameter.chart.source
+			chartSource:      _source
 			if parameter.chart.version != _|_ {chartVersion: parameter.chart.version}
-			if parameter.chart.repoURL != _|_ {repoURL: parameter.chart.repoURL}
+			if parameter.chart.repoURL != _|_ {repoURL: regexp.ReplaceAll("://[^/]*@", parameter.chart.repoURL, "://")}
 		}
 	}
 	outputs: {for index, object in _installed.$returns.resources {"helm-resource-\(index)": object}}
