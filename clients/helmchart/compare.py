@@ -218,7 +218,13 @@ class Sequence:
         hooks = [event for event in EVENTS if (self.random.random() < 0.5 or event in (fault, "pre-upgrade")) and fault != "timeout"]
         values = {name: self.random.random() < 0.6 for name in OPTIONAL} | {"step": step, "fault": fault, "hooks": hooks}
         is_atomic = self.random.random() < 0.4 and fault.endswith("-upgrade") and bool(self.successes)
-        return Deploy(self.random.choice(VERSIONS), values, fault, is_atomic)
+        version = self.random.choice(VERSIONS)
+        if fault == "pre-upgrade":
+            # Helm itself cannot roll back from a revision that lacks a live object.
+            live = self.theirs.objects()
+            values |= {name: True for name in OPTIONAL if any(key.endswith(f"/{name}") for key in live)}
+            version = next((it for it in [version, *VERSIONS] if f"Deployment/web-{it[0]}" in live), version)
+        return Deploy(version, values, fault, is_atomic)
 
     def is_installed(self) -> bool:
         return "ConfigMap/settings" in self.theirs.objects()
