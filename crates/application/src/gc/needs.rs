@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use compact_str::CompactString;
-use keeper::internal::prune::{Cause, Part, Role, has_claims};
+use keeper::internal::prune::{Cause, Part, Role, Rules, has_claims};
 use object::Value;
 
 use super::garbage::{Found, Item};
@@ -68,7 +68,8 @@ fn leaves_data(item: &Item) -> bool {
         Found::Gone if matches!(item.cause, Cause::Held(_)) => false,
         Found::Gone if object.get("spec").is_none() => key.kind == "StatefulSet",
         Found::Gone => has_claims(&key, object),
-        _ => item.is_protected && is_volume(&item.entry) || has_claims(&key, object),
+        _ if item.is_protected => is_volume(&item.entry) || has_claims(&key, object),
+        _ => has_claims(&key, object) && !Rules::default().destroys_data(&key, object),
     }
 }
 
