@@ -82,3 +82,20 @@ def test_a_tenant_that_cannot_be_parsed_fails_closed(_: Cluster) -> None:
         assert problem in c.delete("Namespace", "odd-1", "odd").message
         c.reconcile(new("Tenant", "odd", spec={"owners": [user("odd")], "rules": []}))
         eventually(lambda: c.create(new("ConfigMap", "odd-1/a"), "odd").message, "")
+
+
+def test_a_namespace_that_moved_without_a_manager_outlives_its_former_tenant(_: Cluster) -> None:
+    with Cluster() as c:
+        c.start_server("--manager")
+        c.tenant("old", 2)
+        c.tenant("new")
+        c.stop("server")
+        c.start_server()
+        for name, tenant in [("old-1", "new"), ("old-2", None)]:
+            assert c.patch("Namespace", name, {"metadata": {"labels": {TENANT: tenant}}}).ok
+        assert c.delete("Tenant", "old").ok
+        c.stop("server")
+        c.start_server("--manager")
+        eventually(lambda: c.get("Tenant", "old"), {})
+        for name in ("old-1", "old-2"):
+            assert not {"ownerReferences", "deletionTimestamp"} & c.get("Namespace", name)["metadata"].keys()
