@@ -352,3 +352,17 @@ async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
         f.until("PersistentVolumeClaim", "solar-b", "data", |claim| claim.is_none_or(is_deleted)).await;
     }
 }
+
+#[tokio::test]
+async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
+    let f = Fixture::new().await;
+    let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+    f.apply(&tr("r", &format!("resources: [{{rawItems: [{claim}, {MAP}]}}]"))).await;
+    f.ready(TR, "solar-a", "r", "True", "").await;
+    f.merge("Namespace", "", "solar-b", "metadata: {labels: {capsule.clastix.io/tenant: null}, ownerReferences: null}")
+        .await;
+    f.until(TR, "solar-a", "r", |r| r.is_some_and(|r| r.at(&["status", "size"]) == Some(&Value::Int(2)))).await;
+    f.gone("solar-b", "cm").await;
+    let claim = f.find("PersistentVolumeClaim", "solar-b", "data").await.unwrap();
+    assert_eq!((claim.meta_str("deletionTimestamp"), claim.label("projectcapsule.dev/managed-by")), ("", None));
+}

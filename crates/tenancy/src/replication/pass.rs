@@ -302,15 +302,18 @@ pub fn releaser(shared: &Shared, parent: &Value, executor: &Executor) -> Option<
 }
 
 /// Makes a TenantResource orphan its objects in namespaces that now belong to another tenant. One that an administrator
-/// wrote orphans only data, and withdraws its other copies, such as credentials.
+/// wrote orphans only data, and withdraws its other copies, such as credentials. Data also stays in a namespace that has
+/// left for no tenant.
 pub fn spare_foreign(shared: &Shared, parent: &Value, executor: &Executor, items: &mut [Item]) {
     if parent.namespace().is_empty() || matches!(executor, Executor::Account(_)) {
         return;
     }
     let (own, rules) = (shared.tenancy.tenant_of(parent.namespace()), shared.keeper.guard(parent).rules);
     for item in items {
-        let is_foreign = shared.tenancy.tenant_of(&item.identity.namespace).is_some_and(|it| Some(&it) != own.as_ref());
-        if is_foreign && (*executor != Executor::Manager || rules.bears_data(&item.identity.object())) {
+        let Some(namespace) = shared.tenancy.namespace(&item.identity.namespace) else { continue };
+        let tenant = namespace.label(crate::index::TENANT_LABEL);
+        let is_spared = rules.bears_data(&item.identity.object()) || tenant.is_some() && *executor != Executor::Manager;
+        if tenant != own.as_deref() && is_spared {
             item.state.policy.get_or_insert_default().deletion = Deletion::Orphan;
         }
     }
