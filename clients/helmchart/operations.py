@@ -5,7 +5,7 @@ import gzip
 import json
 import subprocess
 
-from cluster import MERGE, Json, eventually, new, path, pod, stanchion
+from cluster import MERGE, Cluster, Json, eventually, new, path, pod, stanchion
 from fixture import Environment, Release, helm, hook
 from releases import CLAIM, WEB, is_intact
 from repository import archive
@@ -159,3 +159,45 @@ def test_adoption_needs_consent_and_can_be_undone(e: Environment) -> None:
     release.deploy()
     release.delete()
     assert release.names() == set()
+
+
+def test_deletion_ends_a_running_hook_and_its_dependents(e: Environment) -> None:
+    job = new("Job", "prepare", spec={"template": {"spec": pod("prepare", restartPolicy="Never")["spec"]}}) | {"apiVersion": "batch/v1"}
+    release = Release(e.cluster, "cascade", e.allowed.publish("cascade", "1.0.0", as_hook(job, "pre-install")))
+    release.write()
+    eventually(lambda: activity(release), "Unknown: helm install shop waits for its hook Job prepare")
+    uid = e.cluster.send("GET", "/apis/batch/v1/namespaces/cascade/jobs/prepare").body["metadata"]["uid"]
+    dependent = new("ConfigMap", "cascade/dependent")
+    dependent["metadata"]["ownerReferences"] = [{"apiVersion": "batch/v1", "kind": "Job", "name": "prepare", "uid": uid}]
+    e.cluster.apply(dependent)
+    release.delete()
+    eventually(release.names, set())
+
+
+def test_a_failed_atomic_upgrade_restores_a_held_secret(e: Environment) -> None:
+    first, second = (new("Secret", "key", stringData={"key": key}) for key in ("first", "second"))
+    release = Release(e.cluster, "held", e.allowed.publish("held", "1.0.0"))
+    release.deploy(values={"objects": [CLAIM, first]})
+    data = release.get("Secret", "key")["data"]
+    release.deploy(values={})
+    eventually(lambda: any(it["type"] == "DeletionHeld" and "held/key" in it["message"] for it in release.application()["status"]["conditions"]))
+    release.deploy("has been rolled back", values={"objects": [second, as_hook(INVALID, "post-upgrade")]}, options={"atomic": True})
+    assert release.get("Secret", "key")["data"] == data
+
+
+def test_an_interrupted_installation_does_not_skip_its_hooks_unnoticed(e: Environment) -> None:
+    chart = e.allowed.publish("owed", "1.0.0", as_hook(pod("schema", restartPolicy="Never"), "post-install"))
+    with Cluster() as c:
+        c.start_server("--manager", *e.flags())
+        eventually(lambda: bool(c.get("Application")))
+        release = Release(c, "owed", chart | {"repoURL": e.allowed.url.replace("://", "://reader:secret@")})
+        eventually(lambda: bool(release.get("ServiceAccount", "default")))
+        release.write()
+        eventually(lambda: bool(release.get("Pod", "schema")))
+        c.stop("server")
+        c.start_server("--manager", *e.flags())
+        release.wait("post-install hooks had succeeded: Pod schema")
+        assert (phase(release), release.history()) == ("workflowFailed", ["failed"])
+        run(release, "restart")
+        eventually(lambda: phase(release), "running")
+        assert release.get("ConfigMap", "shop-helm-release")["data"]["repoURL"] == e.allowed.url
