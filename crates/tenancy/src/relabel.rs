@@ -4,11 +4,11 @@
 //! Admission annotates a namespace in the write that moves it, so no move is missed while no controller runs. For a move
 //! that admission has not seen, the label of the default ServiceAccount shows whether the work is done.
 
-use crate::api::discovery;
 use crate::api::labels::{CONTROLLER, MANAGED_BY, RELABEL, TENANT_LABELS, UNRECORDED};
 use crate::api::metadata::Field;
 use crate::api::rule::NAMESPACE;
 use crate::api::tenant::Tenant;
+use crate::api::{TENANTS, discovery};
 use crate::index::{TENANT_LABEL, is_terminating, without_former_owners};
 use crate::shared::Shared;
 use crate::tenant::keys::Keys;
@@ -87,14 +87,23 @@ impl Relabeler {
                 self.relabel(resource, name, tenant).await?;
             }
         }
-        let withdrawn = has_leftovers(namespace).then(|| Keys::unrecorded(namespace));
+        let is_abandoned = match tenant {
+            // No Tenant withdraws anything after a move to one that does not exist.
+            Some(tenant) if [RELABEL, UNRECORDED].iter().all(|key| namespace.annotation(key).is_some()) => {
+                !object::names::dns1123_subdomain(tenant).is_empty()
+                    || Live::read(&client.api(&TENANTS), "", tenant)
+                        .await?
+                        .is_none_or(|it| runtime::status::is_deleted(&it))
+            }
+            _ => has_leftovers(namespace),
+        };
+        let withdrawn = is_abandoned.then(|| Keys::unrecorded(namespace));
         if let Some(keys) = &withdrawn {
             rule_status::update_objects(client, name, keys, &Tenant::default(), &[]).await?;
         }
         let finish = |latest: &Value| -> Result<Option<Patch>, Error> {
             let is_same = |key: &str| latest.annotation(key) == namespace.annotation(key);
-            if latest.label(TENANT_LABEL) != tenant || !is_same(RELABEL) || withdrawn.is_some() && !is_same(UNRECORDED)
-            {
+            if latest.label(TENANT_LABEL) != tenant || !is_same(RELABEL) || !is_same(UNRECORDED) {
                 return Err(Error::Stale(handle.describe()));
             }
             let mut desired = latest.clone();

@@ -1,7 +1,7 @@
 //! Executes the plan of a Tenant. The caches suggest each step; a live read confirms those that delete or grant.
 
 use super::plan::{Applied, Configuration, Kinds, Observed, Step};
-use crate::api::labels::{FINALIZER, NAME, UNRECORDED};
+use crate::api::labels::{FINALIZER, NAME, RELABEL, UNRECORDED};
 use crate::api::tenant::Tenant;
 use crate::generated::{ignore_gone, is_lost_race};
 use crate::index::{TENANT_LABEL, is_owned_by, is_terminating, without_former_owners};
@@ -153,7 +153,17 @@ impl<'a> Execution<'a> {
         let is_same = applied.uid.as_deref().is_none_or(|uid| uid == namespace.meta_str("uid"));
         let namespace = Handle::new(&self.shared.client.api(&NAMESPACES), namespace.into_value());
         namespace.patch(without_former_owners).await?;
-        if is_same { applied.keys.store(&namespace).await } else { Ok(()) }
+        if !is_same || applied.keys.is_empty() {
+            return Ok(());
+        }
+        applied.keys.store(&namespace).await?;
+        // The relabeler withdraws the keys if the next Tenant does not exist, but it may have finished already.
+        let request = |latest: &Value| {
+            let is_moved = latest.label(TENANT_LABEL).is_some_and(|next| next != self.tenant.name());
+            let annotations = map! { RELABEL => latest.meta_str("resourceVersion") };
+            is_moved.then(|| Value::from(map! { "metadata" => map! { "annotations" => annotations } }))
+        };
+        namespace.patch(request).await
     }
 
     async fn finalize(&self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
