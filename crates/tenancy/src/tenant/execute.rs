@@ -166,7 +166,7 @@ impl<'a> Execution<'a> {
         namespace.patch(request).await
     }
 
-    async fn finalize(&self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
+    async fn finalize(&mut self, tenant: &Live, records: &BTreeMap<String, Applied>) -> Result<(), Error> {
         let params = ListParams {
             label_selector: format!("{TENANT_LABEL}={}", tenant.name()),
             limit: 500,
@@ -180,6 +180,12 @@ impl<'a> Execution<'a> {
         }
         if !owned.is_empty() {
             return result;
+        }
+        // Nobody would release a namespace that has just left, or revoke its RoleBindings, once the Tenant is gone.
+        let listed: HashSet<&str> = spared.iter().map(|namespace| namespace.name()).collect();
+        let missing: Vec<&str> = self.members.iter().copied().filter(|name| !listed.contains(name)).collect();
+        for name in missing {
+            self.confirm_namespace(name).await?;
         }
         for namespace in spared.into_iter().filter(|it| !is_terminating(it)) {
             if let Some(applied) = records.get(namespace.name()) {
