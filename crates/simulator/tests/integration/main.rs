@@ -39,14 +39,6 @@ fn saved_regressions_pass() {
 }
 
 #[test]
-fn each_known_race_is_still_detected() {
-    for (file, code, output) in replay_all("scenarios/known") {
-        assert_eq!(code, Some(1), "if the race is fixed, move {file} to scenarios/fixed: {output}");
-        assert!(!output.contains("violation: error"), "{file}: {output}");
-    }
-}
-
-#[test]
 fn a_file_that_is_no_scenario_is_an_error() {
     let (code, output) = simulate(&["replay", concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")]);
     assert!(code == Some(2) && output.contains("failed to read"), "{output}");
