@@ -145,6 +145,5 @@ impl Awaited {
 fn leaves_doubt(error: &Error) -> bool {
     matches!(error, Error::Transport(_))
         || error.code() >= 500
-        || error.is_already_exists()
-        || error.is_conflict() && !error.has_cause("FieldManagerConflict")
+        || error.code() == 409 && !error.has_cause("FieldManagerConflict")
 }

@@ -6,6 +6,7 @@ use object::Value;
 use object::selector::{Fields, Labels};
 use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use tokio::sync::oneshot;
 
@@ -43,9 +44,12 @@ impl Progress {
     }
 }
 
-/// The open caches of one server by the plural of their resource, and how many were ever opened.
+/// The open caches of one server.
 #[derive(Default)]
-pub(crate) struct Followers(Mutex<(u64, HashMap<String, Vec<Arc<Follower>>>)>);
+pub(crate) struct Followers {
+    opened: AtomicU64,
+    by_plural: Mutex<HashMap<String, Vec<Arc<Follower>>>>,
+}
 
 impl Followers {
     pub(super) fn register(&self, api: &Api, selection: &Selection, shared: &Arc<Shared>) {
@@ -55,12 +59,11 @@ impl Followers {
         else {
             return;
         };
-        let (count, all) = &mut *self.0.lock();
-        *count += 1;
+        let mut all = self.by_plural.lock();
         let followers = all.entry(api.resource().plural.to_string()).or_default();
         followers.retain(|follower| follower.shared.strong_count() > 0);
         followers.push(Arc::new(Follower {
-            id: *count,
+            id: self.opened.fetch_add(1, Ordering::Relaxed),
             group: api.resource().group.to_string(),
             namespace: selection.namespace.clone(),
             labels,
@@ -71,8 +74,8 @@ impl Followers {
 
     /// Returns the caches that can hold objects of a resource in a namespace.
     pub fn of(&self, resource: &Resource, namespace: &str) -> Vec<Arc<Follower>> {
-        let all = self.0.lock();
-        let followers = all.1.get(&*resource.plural).into_iter().flatten();
+        let all = self.by_plural.lock();
+        let followers = all.get(&*resource.plural).into_iter().flatten();
         let covers = |it: &Follower| it.group == resource.group && ["", namespace].contains(&it.namespace.as_str());
         followers.filter(|it| covers(it)).cloned().collect()
     }

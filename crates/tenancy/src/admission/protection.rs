@@ -2,6 +2,7 @@
 //!
 //! An object is protected by the inventory of a live parent. Labels neither protect nor authorize, and users may not set them.
 
+use crate::api::metadata::Field;
 use crate::api::replication::{Page, Status};
 use crate::api::{INVENTORY_PAGES, PERMITS};
 use crate::index::is_terminating;
@@ -177,8 +178,7 @@ fn unrecorded(
     target: &ObjectKey,
     key: &str,
 ) -> Result<(), String> {
-    let labels = old.at(&["metadata", "labels"]).and_then(Value::as_object);
-    if !labels.is_some_and(|labels| labels.keys().any(|label| label.starts_with(MARKER))) {
+    if !Field::Labels.of(old).keys().any(|label| label.starts_with(MARKER)) {
         return Ok(());
     }
     let parents = most_privileged(shared.keeper.protectors(target), |parent| shared.keeper.is_restricted(parent));
@@ -276,8 +276,7 @@ fn is_harmless(request: &Request<'_>, object: Option<&Value>) -> bool {
 
 /// Whether somebody gives an object marks that only the manager may give, or takes them away.
 fn forged(old: Option<&Value>, object: &Value) -> Result<(), String> {
-    let labels = object.at(&["metadata", "labels"]).and_then(Value::as_object);
-    for (label, value) in labels.iter().flat_map(|l| l.iter()) {
+    for (label, value) in Field::Labels.of(object).iter() {
         let is_mark = label == PROTECTED_BY || label.starts_with(MARKER);
         if is_mark && old.and_then(|o| o.label(label)) != value.as_str() {
             return Err(format!("the label {label} is set by the controller only"));

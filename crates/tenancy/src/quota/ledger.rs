@@ -265,7 +265,7 @@ impl Ledger {
         }
         let time = Instant::now();
         let written = match shared.client.api(&LEDGERS).update_status(&updated).await {
-            Err(error) if error.is_conflict() || error.is_not_found() => return Ok(false),
+            Err(error) if runtime::internal::controller::is_outdated(&error) => return Ok(false),
             written => written?,
         };
         remember(shared, budget, time, written);

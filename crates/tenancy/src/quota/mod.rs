@@ -17,6 +17,7 @@ pub mod usage;
 use crate::api::amounts::Amounts;
 use crate::api::ledger::Target;
 use crate::api::matching::selects;
+use crate::api::metadata::Field;
 use crate::api::quota::{GlobalQuotaSpec, QuotaSpec};
 use crate::api::{CUSTOM_QUOTAS, GLOBAL_CUSTOM_QUOTAS, GLOBAL_QUOTAS, GROUP, TENANTS, labels};
 use crate::index::{TENANT_LABEL, Tenancy};
@@ -92,7 +93,7 @@ impl Budget {
         };
         let items = items(tenant, false);
         let mut budgets: Vec<Self> = items.map(|(i, spec)| Budget::new(Source::Item(i), tenant, spec)).collect();
-        for (key, limit) in tenant.sub("metadata").members("annotations").iter() {
+        for (key, limit) in Field::Annotations.of(tenant).iter() {
             if let Some((name, (resource, _))) =
                 key.strip_prefix(labels::COUNT_QUOTA).and_then(|name| Some((name, name.split_once('_')?)))
             {
@@ -196,14 +197,18 @@ pub fn candidates_of(quotas: &client::Cache, tenant: &str) -> Vec<Arc<Value>> {
     tenant.into_iter().chain([""]).flat_map(|tenant| quotas.indexed(BY_TENANT, tenant)).collect()
 }
 
+fn selectors(quota: &Value) -> &[Value] {
+    quota.sub("spec").list("namespaceSelectors")
+}
+
 /// Returns whether a GlobalResourceQuota selects a namespace.
 pub fn covers(quota: &Value, namespace: &Value) -> bool {
-    quota.sub("spec").list("namespaceSelectors").iter().any(|selector| selects(selector, namespace) == Ok(true))
+    selectors(quota).iter().any(|selector| selects(selector, namespace) == Ok(true))
 }
 
 /// Returns the tenant whose namespaces are the only ones that a GlobalResourceQuota can select.
 pub fn confined_to(quota: &Value) -> Option<&str> {
-    let [selector] = quota.sub("spec").list("namespaceSelectors") else { return None };
+    let [selector] = selectors(quota) else { return None };
     selector.str_at(&["matchLabels", TENANT_LABEL])
 }
 
