@@ -10,6 +10,7 @@ use client::{Cache, Change, Queue, Result};
 use kinds::read::Read;
 use object::selector::Labels;
 use object::{Value, go};
+use runtime::internal::controller::is_transient;
 use scale::Scales;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,15 +66,17 @@ impl Controller for Disruption {
             return self.clear_stale_mark(key).await;
         }
         let Some(budget) = self.budgets.get_key(key) else { return Ok(None) };
-        let why = match self.look_after(&budget).await {
+        let (why, outcome) = match self.look_after(&budget).await {
             Ok(again) => return Ok(again),
             Err(Failure::Request(error)) if error.is_conflict() => return Err(error),
-            Err(Failure::Request(error)) => error.to_string(),
-            Err(Failure::Told(why)) => why,
+            // Reporting the same error twice changes nothing, so no event would bring another attempt.
+            Err(Failure::Request(error)) if is_transient(&error) => (error.to_string(), Err(error)),
+            Err(Failure::Request(error)) => (error.to_string(), Ok(None)),
+            Err(Failure::Told(why)) => (why, Ok(None)),
         };
         let failed = rules::failed(&budget, &why, self.context.now());
         self.context.api(&POD_DISRUPTION_BUDGETS).update_status(&failed).await?;
-        Ok(None)
+        outcome
     }
 }
 

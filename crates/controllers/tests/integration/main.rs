@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a panic in a helper fails the test")]
 
+mod disruption;
 mod policy_status;
 mod rules;
 mod service_cidrs;
