@@ -46,12 +46,12 @@ def test_the_record_on_a_namespace_is_temporary_and_owners_cannot_set_it(c: Clus
 
 
 def test_a_recreated_tenant_withdraws_what_its_predecessor_left(c: Cluster) -> None:
-    c.tenant("heir", namespaceOptions=GOLD)
-    assert c.send("DELETE", path(new("Tenant", "heir")) + "?propagationPolicy=Orphan").ok
-    eventually(lambda: c.get("Tenant", "heir"), {})
-    assert metadata(c, "Namespace", "heir-1", "labels")["tier"] == "gold"
-    c.reconcile(new("Tenant", "heir", spec={"owners": [user("heir")]}))
-    eventually(lambda: "tier" in metadata(c, "Namespace", "heir-1", "labels"), False)
+    c.tenant("revived", namespaceOptions=GOLD)
+    assert c.send("DELETE", path(new("Tenant", "revived")) + "?propagationPolicy=Orphan").ok
+    eventually(lambda: c.get("Tenant", "revived"), {})
+    assert metadata(c, "Namespace", "revived-1", "labels")["tier"] == "gold"
+    c.reconcile(new("Tenant", "revived", spec={"owners": [user("revived")]}))
+    eventually(lambda: "tier" in metadata(c, "Namespace", "revived-1", "labels"), False)
 
 
 def test_a_namespace_that_precedes_its_tenant_gets_a_warning_and_outlives_it(c: Cluster) -> None:

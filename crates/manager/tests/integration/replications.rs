@@ -320,8 +320,10 @@ async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
     f.until(TR, "solar-a", "r", |parent| held(parent) == [true, true]).await;
     f.merge(TR, "solar-a", "r", &annotation("approve", &a)).await;
     f.gone("solar-a", "cm").await;
-    let parent = f.until(TR, "solar-a", "r", |parent| held(parent) == [false, true]).await;
-    assert_eq!(parent.annotation("prune.stanchion.dev/approve"), None);
+    // The decision is removed only after its result is stored, so that a crash cannot lose it.
+    let is_executed = |parent: &Value| parent.annotation("prune.stanchion.dev/approve").is_none();
+    let parent = f.until(TR, "solar-a", "r", |parent| parent.is_some_and(is_executed)).await;
+    assert_eq!(held(Some(&parent)), [false, true]);
     f.merge(TR, "solar-a", "r", &annotation("release", &b)).await;
     f.until(TR, "solar-a", "r", |parent| held(parent) == [false, false]).await;
     assert_eq!(f.there("solar-b", "cm").await.meta_str("uid"), b);
