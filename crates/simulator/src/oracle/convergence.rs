@@ -98,6 +98,9 @@ pub struct History {
     unowned: BTreeSet<String>,
 }
 
+/// The annotation that requests the RoleBindings of a tenant's user, as a path in a view.
+const TENANT_USER: &str = ".annotations.tenancy.stanchion.dev/user";
+
 impl History {
     /// Notes a manifest that a user has applied.
     pub fn note_applied(&mut self, object: &Value) {
@@ -146,6 +149,12 @@ impl History {
         let is_retained = |id: &Id| self.retained_claims.contains(&id.name) || id.name.starts_with("state-");
         actual.retain(|id, _| is_compared(id) && (fresh.contains_key(id) || !is_retained(id)));
         fresh.retain(|id, _| is_compared(id));
+        // A tenant's user keeps its RoleBindings once a member's object has needed them.
+        let is_requested = |view: &View| view.values().any(|fields| fields.contains_key(TENANT_USER));
+        if !is_requested(fresh) {
+            let users: Vec<Value> = actual.values_mut().filter_map(|fields| fields.remove(TENANT_USER)).collect();
+            actual.retain(|id, fields| id.kind != "RoleBinding" || !fields.values().any(|it| users.contains(it)));
+        }
         for name in &self.unowned {
             if let Some(fields) = fresh.get_mut(&Id::new("Namespace", name)) {
                 fields.retain(|path, _| !path.starts_with(".owners."));
