@@ -12,7 +12,6 @@ mod handle;
 pub mod json_schema;
 mod live;
 pub mod metrics;
-mod record;
 pub mod runner;
 mod sealing;
 pub mod status;
@@ -37,7 +36,6 @@ pub mod internal {
         pub use crate::error::{Error, ignore_gone, is_outdated, is_transient};
         pub use crate::handle::Handle;
         pub use crate::live::Live;
-        pub use crate::record::Record;
     }
     /// The key that seals copies of Secret values.
     pub mod sealing {

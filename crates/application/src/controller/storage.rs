@@ -8,7 +8,7 @@ use runtime::status::is_deleted;
 use super::Controller;
 use crate::api::error::Error;
 use crate::api::kinds::{APPLICATIONS, TRACKERS};
-use crate::dispatch::record::store;
+use crate::dispatch::record::update;
 use crate::tracker::{Tracker, Trackers, load, parts};
 
 impl Controller {
@@ -88,8 +88,11 @@ impl Controller {
         let application = object.confirm().await?;
         trackers.sort_by_key(Tracker::position);
         for (tracker, sequence) in trackers.iter_mut().zip(1..).filter(|(tracker, _)| tracker.is_foreign(uid)) {
-            tracker.adopt(uid, sequence);
-            store(&self.client.api(&TRACKERS), tracker).await?;
+            let adopt = |tracker: &mut Tracker| {
+                tracker.adopt(uid, sequence);
+                true
+            };
+            update(&self.client.api(&TRACKERS), tracker, adopt).await?;
             let message = format!("adopted ResourceTracker {} of an earlier Application of this name", tracker.name());
             self.record_event(&application, EventType::Normal, "TrackerAdopted", &message);
         }

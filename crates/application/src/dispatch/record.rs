@@ -142,7 +142,7 @@ impl Dispatcher<'_> {
 }
 
 /// Changes a copy of a tracker. If `change` returns true, the copy is stored, and then replaces the tracker.
-pub(super) async fn update(
+pub(crate) async fn update(
     api: &Api,
     tracker: &mut Tracker,
     change: impl FnOnce(&mut Tracker) -> bool,
@@ -156,7 +156,7 @@ pub(super) async fn update(
 }
 
 /// Creates or updates a tracker, and replaces its metadata with the stored one.
-pub(crate) async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), Error> {
+async fn store(api: &Api, tracker: &mut Tracker) -> Result<(), Error> {
     let stored = write(api, tracker).await;
     let stored = stored.map_err(|error| Error::Tracker { name: tracker.name().to_owned(), source: error })?;
     tracker.metadata = stored.get("metadata").cloned().unwrap_or_default();

@@ -13,7 +13,7 @@ use runtime::status::is_deleted;
 use super::garbage::{Found, Garbage, Item};
 use super::{GcDecision, Occasion};
 use crate::api::names;
-use crate::dispatch::record::{Slot, store};
+use crate::dispatch::record::{Slot, update};
 use crate::dispatch::write::Writer;
 use crate::dispatch::{Dispatcher, Error, joined, side_by_side};
 use crate::gc;
@@ -196,9 +196,8 @@ impl Dispatcher<'_> {
             return Ok(());
         };
         let used: BTreeSet<CompactString> = self.kept().into_values().map(|entry| entry.component.clone()).collect();
-        let (kept, unused): (Vec<Entry>, Vec<Entry>) =
-            std::mem::take(&mut tracker.entries).into_iter().partition(|entry| used.contains(&entry.component));
-        tracker.entries = kept;
+        let (mut kept, unused): (Vec<Entry>, Vec<Entry>) =
+            tracker.entries.iter().cloned().partition(|entry| used.contains(&entry.component));
         let mut errors = Vec::new();
         let is_changed = !unused.is_empty();
         for entry in unused {
@@ -214,14 +213,18 @@ impl Dispatcher<'_> {
             };
             match gone {
                 Ok(true) => {}
-                Ok(false) => tracker.entries.push(entry),
+                Ok(false) => kept.push(entry),
                 Err(error) => {
                     errors.push(error);
-                    tracker.entries.push(entry);
+                    kept.push(entry);
                 }
             }
         }
-        if is_changed && let Err(error) = store(&self.api(), &mut tracker).await {
+        let forget = |tracker: &mut Tracker| {
+            tracker.entries = kept;
+            is_changed
+        };
+        if let Err(error) = update(&self.api(), &mut tracker, forget).await {
             errors.push(error.into());
         }
         self.trackers.component_revisions = Some(tracker);

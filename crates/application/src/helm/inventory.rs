@@ -17,7 +17,7 @@ use super::plan::History;
 use super::record::{Record, parse_name, secret_name};
 use super::tracked::Target;
 use crate::api::names;
-use crate::dispatch::record::{Slot, store};
+use crate::dispatch::record::{Slot, update};
 use crate::dispatch::write::Writer;
 use crate::dispatch::{self, Dispatcher, described};
 
@@ -186,11 +186,7 @@ impl Inventory<'_, '_, '_> {
         let mut dispatcher = self.dispatcher.lock().await;
         let api = dispatcher.api();
         for tracker in dispatcher.trackers.history.iter_mut().filter(|it| is_active(it)) {
-            let mut changed = tracker.clone();
-            if withdraw(&mut changed) {
-                store(&api, &mut changed).await?;
-                *tracker = changed;
-            }
+            update(&api, tracker, withdraw).await?;
         }
         Ok(dispatcher.update(Slot::Current, withdraw).await?)
     }
