@@ -16,9 +16,10 @@ after(() => fixture.close());
 const phaseOf = async (name) => (await hub.get(`resourcepermit ${name}`)).status.phase;
 const isBound = async (ticket) => (await hub.kubectl(`get rolebinding incident-${ticket} --ignore-not-found`)) !== "";
 
-async function decide(verdict, message) {
+async function decide(verdict, message, meanwhile) {
   await page.getByRole("button", { name: `${verdict}…` }).click();
   await page.getByRole("dialog").getByLabel("Message").fill(message);
+  await meanwhile?.();
   await page.getByRole("button", { name: verdict, exact: true }).click();
 }
 
@@ -35,7 +36,7 @@ test("a request appears, is approved in the reviewer's name, and is expired", as
     .getByRole("region", { name: "History" })
     .getByRole("row", { name: /Approved alice go ahead/ })
     .waitFor();
-  await decide("Expire", "done");
+  await decide("Expire", "done", () => hub.kubectl("annotate resourcepermit fire note=later"));
   await eventually(async () => !(await isBound(1)) && (await phaseOf("fire")) === "Expired");
 });
 

@@ -236,14 +236,14 @@ function objects({ objects }, link) {
  */
 function decision(data, verdict, label, done) {
   const {
-    permit: { namespace, name },
+    permit: { namespace, name, phase },
     uid,
     resourceVersion,
   } = data;
   const isApproval = verdict === "approve";
   const preview = () => ({
     body: [requestFacts(data), isApproval && objects(data, objectName)],
-    parameters: { namespace, name, seen: { uid, resourceVersion } },
+    parameters: { namespace, name, phase, seen: { uid, resourceVersion } },
   });
   return {
     title: `${label} ${name}?`,

@@ -17,20 +17,24 @@ enum Action {
     Rollback { to: String, reason: String },
     Resume { step: Option<String> },
     DecideHeld { approve: Vec<String>, release: Vec<String> },
-    DecidePermit { verdict: Verdict, message: String },
+    DecidePermit { verdict: Verdict, message: String, phase: String },
 }
 
 impl Write {
     pub fn parse(operation: &str, parameters: Parameters<'_>) -> Result<Write> {
         let message = || Result::Ok(parameters.optional("message")?.unwrap_or_default());
         let uids = |name| parameters.list(name, |uid| uid.as_str().map(str::to_owned));
+        let decide = |verdict| {
+            let phase = parameters.optional("phase")?.unwrap_or_default();
+            Result::Ok(Action::DecidePermit { verdict, message: message()?, phase })
+        };
         let action = match operation {
             "rollback" => Action::Rollback { to: parameters.required("to")?, reason: message()? },
             "resume" => Action::Resume { step: parameters.optional("step")? },
             "decide-held" => Action::DecideHeld { approve: uids("approve")?, release: uids("release")? },
-            "approve-permit" => Action::DecidePermit { verdict: Verdict::Approve, message: message()? },
-            "deny-permit" => Action::DecidePermit { verdict: Verdict::Deny, message: message()? },
-            "expire-permit" => Action::DecidePermit { verdict: Verdict::Expire, message: message()? },
+            "approve-permit" => decide(Verdict::Approve)?,
+            "deny-permit" => decide(Verdict::Deny)?,
+            "expire-permit" => decide(Verdict::Expire)?,
             _ => return Err(unknown_operation(operation)),
         };
         let seen = parameters.nested("seen")?;
@@ -54,8 +58,9 @@ impl Write {
             Action::DecideHeld { approve, release } => {
                 applications.decide_held(&namespace, &name, &approve, &release, Some(&seen)).await?
             }
-            Action::DecidePermit { verdict, message } => {
-                let permit = Reviewed { namespace, name, uid: seen.uid, resource_version: seen.resource_version };
+            Action::DecidePermit { verdict, message, phase } => {
+                let permit =
+                    Reviewed { namespace, name, uid: seen.uid, resource_version: seen.resource_version, phase };
                 ops::decide(&cluster.client, &permit, verdict, &message).await?.to_value()
             }
         })

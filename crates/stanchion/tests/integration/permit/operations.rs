@@ -20,12 +20,13 @@ fn allowed(review: &Value) -> [bool; 3] {
 /// Gives a verdict as a user, on the version in a review. Returns the new phase.
 fn give(f: &Fixture, user: &str, review: &Value, verdict: Verdict) -> client::Result<&'static str> {
     let permit = review.sub("permit");
-    let [namespace, name, uid, resource_version] =
-        ["namespace", "name", "uid", "resourceVersion"].map(|field| permit.text(field).to_owned());
+    let [namespace, name, uid, resource_version, phase] =
+        ["namespace", "name", "uid", "resourceVersion", "phase"].map(|field| permit.text(field).to_owned());
     let (config, _) = Kubeconfig::load(Some(&f.server.kubeconfig), None).unwrap();
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let client = Client::new(Arc::new(Connection::new(&config).unwrap())).acting_as(user, &[]);
-        let summary = decide(&client, &Reviewed { namespace, name, uid, resource_version }, verdict, "because").await?;
+        let summary =
+            decide(&client, &Reviewed { namespace, name, uid, resource_version, phase }, verdict, "because").await?;
         Ok(summary.phase.name())
     })
 }
@@ -76,13 +77,7 @@ fn a_verdict_covers_only_the_version_that_was_shown() {
     let f = Fixture::new(&["--manager"]);
     f.apply(TEMPLATE);
     f.apply(PEOPLE);
-    // The controller may still be updating the status of a new permit.
-    let decide_on_latest = |user, verdict| loop {
-        match give(&f, user, &f.json("review p --diff"), verdict) {
-            Err(error) if error.is_conflict() => {}
-            result => return result,
-        }
-    };
+    let decide_on_latest = |user, verdict| give(&f, user, &f.json("review p --diff"), verdict);
     f.permit("request access --name p -p name=x --as bob --wait");
     let first = f.json("review p --diff");
     f.permit("expire p --as bob --wait");

@@ -42,24 +42,32 @@ pub struct Reviewed {
     pub uid: String,
     /// Its `metadata.resourceVersion`.
     pub resource_version: String,
+    /// Its `status.phase`, or an empty string.
+    pub phase: String,
 }
 
-/// Records a verdict on exactly the version that was reviewed. The message can be empty.
+/// Records a verdict on the version that was reviewed. The message can be empty. Expiring a permit that the reviewer saw
+/// as granted also covers its later versions, so that the controller's writes cannot delay a revocation.
 ///
 /// # Errors
 ///
 /// A conflict if the permit was changed or replaced since, or the server's rejection.
 pub async fn decide(client: &Client, permit: &Reviewed, verdict: Verdict, message: &str) -> Result<Summary> {
-    let Reviewed { namespace, name, uid, resource_version } = permit;
     let api = client.api(&PERMITS);
-    let live = summary(&api.get(namespace, name).await?);
-    if live.uid != *uid || live.resource_version != *resource_version {
-        let resource = Qualified { group: GROUP, name: &PERMITS.plural };
-        return Err(Status::conflict(resource, name, "the permit has changed since the review; review it again").into());
-    }
-    let mut patch = transition(verdict.phase(), Some(message).filter(|text| !text.is_empty()));
-    patch.set_at(&["metadata", "resourceVersion"], live.resource_version.into());
-    Ok(summary(&api.patch(namespace, name, &Patch::Merge(patch), &PatchParams::status()).await?))
+    let handle = Handle::new(&api, api.get(&permit.namespace, &permit.name).await?);
+    let was_granted = [Phase::Approved, Phase::Active].iter().any(|phase| phase.name() == permit.phase);
+    let build = |live: &Value| {
+        let is_revocation = verdict == Verdict::Expire && was_granted && phase(live) != Phase::Expired;
+        let is_covered = is_revocation || live.meta_str("resourceVersion") == permit.resource_version;
+        if live.meta_str("uid") != permit.uid || !is_covered {
+            let resource = Qualified { group: GROUP, name: &PERMITS.plural };
+            let message = "the permit has changed since the review; review it again";
+            return Err(Error::from(Status::conflict(resource, &permit.name, message)).into());
+        }
+        Ok(Some(Patch::Merge(transition(verdict.phase(), Some(message).filter(|text| !text.is_empty())))))
+    };
+    handle.write(&PatchParams::status(), &build).await?;
+    Ok(summary(&handle.latest()))
 }
 
 /// Sends an approval if the permit still has the digest that was reviewed. Returns the stored permit.
