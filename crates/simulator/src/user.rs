@@ -31,6 +31,7 @@ pub async fn perform(client: &Client, operation: &Operation) -> Result<Accepted,
         name: name.clone(),
         uid: uid.into(),
         resource_version: version.into(),
+        phase: read.str_at(&["status", "phase"]).unwrap_or_default().into(),
     };
     match operation {
         Operation::Apply(object) => apply(client, object).await?,
