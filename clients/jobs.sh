@@ -32,6 +32,8 @@ client_jobs() {
     job kubevela/recorded python3 compat/kubevela replay
     job docs/index "$client_needs" docs/run --index
     job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
+    job planted/kopf "$client_needs python3-venv" clients/planted/planted.sh kopf
+    job planted/queue "$client_needs python3-venv" clients/planted/planted.sh queue
     job node/client "node npm" clients/node/run
     job python/client python3-venv clients/python/run
     for minor in 1.33 1.32 1.31 1.30; do
