@@ -31,6 +31,7 @@ client_jobs() {
     job limits "linux-x86_64 python3" clients/limits/maximal.py --bytes 150000 --sample 10
     job kubevela/recorded python3 compat/kubevela replay
     job docs/index "$client_needs" docs/run --index
+    job explore python3 clients/explore/suite.py
     job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
     job planted/kopf "$client_needs python3-venv" clients/planted/planted.sh kopf
     job planted/queue "$client_needs python3-venv" clients/planted/planted.sh queue

@@ -11,6 +11,7 @@ mod console;
 mod cue;
 mod def;
 mod envtest;
+mod explore;
 mod help;
 mod manager;
 mod ownership;
@@ -57,6 +58,8 @@ enum Command {
     Manager(Box<manager::Args>),
     /// Validate manifests offline, as the API server would
     Check(check::Args),
+    /// Download the remote Helm charts of a repository for check
+    Charts(check::charts::Args),
     /// Save the CRDs and admission policies of a cluster for check
     Schemas(schemas::Args),
     /// Open a local page for Applications, permits and traces
@@ -85,6 +88,8 @@ enum Command {
     Envtest(envtest::Args),
     /// Explain what clients did during a test: object histories, loops and missing permissions
     Trace(trace::Args),
+    /// Find the crash, lost response or stale cache that breaks an operator
+    Explore(Box<explore::Args>),
     /// Print the version
     Version,
     /// Print a shell completion script
@@ -120,7 +125,7 @@ fn main() -> ExitCode {
         }
     };
     // For these commands, 1 means that there are findings.
-    let has_findings = matches!(cli.command, Command::Check(_) | Command::Trace(_));
+    let has_findings = matches!(cli.command, Command::Check(_) | Command::Trace(_) | Command::Explore(_));
     finish(run(cli.command), if has_findings { ExitCode::from(2) } else { ExitCode::FAILURE })
 }
 
@@ -131,6 +136,7 @@ fn run(command: Command) -> Outcome {
         Command::Server(args) => server::run(*args).map(|()| ExitCode::SUCCESS),
         Command::Manager(args) => manager::run(&args).map(|()| ExitCode::SUCCESS),
         Command::Check(args) => check::run(args),
+        Command::Charts(args) => check::charts::run(args),
         Command::Schemas(args) => schemas::run(args).map(|()| ExitCode::SUCCESS),
         Command::Console(args) => console::run(args).map(|()| ExitCode::SUCCESS),
         Command::App(args) => app::run(args),
@@ -145,6 +151,7 @@ fn run(command: Command) -> Outcome {
         Command::Store(args) => transfer::store(&args).map(|()| ExitCode::SUCCESS),
         Command::Envtest(args) => envtest::run(args).map(|()| ExitCode::SUCCESS),
         Command::Trace(args) => Ok(trace::run(args)),
+        Command::Explore(args) => Ok(explore::run(&args)),
         Command::Man { directory } => std::fs::create_dir_all(&directory)
             .and_then(|()| clap_mangen::generate_to(Cli::command(), &directory))
             .map(|()| ExitCode::SUCCESS)

@@ -1,9 +1,11 @@
 //! `stanchion trace`: flags, exit codes, and the output that its commands share.
 
+mod diff;
 mod html;
 mod rbac;
 mod report;
 mod show;
+mod unresolved;
 
 use crate::cluster::Failure;
 use crate::terminal::{note, say};
@@ -33,6 +35,8 @@ enum Command {
     Rbac(rbac::Args),
     /// Save the timeline of all writes as one HTML file
     Html(html::Args),
+    /// Compare the final objects of a run with those of a good run
+    Diff(diff::Args),
 }
 
 #[derive(Debug, ClapArgs)]
@@ -77,6 +81,7 @@ pub fn run(args: Args) -> ExitCode {
         Command::Show(args) => show::run(&args),
         Command::Report(args) => check(&args.common.directory.clone(), |reader| report::run(args, reader)),
         Command::Rbac(args) => check(&args.common.directory.clone(), |reader| rbac::run(args, reader)),
+        Command::Diff(args) => diff::run(args),
         Command::Html(args) => html::run(&args).map(|()| true),
     };
     match passed {
@@ -116,7 +121,7 @@ fn check(directory: &Path, run: impl FnOnce(&mut Reader) -> Result<bool, Failure
 }
 
 /// Returns a number with a noun in the singular or the plural.
-fn counted(count: u64, noun: &str) -> String {
+pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 

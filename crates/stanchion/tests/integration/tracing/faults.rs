@@ -55,6 +55,26 @@ rules:
 }
 
 #[tokio::test]
+async fn trace_diff_finds_the_duplicate_that_a_lost_response_causes() {
+    let mut runs = ["", "", "rules: [{fault: lost-response, times: 1}]"]
+        .map(|it| Traced::start(it, &["--controllers=-serviceaccount-controller"]));
+    for t in &mut runs {
+        while t.send("POST", MAPS, "{metadata: {generateName: a-}, data: {k: v}}").await.0 == 504 {}
+    }
+    let diff = |other: &Traced| {
+        let output = Command::new(PROGRAM)
+            .args(["trace", "diff"])
+            .args([runs[0].directory(), other.directory()])
+            .output()
+            .unwrap();
+        (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
+    };
+    assert_eq!(diff(&runs[1]), (0, "0 differences in 1 object\n".to_owned()));
+    let expected = "ConfigMap default/a-* exists twice instead of once\n1 difference in 2 objects\n";
+    assert_eq!(diff(&runs[2]), (1, expected.to_owned()));
+}
+
+#[tokio::test]
 async fn a_watch_expires_with_an_error_event() {
     let mut t = Traced::start("rules: [{fault: expired-watch}]", &[]);
     let watch = t.client.stream(&request("GET", &format!("{MAPS}?watch=1"), "")).await.unwrap();

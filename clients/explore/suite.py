@@ -1,0 +1,119 @@
+#!/usr/bin/env python3
+"""Tests `stanchion explore` on the operator in this directory. $STANCHION is the binary; arguments select tests."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import traceback
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+HERE = Path(__file__).resolve().parent
+EXPLORE = [os.path.abspath(os.environ["STANCHION"]), "explore", "--setup=crd.yaml", "--settle=1s", "--patience=2s", "--jobs=3"]
+FIXTURE = HERE.parents[1] / "crates/explore/fixtures/replay-1.yaml"
+CREATE_SECRET = {"verb": "create", "resource": "secrets", "nth": 1}
+
+
+def explore(work: Path, code: int, *arguments: str) -> subprocess.CompletedProcess[str]:
+    result = subprocess.run([*EXPLORE, f"--output-dir={work}", *arguments], cwd=HERE, capture_output=True, text=True, check=False)
+    assert result.returncode == code, f"exit code {result.returncode}\n{result.stdout}{result.stderr}"
+    return result
+
+
+def expect(text: str, *parts: str) -> None:
+    assert all(part in text for part in parts), text
+
+
+def replay(work: Path, code: int, bug: str, steps: str, **perturbation: Any) -> str:
+    scenario = {"operator": f"./databases.py {bug}", "steps": steps.split()}
+    (work / "replay").write_text(json.dumps({"stanchionReplay": 1, "scenario": scenario, "perturbation": perturbation}))
+    return explore(work, code, f"--replay={work}/replay").stdout
+
+
+def test_a_finding_is_grouped_and_saved_and_passes_after_the_fix(work: Path) -> None:
+    (work / "1.yaml").write_text("an earlier finding")
+    report = json.loads(explore(work, 1, "--operator=./databases.py generated-name", "small.yaml", "-ojson").stdout)
+    [finding] = report["findings"]
+    expect(" ".join([finding["summary"], *finding["alsoIf"]]), "Secret default/db-* exists twice", "is killed", "is lost", "fails once")
+    assert report["tested"] == report["planned"] and (work / "1.yaml").read_text() == "an earlier finding", report
+    expect(Path(finding["timeline"]).read_text(), "Database")
+    explore(work, 0, "--replay", finding["replay"], "--operator=./databases.py")
+
+
+def test_the_first_replay_format_repeats_its_finding_as_junit(work: Path) -> None:
+    [failure] = ElementTree.fromstring(explore(work, 1, f"--replay={FIXTURE}", "-ojunit").stdout).iter("failure")
+    expect(failure.attrib["message"], "exists twice instead of once if the operator is killed after `create secrets`")
+
+
+def test_a_stale_restart_deletes_a_claim(work: Path) -> None:
+    output = replay(work, 1, "trusts-cache", "small.yaml large.yaml", step=2, fault={"type": "stale-restart", "from": 2})
+    expect(output, "PersistentVolumeClaim default/db-1 is deleted", "operator: delete persistentvolumeclaims default/db-1")
+
+
+def test_an_expired_watch_hides_a_deletion(work: Path) -> None:
+    output = replay(work, 1, "no-finalizer", "small.yaml delete:small.yaml", step=2, fault={"type": "expired-watch"})
+    expect(output, "PersistentVolumeClaim default/db-0 is left behind")
+
+
+def test_an_exit_is_a_finding(work: Path) -> None:
+    expect(replay(work, 1, "exits", "small.yaml", step=1, fault={"type": "internal-error", "write": CREATE_SECRET}), "The operator exits")
+    expect((work / "1.log").read_text(), "secrets: 500")
+
+
+def test_an_early_recreation_waits_for_the_finalizer(work: Path) -> None:
+    expect(replay(work, 0, "", "small.yaml delete:small.yaml small.yaml", step=2, earlyStep=True, fault={"type": "downtime"}), "Tested 1 of 1")
+
+
+def test_an_operator_that_does_not_start_is_an_error(work: Path) -> None:
+    expect(explore(work, 2, "--operator=echo no licence; exit 3", "small.yaml").stderr, "exited while it was starting", "no licence")
+    expect(explore(work, 2, "--operator=sleep 600", "--timeout=1s", "small.yaml").stderr, "sent no request")
+
+
+def test_a_run_that_proves_nothing_is_an_error(work: Path) -> None:
+    for arguments, message in [
+        (["run:true"], "changed nothing"),
+        (["run:echo broken; false"], "broken"),
+        (["small.yaml", "--time=1ms"], "no perturbation was tested"),
+        (["small.yaml", "--service-account=default/default"], "`list databases` (403 Forbidden)"),
+    ]:
+        expect(explore(work, 2, "--operator=./databases.py", *arguments).stderr, message)
+
+
+def test_a_field_that_never_settles_is_named(work: Path) -> None:
+    result = explore(work, 2, "--operator=./databases.py counts", "--timeout=4s", "small.yaml")
+    expect(result.stderr, "did not settle", "status.attempts of Database default/db")
+
+
+def test_no_process_survives_a_signal(work: Path) -> None:
+    os.mkfifo(work / "pipe")
+    for number, code in [(signal.SIGINT, 130), (signal.SIGKILL, -signal.SIGKILL)]:
+        command = [*EXPLORE, f"--operator=trap '' INT TERM; sleep 900 >{work}/pipe & wait", "small.yaml"]
+        with subprocess.Popen(command, cwd=HERE, env=os.environ | {"TMPDIR": str(work)}) as process, open(work / "pipe") as pipe:
+            process.send_signal(number)
+            assert process.wait() == code
+            # The pipe ends when its last writer has exited.
+            subprocess.run(["cat"], stdin=pipe, timeout=300, check=True)
+
+
+def passes(test: Callable[[Path], None]) -> bool:
+    with tempfile.TemporaryDirectory() as work:
+        try:
+            test(Path(work))
+        except (AssertionError, ValueError):
+            print(f"not ok {test.__name__}\n{traceback.format_exc()}")
+            return False
+    print(f"ok {test.__name__}")
+    return True
+
+
+if __name__ == "__main__":
+    tests = [test for name, test in list(globals().items()) if name.startswith("test_") and any(it in name for it in sys.argv[1:] or [""])]
+    results = list(ThreadPoolExecutor(3).map(passes, tests))
+    print(f"# {sum(results)} passed, {results.count(False)} failed")
+    sys.exit(not all(results))

@@ -1,0 +1,105 @@
+//! What is injected into a run.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// One fault, at one place in a sequence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub(crate) struct Perturbation {
+    pub step: usize,
+    pub fault: Fault,
+    /// Whether the user takes the next step before the fault ends.
+    #[serde(default)]
+    pub early_step: bool,
+}
+
+/// A fault. Without a resource, it affects every resource.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", deny_unknown_fields, rename_all = "kebab-case")]
+pub(crate) enum Fault {
+    /// The operator is killed after the write, and restarted.
+    Crash { write: Point },
+    /// The write is stored, but its response is a timeout.
+    LostResponse { write: Point },
+    /// The write fails with 500.
+    InternalError { write: Point },
+    /// The write waits for the user's next step.
+    Delay { write: Point },
+    /// The operator does not run during the step.
+    Downtime {},
+    /// Events are delivered only after the step.
+    LateWatch { resource: Option<String> },
+    /// Events are held during the step, and then dropped with 410.
+    ExpiredWatch { resource: Option<String> },
+    /// After the step, the operator restarts with its caches as they were at the start of the step `from`, or just
+    /// before one of that step's writes.
+    StaleRestart { resource: Option<String>, from: usize, before: Option<Point> },
+}
+
+/// Identifies a write across runs: the `nth` of its step that matches and changes something.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Point {
+    pub verb: String,
+    /// The plural, followed by the subresource if there is one.
+    pub resource: String,
+    /// `NAMESPACE/NAME`, unless the name is generated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub object: Option<String>,
+    pub nth: usize,
+}
+
+impl Fault {
+    /// Returns the write at which the fault starts.
+    pub fn trigger(&self) -> Option<&Point> {
+        match self {
+            Fault::Crash { write }
+            | Fault::LostResponse { write }
+            | Fault::InternalError { write }
+            | Fault::Delay { write } => Some(write),
+            _ => None,
+        }
+    }
+
+    pub fn is_stale_restart(&self) -> bool {
+        matches!(self, Fault::StaleRestart { .. })
+    }
+}
+
+impl Perturbation {
+    pub fn last_step(&self) -> usize {
+        self.step.saturating_add(self.early_step.into())
+    }
+}
+
+impl fmt::Display for Point {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let object = self.object.as_ref().map(|object| format!(" {object}")).unwrap_or_default();
+        write!(f, "`{} {}{object}`", self.verb, self.resource)?;
+        if self.nth > 1 { write!(f, " number {}", self.nth) } else { Ok(()) }
+    }
+}
+
+/// Writes a clause that can follow "if".
+impl fmt::Display for Perturbation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let step = if self.step == 0 { "its first start".to_owned() } else { format!("step {}", self.step) };
+        let named = |resource: &Option<String>| resource.clone().unwrap_or_else(|| "every resource".to_owned());
+        match &self.fault {
+            Fault::Crash { write } => write!(f, "the operator is killed after {write} in {step}"),
+            Fault::LostResponse { write } => write!(f, "the response to {write} is lost in {step}"),
+            Fault::InternalError { write } => write!(f, "{write} fails once in {step}"),
+            Fault::Delay { write } => write!(f, "{write} is slow in {step}"),
+            Fault::Downtime {} => write!(f, "the operator is down during {step}"),
+            Fault::LateWatch { resource } => write!(f, "the watch of {} lags during {step}", named(resource)),
+            Fault::ExpiredWatch { resource } => write!(f, "the watch of {} expires during {step}", named(resource)),
+            Fault::StaleRestart { resource, from, before } => {
+                let write = before.as_ref().map(|write| format!("{write} in ")).unwrap_or_default();
+                let view = format!("a view of {} from before {write}step {from}", named(resource));
+                write!(f, "the operator restarts after {step} with {view}")
+            }
+        }?;
+        if self.early_step { write!(f, ", and step {} arrives meanwhile", self.last_step()) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,80 @@
+//! The undisturbed runs of a sequence.
+
+use crate::Error;
+use crate::perturbation::Perturbation;
+use crate::run::{Guide, Recording, Runner};
+use crate::scenario::{Action, Sequence, Step};
+use crate::state::{Baseline, Symptom, text};
+use parking_lot::{Mutex, RwLock};
+use std::collections::BTreeSet;
+
+pub(crate) struct Reference {
+    pub sequence: Sequence,
+    /// At least one complete run.
+    pub runs: RwLock<Vec<Recording>>,
+    /// For each step, a run without the changes that the next step replaces, once one was needed.
+    alternatives: Vec<Mutex<Option<Recording>>>,
+}
+
+impl Reference {
+    pub fn new(sequence: Sequence, runs: Vec<Recording>) -> Reference {
+        let alternatives = sequence.actions.iter().map(|_| Mutex::default()).collect();
+        Reference { sequence, runs: RwLock::new(runs), alternatives }
+    }
+
+    /// Returns what a perturbed run has to reach. If two steps overlap, the operator may never see the first, so the
+    /// result of leaving it out is valid too.
+    pub fn guide(&self, runner: &Runner<'_>, perturbation: &Perturbation) -> Result<Guide, Error> {
+        let Some(actions) = perturbation.early_step.then(|| self.without_replaced(perturbation.step)).flatten() else {
+            return Ok(guide(&self.runs.read(), None));
+        };
+        let mut alternative = self.alternatives[perturbation.step].lock();
+        if alternative.is_none() {
+            let guide = guide(&self.runs.read(), None);
+            *alternative = Some(runner.run(&actions, Some(&guide), None)?);
+        }
+        Ok(guide(&self.runs.read(), alternative.as_ref().filter(|run| run.symptoms.is_empty())))
+    }
+
+    /// Adds another run, which masks what the earlier ones agreed on by chance.
+    pub fn extend(&self, runner: &Runner<'_>) -> Result<(), Error> {
+        let guide = guide(&self.runs.read(), None);
+        let run = runner.run(&self.sequence.actions, Some(&guide), None)?;
+        self.runs.write().extend(run.symptoms.is_empty().then_some(run));
+        Ok(())
+    }
+
+    /// Returns the steps without the changes of `step` that the next one replaces, if there are any.
+    fn without_replaced(&self, step: usize) -> Option<Vec<Action>> {
+        let runs = self.runs.read();
+        let [own, next] = [step, step + 1].map(|it| runs[0].activities[it].user_writes.iter().map(|write| &write.id));
+        let replaced = &own.collect::<BTreeSet<_>>() & &next.collect();
+        let mut actions = self.sequence.actions.clone();
+        let action = actions.get_mut(step.checked_sub(1)?).filter(|_| !replaced.is_empty())?;
+        action.manifests.retain(|manifest| !replaced.iter().any(|id| manifest.declares(id)));
+        if let Step::Run(command) = &mut action.step {
+            command.clear();
+        }
+        Some(actions)
+    }
+}
+
+/// Returns what some complete runs predict. There must be at least one.
+pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guide {
+    let checkpoints: Vec<_> = runs.iter().map(|run| run.checkpoints.as_slice()).collect();
+    Guide {
+        baseline: Baseline::new(&checkpoints, alternative.map(|run| run.checkpoints.as_slice())),
+        activities: runs[0].activities.clone(),
+        longest_pause: runs.iter().map(|run| run.longest_pause).max().unwrap_or_default(),
+    }
+}
+
+/// Returns the deletions that have not finished at the end of a run.
+pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
+    let terminating = run.checkpoints.last().into_iter().flat_map(|it| &it.objects).filter(|it| it.is_terminating());
+    let stuck = terminating.filter_map(|object| {
+        let finalizers = text(object.fields.get(".metadata.finalizers")?).to_owned();
+        Some(Symptom::Stuck { object: object.id.clone(), finalizers })
+    });
+    stuck.collect()
+}

@@ -1,0 +1,140 @@
+//! The result of an exploration.
+
+use crate::rig::{Line, last_lines};
+use crate::run::Recording;
+use crate::state::Symptom;
+use crate::{Error, Replay};
+use serde::Serialize;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// The number of requests that a finding shows between two steps or faults.
+const MAX_REQUESTS: usize = 4;
+
+/// The findings, and what was left out.
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// The confirmed findings, the most serious first.
+    #[serde(skip)]
+    pub findings: Vec<Finding>,
+    /// The number of runs, with the undisturbed ones and the repetitions.
+    pub runs: usize,
+    /// The number of planned perturbations.
+    pub planned: usize,
+    /// The number of those that were injected and judged.
+    pub tested: usize,
+    /// The perturbations whose write did not occur, or whose next step could not be taken early.
+    pub inapplicable: Vec<String>,
+    /// The number of perturbations for which no time was left.
+    pub not_run: usize,
+    /// The fields that differ between undisturbed runs, and whose values are not compared.
+    pub masked: BTreeSet<String>,
+    /// Whatever else limits the result.
+    pub warnings: BTreeSet<String>,
+}
+
+/// A divergence that has occurred twice.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Finding {
+    /// A sentence with the worst symptom and the perturbation.
+    pub summary: String,
+    /// The differences from the undisturbed runs, the worst first.
+    pub symptoms: Vec<Symptom>,
+    /// The steps, the fault, and the requests that concern the symptoms.
+    pub history: Vec<String>,
+    /// The other perturbations that have the same worst symptom.
+    pub also_if: Vec<String>,
+    /// Repeats the finding.
+    #[serde(skip)]
+    pub replay: Replay,
+    #[serde(skip)]
+    run: Recording,
+}
+
+impl Finding {
+    pub(crate) fn new(replay: Replay, run: Recording) -> Finding {
+        let symptom = run.symptoms.first().map(Symptom::to_string).unwrap_or_default();
+        let summary = match &replay.perturbation {
+            Some(perturbation) => format!("{symptom} if {perturbation}."),
+            None => format!("{symptom} without any fault."),
+        };
+        Finding { summary, symptoms: run.symptoms.clone(), history: excerpt(&run), also_if: Vec::new(), replay, run }
+    }
+
+    /// Returns the directory of the run's trace, which exists as long as the finding.
+    pub fn trace(&self) -> &Path {
+        self.run.directory.path()
+    }
+
+    /// Returns the file with the operator's output, which exists as long as the finding.
+    pub fn log(&self) -> PathBuf {
+        self.run.log()
+    }
+}
+
+/// Selects the steps and faults, the request that met the fault, and the requests for the worst-affected object.
+fn excerpt(run: &Recording) -> Vec<String> {
+    let affected = run.symptoms.first().and_then(Symptom::object);
+    let name = affected.and_then(|id| glob::Pattern::new(&id.name).ok());
+    let is_relevant = |line: &Line| match (&line.object, affected) {
+        (Some(id), Some(affected)) => {
+            id.kind == affected.kind && name.iter().all(|it| id.name.is_empty() || it.matches(&id.name))
+        }
+        _ => true,
+    };
+    let mut lines = Vec::new();
+    for section in run.history.chunk_by(|_, next| next.object.is_some()).filter(|it| it[0].object.is_none()) {
+        lines.push(section[0].text.clone());
+        let shown =
+            section.iter().enumerate().skip(1).filter(|(index, line)| is_relevant(line) || index + 1 == section.len());
+        let mut shown: Vec<String> = shown.map(|(_, line)| format!("  {}", line.text)).collect();
+        shown.dedup();
+        if shown.len() > MAX_REQUESTS + 1 {
+            let omitted = format!("  ({} more)", shown.len() - MAX_REQUESTS);
+            shown.splice(MAX_REQUESTS / 2..shown.len() - MAX_REQUESTS / 2, [omitted]);
+        }
+        lines.extend(shown);
+    }
+    lines
+}
+
+/// Explains why an undisturbed run cannot serve as a reference.
+pub(crate) fn unusable(run: &Recording) -> Error {
+    const PODS: &str = "Pods are simulated, so an operator that has to talk to its Pods cannot be explored";
+    let mut reason = match run.symptoms.first() {
+        None => "the operator changed nothing in any step.\nCheck that it watches the namespace of the manifests, \
+            or raise --settle if it reacts late"
+            .to_owned(),
+        Some(Symptom::Exited { status }) => match run.checkpoints.len() {
+            0 => format!("the operator exited while it was starting ({status})"),
+            step => format!("the operator exited in step {step} ({status})"),
+        },
+        Some(Symptom::Silent {}) => {
+            "the operator sent no request within --timeout.\nCheck that it reads $KUBECONFIG".to_owned()
+        }
+        Some(Symptom::Unsettled { change }) => format!(
+            "the cluster did not settle within --timeout; the last change was: {change}.\n\
+            If that is intended, leave it out with --ignore KIND:FIELD.\n{PODS}"
+        ),
+        Some(Symptom::Stuck { object, finalizers }) => {
+            format!("the deletion of {object} is stuck on {finalizers}.\nRaise --settle if it takes longer.\n{PODS}")
+        }
+        Some(Symptom::StepFailed { step, message }) => format!("step `{step}`: {message}"),
+        Some(symptom) => symptom.to_string(),
+    };
+    reason.push('.');
+    reason.extend(rejections(run).map(|requests| format!("\nThe server rejected {requests}.")));
+    let output = match last_lines(&run.log(), 20).join("\n  ") {
+        lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
+        lines => format!("The operator's last output:\n  {lines}"),
+    };
+    Error::Undisturbed { reason, output }
+}
+
+/// Lists the requests of the operator that were invalid or forbidden, or that need a container.
+pub(crate) fn rejections(run: &Recording) -> Option<String> {
+    let requests: BTreeSet<_> = run.activities.iter().flat_map(|activity| &activity.rejected).cloned().collect();
+    requests.into_iter().reduce(|all, next| format!("{all}, {next}"))
+}

@@ -1,0 +1,160 @@
+//! A fresh in-memory server with simulated workloads. It stops with the runtime on which it was started.
+
+use super::interceptor::Interceptor;
+use super::journal::Journal;
+use crate::error::Cause;
+use crate::state::Rules;
+use crate::{Error, Scenario};
+use apiserver::Server;
+use apiserver::admission::Chain;
+use apiserver::admission::policies::Policies;
+use apiserver::admission::webhooks::Webhooks;
+use apiserver::auth::{self, Authenticator, ServiceAccounts, SigningKey, StaticTokens, TokenOptions, Tokens, UserInfo};
+use apiserver::http::{Handler, Listener, Tls};
+use apiserver::internal::Tracer;
+use apiserver::webhooks::WebhookClient;
+use apiserver::webhooks::conversion::WebhookConverter;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::Client;
+use controllers::{Context, Running, Settings, Simulated};
+use http_body_util::BodyExt;
+use serde_json::json;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use store::{Embedded, Expect, Store, Write};
+use tokio::sync::watch;
+
+const USER: &str = "user";
+const ISSUER: &str = "https://kubernetes.default.svc.cluster.local";
+const MAX_TRACE: u64 = 64 << 20;
+
+/// What all runs share.
+pub struct Environment {
+    /// A private directory for the files of the runs.
+    pub directory: PathBuf,
+    /// A serving certificate for 127.0.0.1.
+    pub tls: Arc<Tls>,
+    /// Its certificate authority, in PEM.
+    pub authority: String,
+    /// The key that signs ServiceAccount tokens, in PEM.
+    pub signing_key: String,
+}
+
+pub(crate) struct Cluster {
+    pub interceptor: Arc<Interceptor>,
+    /// The client of the user, who is an administrator.
+    pub client: Client,
+    pub operator_kubeconfig: PathBuf,
+    pub user_kubeconfig: PathBuf,
+    _controllers: Vec<Running>,
+    _serving: watch::Sender<bool>,
+}
+
+impl Cluster {
+    /// Starts the server of the run with this number. It writes its trace and the kubeconfigs to `directory`.
+    pub async fn start(
+        environment: &Environment,
+        scenario: &Scenario,
+        directory: &Path,
+        number: usize,
+    ) -> Result<Cluster, Cause> {
+        let store: Arc<dyn Store> = Arc::new(Embedded::in_memory_on_runtime(store::Options::default()));
+        // Runs start at different revisions, so that a copy of a resourceVersion is recognized as random.
+        store.write_all(vec![Write::put("/padding", Expect::Any, ""); number % 8 * 50]).await;
+        let [operator_token, user_token] = [token()?, token()?];
+        let users = format!("{operator_token},{}\n{user_token},{USER},,{}\n", identity(scenario)?, auth::MASTERS);
+        let server = new_server(environment, store.clone(), StaticTokens::parse(&users, "--service-account")?).await?;
+        let (id, started) = (format!("run-{number}"), jiff::Timestamp::now().as_microsecond());
+        let run = trace::record::Run { store: id.clone(), id, started, ..Default::default() };
+        server.start_trace(Tracer::new(trace::Writer::create(directory, run, MAX_TRACE)?, Box::new(|_| false))?);
+
+        let rules = Rules { ignore: scenario.ignore.clone(), data_kinds: scenario.data_kinds.clone() };
+        let interceptor = Arc::new(Interceptor::new(server.clone(), Journal::open(&*store, rules).await?, USER)?);
+        let authenticator = Authenticator { tokens: server.tokens().clone(), anonymous: false };
+        let listener =
+            Listener::bind((Ipv4Addr::LOCALHOST, 0).into(), Some(environment.tls.clone()), authenticator).await?;
+        let [operator_kubeconfig, user_kubeconfig] =
+            ["operator", USER].map(|it| directory.join(format!("{it}.kubeconfig")));
+        for (path, token) in [(&operator_kubeconfig, operator_token), (&user_kubeconfig, user_token)] {
+            std::fs::write(path, kubeconfig(listener.address()?, &environment.authority, &token))?;
+        }
+        let (serving, stopped) = watch::channel(false);
+        tokio::spawn(listener.serve(interceptor.clone(), stopped, Duration::ZERO));
+
+        let delay = Duration::from_millis(100);
+        let simulated = Simulated { pod_start: delay, pod_run: delay, ..Simulated::default() };
+        let settings = Settings { root_ca: environment.authority.clone(), simulated, ..Settings::default() };
+        let running = controllers::start(&Context::new(server.clone(), settings), |_| true);
+        let user = UserInfo { name: USER.to_owned(), groups: vec![auth::MASTERS.to_owned()], ..UserInfo::default() };
+        let client = Client::new(Arc::new(AsUser(interceptor.clone(), user.authenticated()))).with_user_agent(USER);
+        Ok(Cluster {
+            interceptor,
+            client,
+            operator_kubeconfig,
+            user_kubeconfig,
+            _controllers: running,
+            _serving: serving,
+        })
+    }
+}
+
+/// Sends the user's requests through the interceptor, as if they came from the network.
+struct AsUser(Arc<Interceptor>, UserInfo);
+
+impl client::Transport for AsUser {
+    fn send(&self, request: http::Request<bytes::Bytes>) -> client::BoxFuture<'_, client::Result<client::Response>> {
+        Box::pin(async move {
+            let (parts, body) = self.0.handle(request, self.1.clone()).await.into_parts();
+            let Ok(body) = body.collect().await;
+            Ok(http::Response::from_parts(parts, client::whole(body.to_bytes())))
+        })
+    }
+}
+
+async fn new_server(
+    environment: &Environment,
+    store: Arc<dyn Store>,
+    fixed: StaticTokens,
+) -> Result<Arc<Server>, Cause> {
+    let (defaults, key) = (apiserver::Options::default(), SigningKey::from_pem(environment.signing_key.as_bytes())?);
+    let accounts =
+        ServiceAccounts::with_options(store.clone(), defaults.clock.clone(), ISSUER, key, TokenOptions::default());
+    let webhooks = Arc::new(WebhookClient::new(store.clone()));
+    let options = apiserver::Options {
+        authorizer: apiserver::rbac::Rbac::open(store.clone()).await?,
+        tokens: Arc::new(Tokens { fixed, accounts: Some(accounts), oidc: None, audiences: vec![ISSUER.to_owned()] }),
+        admission: Arc::new(Chain::new().with(Policies::default()).with(Webhooks::new(webhooks.clone(), false))),
+        converter: Arc::new(WebhookConverter::new(webhooks)),
+        client_ca: environment.authority.clone(),
+        ..defaults
+    };
+    Ok(Server::new(store, options).await?)
+}
+
+/// Returns the operator's user, UID and groups, as in a token file.
+fn identity(scenario: &Scenario) -> Result<String, Error> {
+    let Some(account) = &scenario.service_account else { return Ok(format!("operator,,{}", auth::MASTERS)) };
+    let (namespace, name) = account.split_once('/').ok_or(Error::Expected("NAMESPACE/NAME for --service-account"))?;
+    Ok(format!("system:serviceaccount:{namespace}:{name},,\"{}\"", auth::service_account_groups(namespace).join(",")))
+}
+
+fn token() -> Result<String, getrandom::Error> {
+    Ok(format!("{:016x}{:016x}", getrandom::u64()?, getrandom::u64()?))
+}
+
+fn kubeconfig(address: SocketAddr, authority: &str, token: &str) -> String {
+    let cluster =
+        json!({"server": format!("https://{address}"), "certificate-authority-data": STANDARD.encode(authority)});
+    let config = json!({
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{"name": "explore", "cluster": cluster}],
+        "users": [{"name": "explore", "user": {"token": token}}],
+        "contexts": [{"name": "explore", "context": {"cluster": "explore", "user": "explore", "namespace": "default"}}],
+        "current-context": "explore",
+    });
+    config.to_string()
+}

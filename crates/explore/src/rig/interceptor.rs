@@ -1,0 +1,313 @@
+//! Stands between the listener and the server. It attributes changes to requests, and injects the faults.
+//!
+//! Errors and expired watches are the server's own faults, whose rules are attached to single requests.
+
+use super::journal::{Activity, Effect, Journal, Write};
+use crate::perturbation::{Fault, Point};
+use crate::state::Id;
+use apiserver::Server;
+use apiserver::answer::Body;
+use apiserver::auth::UserInfo;
+use apiserver::http::Handler;
+use apiserver::internal::{Faults, InvalidFaults};
+use apiserver::request::{Query, RequestInfo, Verb};
+use bytes::Bytes;
+use futures_util::stream;
+use http_body_util::{BodyExt, StreamBody};
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::BTreeSet;
+use std::future::pending;
+use std::sync::Arc;
+use store::{Expect, Revision};
+use tokio::sync::watch;
+
+type Request = http::Request<Bytes>;
+type Response = http::Response<Body>;
+
+pub(crate) struct Interceptor {
+    server: Arc<Server>,
+    /// The name of the user. Every other client is the operator.
+    user: &'static str,
+    state: Mutex<State>,
+    pub watches: watch::Sender<Watches>,
+    /// Whether the request that meets the fault has to wait.
+    pub is_paused: watch::Sender<bool>,
+    lost_response: Arc<Faults>,
+    internal_error: Arc<Faults>,
+    expired_watch: Arc<Faults>,
+}
+
+pub(crate) struct State {
+    pub journal: Journal,
+    /// The activity of the present step.
+    pub activity: Activity,
+    /// The fault that waits for its write.
+    pub armed: Option<Fault>,
+    /// Whether a fault has affected the operator.
+    pub is_injected: bool,
+    /// Whether the operator counts as killed, so that none of its requests is served.
+    pub is_cut_off: bool,
+    /// The different requests of the operator's present process. A repeated one is no sign of progress.
+    pub requests: BTreeSet<String>,
+    /// The resources that the operator has yet to watch, after a start or an expiry.
+    pub awaited: BTreeSet<String>,
+    pub uses_kopf: bool,
+}
+
+/// What happens to the events of the operator's watches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Watches {
+    Flowing,
+    /// The events of one resource, or of all, wait. Lists that permit it are served at the revision `stale`.
+    Held {
+        resource: Option<String>,
+        stale: Option<Revision>,
+    },
+    /// The watches whose events were waiting end with 410.
+    Expired,
+}
+
+impl Watches {
+    fn holds(&self, plural: &str) -> bool {
+        matches!(self, Watches::Held { resource, .. } if resource.iter().all(|it| it == plural))
+    }
+}
+
+impl Interceptor {
+    pub fn new(server: Arc<Server>, journal: Journal, user: &'static str) -> Result<Interceptor, InvalidFaults> {
+        let rule = |fault: &str| Faults::parse(format!("rules: [{{fault: {fault}}}]").as_bytes()).map(Arc::new);
+        let (activity, armed, is_injected, is_cut_off, requests, awaited, uses_kopf) = Default::default();
+        Ok(Interceptor {
+            server,
+            user,
+            state: Mutex::new(State {
+                journal,
+                activity,
+                armed,
+                is_injected,
+                is_cut_off,
+                requests,
+                awaited,
+                uses_kopf,
+            }),
+            watches: watch::Sender::new(Watches::Flowing),
+            is_paused: watch::Sender::new(false),
+            lost_response: rule("lost-response")?,
+            internal_error: rule("internal-error")?,
+            expired_watch: rule("expired-watch")?,
+        })
+    }
+
+    /// Returns the state, with every commit so far.
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        let mut state = self.state.lock();
+        // The run reports the error at its next tick.
+        let _ = state.journal.catch_up();
+        state
+    }
+
+    /// Deletes the locks of leader elections, so that a successor need not wait for their expiry.
+    pub async fn release_locks(&self) {
+        let locks = std::mem::take(&mut self.state().journal.locks);
+        self.server
+            .store()
+            .write_all(locks.into_iter().map(|key| store::Write::delete(key, Expect::Any)).collect())
+            .await;
+    }
+
+    async fn forward(&self, request: Request, user: UserInfo) -> Response {
+        Handler::handle(&self.server, request, user).await
+    }
+
+    /// Forwards a write, and returns whether it has changed a compared field.
+    async fn write(&self, request: Request, user: UserInfo, info: &RequestInfo) -> (Response, bool) {
+        let (start, is_user) = (self.state().journal.commits.len(), user.name == self.user);
+        let response = self.forward(request, user).await;
+        let catalogue = self.server.catalogue();
+        let Some(served) = catalogue.resource(&info.group, &info.version, &info.resource) else {
+            return (response, false);
+        };
+        let namespace = if served.namespaced { info.namespace.clone() } else { String::new() };
+        let target =
+            Id { group: info.group.clone(), kind: served.kind.to_string(), namespace, name: info.name.clone() };
+        let (verb, resource, code) = (info.verb.name(), resource(info), response.status());
+        let request = format!("{}: {verb} {resource}", if is_user { "user" } else { "operator" });
+        let State { journal, activity, .. } = &mut *self.state();
+        if !code.is_success() && code != 504 {
+            journal.remark(Some(target.clone()), format!("{request} {}: {code}", target.path()));
+            return (response, false);
+        }
+        let commit = journal.commits[start..].iter_mut().filter(|it| it.request.is_none()).find(|it| {
+            let is_named = it.id.name == target.name
+                || target.name.is_empty() && (it.effect == Effect::Created) == (info.verb == Verb::Create);
+            it.id.kind == target.kind && it.id.namespace == target.namespace && is_named
+        });
+        let Some(commit) = commit else { return (response, false) };
+        commit.request = Some(request);
+        let writes = if is_user { &mut activity.user_writes } else { &mut activity.writes };
+        writes.push(Write { verb, resource, id: commit.id.clone(), revision: commit.revision });
+        (response, true)
+    }
+
+    async fn operator_write(&self, mut request: Request, user: UserInfo, info: &RequestInfo) -> Response {
+        let fault = self.state().take_fault(info, request.body());
+        match fault {
+            Some(Fault::LostResponse { .. }) => _ = request.extensions_mut().insert(self.lost_response.clone()),
+            Some(Fault::InternalError { .. }) => _ = request.extensions_mut().insert(self.internal_error.clone()),
+            Some(_) => self.inject(&format!("`{} {}` is delayed", info.verb.name(), resource(info))).await,
+            None => {}
+        }
+        let (response, has_changed) = self.write(request, user, info).await;
+        match fault {
+            Some(Fault::LostResponse { .. }) if response.status() != 504 => self.state().armed = fault,
+            Some(Fault::LostResponse { .. }) => self.inject("the response is lost").await,
+            Some(Fault::InternalError { .. }) => self.inject("that error was injected").await,
+            _ if has_changed && self.state().crashes() => pending().await,
+            _ => {}
+        }
+        response
+    }
+
+    /// Records a fault, and waits until the run lets its request continue.
+    async fn inject(&self, remark: &str) {
+        self.state().is_injected = true;
+        self.state().journal.remark(None, remark.to_owned());
+        let _ = self.is_paused.subscribe().wait_for(|is_paused| !is_paused).await;
+    }
+
+    /// Serves a list that accepts any revision.
+    async fn cached_list(&self, mut request: Request, user: UserInfo, info: &RequestInfo) -> Response {
+        self.state().activity.cached.insert(info.resource.clone());
+        let watches = self.watches.borrow().clone();
+        if let Watches::Held { stale: Some(revision), .. } = watches
+            && watches.holds(&info.resource)
+        {
+            let pairs = request.uri().query().unwrap_or_default().split('&');
+            let kept = pairs.filter(|it| !it.starts_with("resourceVersion") && !it.starts_with("limit="));
+            let (path, kept) = (request.uri().path(), kept.flat_map(|pair| ["&", pair]).collect::<String>());
+            if let Ok(uri) = format!("{path}?resourceVersion={revision}&resourceVersionMatch=Exact{kept}").parse() {
+                *request.uri_mut() = uri;
+            }
+        }
+        self.forward(request, user).await
+    }
+
+    async fn watch(self: &Arc<Self>, request: Request, user: UserInfo, info: &RequestInfo) -> Response {
+        let response = self.forward(request.clone(), user.clone()).await;
+        if !response.status().is_success() {
+            return response;
+        }
+        self.state().awaited.remove(&info.resource);
+        self.state().activity.watched.insert(info.resource.clone());
+        response.map(|body| {
+            let watch = HeldWatch { interceptor: self.clone(), resource: info.resource.clone(), request, user, body };
+            Body::stream(StreamBody::new(stream::unfold(watch, |mut watch| async move {
+                let frame = watch.body.frame().await?;
+                let frame = if watch.expires().await { watch.body.frame().await? } else { frame };
+                Some((frame, watch))
+            })))
+        })
+    }
+}
+
+impl Handler for Interceptor {
+    type Body = Body;
+
+    async fn handle(self: &Arc<Self>, request: Request, user: UserInfo) -> Response {
+        let query = Query::parse(request.uri().query());
+        let info = RequestInfo::new(request.method(), request.uri().path(), &query);
+        let is_write = info.is_resource && !request.method().is_safe() && query.get("dryRun").is_none();
+        if user.name == self.user {
+            return if is_write { self.write(request, user, &info).await.0 } else { self.forward(request, user).await };
+        }
+        if !self.state().admits(&request, &info) {
+            return pending().await;
+        }
+        let response = match info.verb {
+            _ if matches!(info.resource.as_str(), "" | "events" | "leases") => self.forward(request, user).await,
+            _ if is_write => self.operator_write(request, user, &info).await,
+            Verb::Watch => self.watch(request, user, &info).await,
+            Verb::List if query.get("resourceVersion") == Some("0") => self.cached_list(request, user, &info).await,
+            _ => self.forward(request, user).await,
+        };
+        let needs_container = matches!(info.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy");
+        // client-go tries a streaming list first, and falls back to an ordinary one.
+        let is_optional = info.resource == "events" || query.flag("sendInitialEvents");
+        if !is_optional && (needs_container || matches!(response.status().as_u16(), 400 | 403 | 422)) {
+            let request = format!("`{} {}` ({})", info.verb.name(), resource(&info), response.status());
+            self.state().activity.rejected.insert(request);
+        }
+        response
+    }
+}
+
+impl State {
+    /// Notes a request of the operator, and returns whether it is served.
+    fn admits(&mut self, request: &Request, info: &RequestInfo) -> bool {
+        self.uses_kopf |= request.headers().get("user-agent").is_some_and(|it| it.as_bytes().starts_with(b"kopf/"));
+        let target = if info.is_resource { resource(info) } else { info.path.clone() };
+        self.requests.insert(format!("{} {target}", info.verb.name()));
+        !self.is_cut_off
+    }
+
+    /// Counts a write, and returns the fault that starts before it.
+    fn take_fault(&mut self, info: &RequestInfo, body: &[u8]) -> Option<Fault> {
+        self.activity.attempts += 1;
+        let point = self.armed.as_ref().filter(|fault| !matches!(fault, Fault::Crash { .. }))?.trigger()?;
+        let is_target = point.object.iter().all(|object| {
+            let (namespace, name) = object.split_once('/').unwrap_or((&info.namespace, object));
+            // The name of a new object is in the body, as plain text in every encoding.
+            let is_created = info.name.is_empty() && memchr::memmem::find(body, name.as_bytes()).is_some();
+            namespace == info.namespace && (name == info.name || is_created || info.verb == Verb::DeleteCollection)
+        });
+        let is_due =
+            point.verb == info.verb.name() && point.resource == resource(info) && self.count(point) + 1 >= point.nth;
+        self.armed.take_if(|_| is_target && is_due)
+    }
+
+    /// Cuts the operator off if its last write was the one after which it is killed.
+    fn crashes(&mut self) -> bool {
+        if matches!(&self.armed, Some(Fault::Crash { write }) if self.count(write) >= write.nth) {
+            (self.armed, self.is_injected, self.is_cut_off) = (None, true, true);
+            self.journal.remark(None, "the operator is killed".to_owned());
+        }
+        self.is_cut_off
+    }
+
+    fn count(&self, point: &Point) -> usize {
+        self.activity.writes.iter().filter(|write| write.matches(point)).count()
+    }
+}
+
+/// A watch of the operator.
+struct HeldWatch {
+    interceptor: Arc<Interceptor>,
+    resource: String,
+    request: Request,
+    user: UserInfo,
+    body: Body,
+}
+
+impl HeldWatch {
+    /// Waits while events are held. If the watch then expires, replaces its body with the error.
+    async fn expires(&mut self) -> bool {
+        let (interceptor, mut watches) = (&self.interceptor, self.interceptor.watches.subscribe());
+        interceptor.state().activity.notified.insert(self.resource.clone());
+        if !watches.borrow().holds(&self.resource) {
+            return false;
+        }
+        interceptor.state().is_injected = true;
+        let resource = &self.resource;
+        let expires = watches.wait_for(|it| !it.holds(resource)).await.is_ok_and(|it| *it == Watches::Expired);
+        if expires {
+            interceptor.state().awaited.insert(self.resource.clone());
+            self.request.extensions_mut().insert(interceptor.expired_watch.clone());
+            self.body = interceptor.forward(self.request.clone(), self.user.clone()).await.into_body();
+        }
+        expires
+    }
+}
+
+fn resource(info: &RequestInfo) -> String {
+    format!("{}/{}", info.resource, info.subresource).trim_end_matches('/').to_owned()
+}

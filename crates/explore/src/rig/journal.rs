@@ -1,0 +1,200 @@
+//! Follows the store of a run, and records who changed what.
+
+use crate::perturbation::Point;
+use crate::state::{Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
+use apiserver::registry::Stored;
+use bytes::Bytes;
+use futures_util::FutureExt;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use store::{Event, Key, Range, Revision, Store, Watch, WatchError};
+
+/// The objects of a cluster and their history. Objects from the server's start-up appear once they change.
+pub(crate) struct Journal {
+    watch: Watch,
+    rules: Rules,
+    objects: BTreeMap<Key, Arc<Object>>,
+    /// The UIDs of deleted objects.
+    gone: BTreeSet<String>,
+    /// The UIDs of objects that were created for deleted owners. Any cache causes them, and they are collected at once.
+    stillborn: BTreeSet<String>,
+    /// The creations and deletions since the last checkpoint.
+    recent: Checkpoint,
+    /// The changes of compared fields, in order.
+    pub commits: Vec<Commit>,
+    /// The locks of leader elections.
+    pub locks: BTreeSet<Key>,
+    /// The steps, faults and failed writes.
+    remarks: Vec<(Revision, Line)>,
+}
+
+pub(crate) struct Commit {
+    pub revision: Revision,
+    pub id: Id,
+    pub effect: Effect,
+    is_derived: bool,
+    /// The client and its request, unless a built-in controller made the change.
+    pub request: Option<String>,
+}
+
+#[derive(PartialEq, Eq)]
+pub(crate) enum Effect {
+    Created,
+    /// Has the first of the changed fields.
+    Updated(String),
+    Deleted,
+}
+
+/// A line in the history of a run. One without an object announces a step or a fault.
+#[derive(Clone, Debug)]
+pub(crate) struct Line {
+    pub object: Option<Id>,
+    pub text: String,
+}
+
+/// A request that changed a compared field.
+#[derive(Clone, Debug)]
+pub(crate) struct Write {
+    pub verb: &'static str,
+    pub resource: String,
+    pub id: Id,
+    pub revision: Revision,
+}
+
+impl Write {
+    pub fn matches(&self, point: &Point) -> bool {
+        self.verb == point.verb
+            && self.resource == point.resource
+            && point.object.iter().all(|it| *it == self.id.path())
+    }
+}
+
+/// What the clients did during one step.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Activity {
+    /// The revision at the start.
+    pub revision: Revision,
+    pub writes: Vec<Write>,
+    pub user_writes: Vec<Write>,
+    /// The number of the operator's write requests, with those that changed nothing.
+    pub attempts: usize,
+    /// The resources that the operator began to watch.
+    pub watched: BTreeSet<String>,
+    /// The resources of which it received events.
+    pub notified: BTreeSet<String>,
+    /// The resources that it listed with `resourceVersion=0`, which permits a stale result.
+    pub cached: BTreeSet<String>,
+    /// Its requests that can never succeed here, with their status codes.
+    pub rejected: BTreeSet<String>,
+}
+
+impl Journal {
+    pub async fn open(store: &dyn Store, rules: Rules) -> Result<Journal, WatchError> {
+        let watch = store.watch(&Range::prefix("/registry/"), store.revision()).await?;
+        let (objects, gone, stillborn, recent, commits, locks, remarks) = Default::default();
+        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, remarks })
+    }
+
+    /// Reads the writes since the last call. An error is permanent.
+    pub fn catch_up(&mut self) -> Result<(), WatchError> {
+        while let Some(batch) = tokio::task::unconstrained(self.watch.next()).now_or_never() {
+            for event in batch?.events.iter().filter(|event| !event.key.starts_with("/registry/events/")) {
+                self.record(event);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn revision(&self) -> Revision {
+        self.watch.delivered()
+    }
+
+    pub fn objects(&self) -> impl Iterator<Item = &Arc<Object>> {
+        self.objects.values().filter(|object| !object.is_derived)
+    }
+
+    pub fn checkpoint(&self) -> Checkpoint {
+        Checkpoint { objects: self.objects().cloned().collect(), ..self.recent.clone() }
+    }
+
+    /// Returns the checkpoint, and starts the next one.
+    pub fn take_checkpoint(&mut self) -> Checkpoint {
+        Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::take(&mut self.recent) }
+    }
+
+    pub fn remark(&mut self, object: Option<Id>, text: String) {
+        self.remarks.push((self.revision(), Line { object, text }));
+    }
+
+    /// Returns the remarks, the clients' changes and the deletions, in order.
+    pub fn history(&self) -> Vec<Line> {
+        let changes = self.commits.iter().filter_map(|commit| {
+            let text = match (&commit.request, &commit.effect) {
+                (Some(request), Effect::Updated(fields)) => format!("{request} {}: {fields}", commit.id.path()),
+                (Some(request), _) => format!("{request} {}", commit.id.path()),
+                (None, Effect::Deleted) if !commit.is_derived => format!("the cluster removes {}", commit.id),
+                (None, _) => return None,
+            };
+            Some((commit.revision, Line { object: Some(commit.id.clone()), text }))
+        });
+        let mut lines: Vec<_> = changes.chain(self.remarks.iter().cloned()).collect();
+        lines.sort_by_key(|(revision, _)| *revision);
+        lines.into_iter().map(|(_, line)| line).collect()
+    }
+
+    /// Describes the latest change, and prefers a recent one by a client.
+    pub fn last_change(&self) -> String {
+        let commit = self.commits.iter().rev().take(50).find(|it| it.request.is_some()).or(self.commits.last());
+        match commit {
+            Some(Commit { id, effect: Effect::Updated(fields), .. }) => format!("{fields} of {id}"),
+            Some(Commit { id, .. }) => format!("{id} is created or deleted"),
+            None => String::new(),
+        }
+    }
+
+    fn record(&mut self, event: &Event) {
+        let Some(value) = event.value.as_ref().or(event.previous.as_ref()).and_then(parse) else { return };
+        if is_lock(&value) && value["metadata"]["namespace"] != "kube-node-lease" {
+            self.locks.insert(event.key.clone());
+        }
+        let owners = items(&value["metadata"]["ownerReferences"]);
+        let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
+        let Some(object) = self.rules.reduce(value).map(Arc::new) else { return };
+        let previous = match event.value {
+            Some(_) => self.objects.insert(event.key.clone(), object.clone()),
+            None => self.objects.remove(&event.key),
+        };
+        let previous = previous.or_else(|| self.rules.reduce(parse(event.previous.as_ref()?)?).map(Arc::new));
+        let effect = match &previous {
+            None => Effect::Created,
+            Some(_) if event.value.is_none() => Effect::Deleted,
+            Some(previous) if previous.fields == object.fields => return,
+            Some(previous) => {
+                let paths = differing(&object.fields, &previous.fields).map(|(path, ..)| &path[1..]);
+                Effect::Updated(paths.take(3).collect::<Vec<_>>().join(", "))
+            }
+        };
+        match effect {
+            Effect::Created if is_ownerless => _ = self.stillborn.insert(object.uid.clone()),
+            Effect::Deleted => _ = self.gone.insert(object.uid.clone()),
+            _ => {}
+        }
+        if !object.is_derived && !self.stillborn.contains(&object.uid) {
+            match previous {
+                None => self.recent.created.push(object.clone()),
+                Some(previous) if previous.is_terminating() => {}
+                Some(_) if effect == Effect::Deleted || object.is_terminating() => {
+                    self.recent.deleted.push(object.clone())
+                }
+                Some(_) => {}
+            }
+        }
+        let (revision, id) = (event.revision, object.id.clone());
+        self.commits.push(Commit { revision, id, effect, is_derived: object.is_derived, request: None });
+    }
+}
+
+fn parse(stored: &Bytes) -> Option<Value> {
+    serde_json::from_slice(Stored::read(stored.clone())?.json()).ok()
+}

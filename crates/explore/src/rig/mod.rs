@@ -1,0 +1,14 @@
+//! The parts of one run: a cluster, the operator's process, the user, and the record of what they did.
+
+mod cluster;
+mod interceptor;
+mod journal;
+mod process;
+mod user;
+
+pub(crate) use cluster::Cluster;
+pub use cluster::Environment;
+pub(crate) use interceptor::Watches;
+pub(crate) use journal::{Activity, Line, Write};
+pub(crate) use process::{Load, Process, last_lines};
+pub(crate) use user::{StepError, User, perform};

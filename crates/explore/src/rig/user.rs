@@ -1,0 +1,135 @@
+//! The user, who takes steps in order while the run goes on.
+
+use super::{Cluster, Load, Process, last_lines};
+use crate::scenario::{Action, Manifest, Step};
+use crate::state::Id;
+use client::{Client, DeleteParams, Patch, PatchParams};
+use futures_util::FutureExt;
+use std::collections::VecDeque;
+use std::io;
+use std::path::PathBuf;
+use std::process::ExitStatus;
+use std::time::Duration;
+use tokio::task::JoinHandle;
+
+const RETRY: Duration = Duration::from_millis(200);
+
+/// Why a step has not succeeded.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StepError {
+    #[error("the server does not serve the kind of {0} in that version; pass its CRD with --setup")]
+    Unserved(Id),
+    #[error("{0} is still being deleted")]
+    Terminating(Id),
+    #[error("{0} was rejected: {1}")]
+    Rejected(Id, client::Error),
+    #[error("{0}; last output: {1:?}")]
+    Command(ExitStatus, String),
+}
+
+pub(crate) struct User {
+    /// The unfinished steps, with their numbers.
+    queue: VecDeque<(usize, Action)>,
+    attempt: Option<Attempt>,
+    log: PathBuf,
+    /// Why the last attempt has failed. Requests are repeated, because a webhook can be down; a command is not.
+    pub error: Option<StepError>,
+}
+
+enum Attempt {
+    Requests(JoinHandle<Result<(), StepError>>),
+    Command(Process),
+}
+
+impl User {
+    pub fn new(log: PathBuf) -> User {
+        User { queue: VecDeque::new(), attempt: None, log, error: None }
+    }
+
+    pub fn enqueue(&mut self, number: usize, action: Action) {
+        self.queue.push_back((number, action));
+    }
+
+    /// Returns the step in progress.
+    pub fn current(&self) -> Option<&(usize, Action)> {
+        self.queue.front()
+    }
+
+    pub fn load(&mut self) -> Load {
+        match &mut self.attempt {
+            Some(Attempt::Command(process)) => process.load(),
+            _ => Load::default(),
+        }
+    }
+
+    /// Starts or finishes an attempt, and returns whether a step has succeeded.
+    pub fn advance(&mut self, cluster: &Cluster) -> io::Result<bool> {
+        let result = match &mut self.attempt {
+            None => {
+                self.attempt = self.start(cluster)?;
+                None
+            }
+            Some(Attempt::Requests(task)) => task.now_or_never().transpose()?,
+            Some(Attempt::Command(process)) => process.exit_status().map(|status| match status.success() {
+                true => Ok(()),
+                false => Err(StepError::Command(status, last_lines(&self.log, 3).join(" "))),
+            }),
+        };
+        let Some(result) = result else { return Ok(false) };
+        (self.attempt, self.error) = (None, result.err());
+        Ok(self.error.is_none() && self.queue.pop_front().is_some())
+    }
+
+    fn start(&self, cluster: &Cluster) -> io::Result<Option<Attempt>> {
+        let Some((number, action)) = self.queue.front() else { return Ok(None) };
+        let mut state = cluster.interceptor.state();
+        // An early command waits for the preceding deletion, as it would after `kubectl delete`.
+        let is_deleted = |id: &Id| state.activity.user_writes.iter().any(|write| write.id == *id);
+        if matches!(action.step, Step::Run(_))
+            && state.journal.objects().any(|it| it.is_terminating() && is_deleted(&it.id))
+        {
+            return Ok(None);
+        }
+        if self.error.is_none() {
+            state.journal.remark(None, format!("step {number}: {}", action.step));
+        }
+        if let Step::Run(command) = &action.step {
+            std::fs::write(&self.log, "")?;
+            return Ok(Some(Attempt::Command(Process::start(command, &cluster.user_kubeconfig, &self.log)?)));
+        }
+        let (client, action, delay) = (cluster.client.clone(), action.clone(), RETRY * self.error.is_some().into());
+        Ok(Some(Attempt::Requests(tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            perform(&client, &action).await
+        }))))
+    }
+}
+
+/// Applies or deletes the objects of a step.
+pub(crate) async fn perform(client: &Client, action: &Action) -> Result<(), StepError> {
+    let is_deletion = matches!(action.step, Step::Delete(_));
+    let mut manifests: Vec<&Manifest> = action.manifests.iter().collect();
+    if is_deletion {
+        manifests.reverse();
+    }
+    for Manifest { id, object } in manifests {
+        let rejected = |error| StepError::Rejected(id.clone(), error);
+        let resource = client.resource_of(object.str_at(&["apiVersion"]).unwrap_or_default(), &id.kind).await;
+        let api = client.api(&resource.map_err(rejected)?.ok_or_else(|| StepError::Unserved(id.clone()))?);
+        let namespace = if id.namespace.is_empty() { "default" } else { &id.namespace };
+        let live = api.find(namespace, &id.name).await.map_err(rejected)?;
+        let result = match live {
+            None if is_deletion => continue,
+            _ if is_deletion => api.delete(namespace, &id.name, &DeleteParams::background()).await,
+            Some(live) if live.at(&["metadata", "deletionTimestamp"]).is_some() => {
+                return Err(StepError::Terminating(id.clone()));
+            }
+            _ => {
+                let patch = Patch::Apply { object: object.clone(), manager: "kubectl".to_owned(), force: true };
+                api.patch(namespace, &id.name, &patch, &PatchParams::default()).await
+            }
+        };
+        result.map_err(rejected)?;
+    }
+    Ok(())
+}

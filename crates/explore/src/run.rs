@@ -1,0 +1,409 @@
+//! One run of a sequence, with at most one perturbation.
+//!
+//! A run measures time in ticks of the thread that also runs its server. A tick counts only if the operator is idle,
+//! so a loaded machine makes a run slower without changing its result.
+
+use crate::perturbation::{Fault, Perturbation};
+use crate::rig::{self, Activity, Cluster, Environment, Line, Process, StepError, User, Watches};
+use crate::scenario::{Action, Scenario};
+use crate::state::{Baseline, Checkpoint, Symptom};
+use crate::{Error, Timing};
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+use tempfile::TempDir;
+
+const TICK: Duration = Duration::from_millis(40);
+/// How long the expected state must last in a step without a fault.
+const GLANCE: Duration = Duration::from_millis(160);
+/// How long the operator gets to react to a fault, in addition to the longest pause of the undisturbed runs.
+const REACTION: Duration = Duration::from_millis(600);
+/// The delay after which kopf repeats a handler that has failed.
+const KOPF_BACKOFF: Duration = Duration::from_secs(60);
+/// The number of additional writes after which a fault ends, because a stale cache can cause an endless loop.
+const MAX_EXTRA_WRITES: usize = 20;
+const LOG: &str = "operator.log";
+
+/// What the runs of an exploration share.
+pub(crate) struct Runner<'a> {
+    pub environment: &'a Environment,
+    pub scenario: &'a Scenario,
+    pub setup: Vec<Action>,
+    pub is_interrupted: &'a AtomicBool,
+    pub runs: AtomicUsize,
+}
+
+/// What earlier runs predict. With it, a step ends as soon as the expected state is reached.
+pub(crate) struct Guide {
+    pub baseline: Baseline,
+    pub activities: Vec<Activity>,
+    pub longest_pause: Duration,
+}
+
+/// The perturbation of a run, which ends at its first symptom.
+#[derive(Clone, Copy)]
+pub(crate) struct Trial<'a> {
+    pub perturbation: &'a Perturbation,
+    /// Returns whether a symptom is known to last, so that the run need not wait for a recovery.
+    pub is_known: &'a dyn Fn(&Symptom) -> bool,
+}
+
+/// The result of a run.
+#[derive(Debug)]
+pub(crate) struct Recording {
+    /// Has the trace and the operator's output.
+    pub directory: TempDir,
+    pub checkpoints: Vec<Checkpoint>,
+    pub activities: Vec<Activity>,
+    pub history: Vec<Line>,
+    /// The longest quiet time that a change has ended.
+    pub longest_pause: Duration,
+    pub is_injected: bool,
+    pub symptoms: Vec<Symptom>,
+}
+
+impl Recording {
+    pub fn log(&self) -> PathBuf {
+        self.directory.path().join(LOG)
+    }
+}
+
+impl Runner<'_> {
+    /// Runs the steps on this thread.
+    pub fn run(&self, actions: &[Action], guide: Option<&Guide>, trial: Option<Trial<'_>>) -> Result<Recording, Error> {
+        let directory = tempfile::tempdir_in(&self.environment.directory)?;
+        let number = self.runs.fetch_add(1, Ordering::Relaxed);
+        tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+            let cluster =
+                Cluster::start(self.environment, self.scenario, directory.path(), number).await.map_err(Error::Rig)?;
+            let (user, log) = (User::new(directory.path().join("step.log")), directory.path().join(LOG));
+            let (operator, clock, checkpoints, activities) = Default::default();
+            let mut run = Run {
+                runner: self,
+                actions,
+                guide,
+                trial,
+                operator,
+                user,
+                cluster,
+                log,
+                clock,
+                checkpoints,
+                activities,
+            };
+            let outcome = run.execute().await;
+            let mut state = run.cluster.interceptor.state();
+            let (symptoms, is_injected) = match outcome {
+                Ok(()) => (Vec::new(), state.is_injected),
+                Err(Stop::Diverged(symptoms)) => (symptoms, state.is_injected),
+                Err(Stop::Inapplicable) => (Vec::new(), false),
+                Err(Stop::Failed(error)) => return Err(error),
+            };
+            if !symptoms.is_empty() {
+                run.activities.push(std::mem::take(&mut state.activity));
+            }
+            Ok(Recording {
+                directory,
+                checkpoints: run.checkpoints,
+                activities: run.activities,
+                history: state.journal.history(),
+                longest_pause: run.clock.longest_pause,
+                is_injected,
+                symptoms,
+            })
+        })
+    }
+}
+
+/// Why a run ends before its last step is complete.
+enum Stop {
+    Diverged(Vec<Symptom>),
+    /// The write did not occur, or the next step cannot be taken early.
+    Inapplicable,
+    Failed(Error),
+}
+
+impl<E: Into<Error>> From<E> for Stop {
+    fn from(error: E) -> Stop {
+        Stop::Failed(error.into())
+    }
+}
+
+#[derive(Default)]
+struct Clock {
+    /// The time since the present wait began.
+    elapsed: Duration,
+    /// The time since the last sign of progress.
+    quiet: Duration,
+    longest_pause: Duration,
+    /// The numbers of commits, different requests and awaited watches at the last tick.
+    progress: [usize; 3],
+}
+
+struct Run<'a> {
+    runner: &'a Runner<'a>,
+    actions: &'a [Action],
+    guide: Option<&'a Guide>,
+    trial: Option<Trial<'a>>,
+    operator: Option<Process>,
+    user: User,
+    cluster: Cluster,
+    log: PathBuf,
+    clock: Clock,
+    checkpoints: Vec<Checkpoint>,
+    activities: Vec<Activity>,
+}
+
+impl Run<'_> {
+    async fn execute(&mut self) -> Result<(), Stop> {
+        // The built-in controllers first create the nodes and the default ServiceAccounts.
+        self.wait(|run| run.clock.quiet >= TICK).await?;
+        for action in &self.runner.setup {
+            rig::perform(&self.cluster.client, action).await.map_err(|error| Error::Setup(error.into()))?;
+        }
+        self.cluster.interceptor.state().journal.take_checkpoint();
+        let mut step = 0;
+        while step <= self.actions.len() {
+            if let Some(perturbation) = self.trial.map(|it| it.perturbation).filter(|it| it.step == step) {
+                let steps = self.perturb(perturbation).await?;
+                step = steps.end;
+                self.settle(steps, self.reaction()).await?;
+            } else {
+                self.begin(step).await?;
+                self.settle(step..step + 1, if self.trial.is_some() { GLANCE } else { self.reaction() }).await?;
+                step += 1;
+            }
+        }
+        Ok(())
+    }
+
+    async fn begin(&mut self, step: usize) -> Result<(), Stop> {
+        match step.checked_sub(1) {
+            Some(index) => self.user.enqueue(step, self.actions[index].clone()),
+            None => self.start_operator().await?,
+        }
+        Ok(())
+    }
+
+    /// Takes a step with a fault, and ends the fault. Returns the steps that have not been judged yet.
+    async fn perturb(&mut self, perturbation: &Perturbation) -> Result<Range<usize>, Stop> {
+        let (&Perturbation { step, ref fault, early_step }, end) = (perturbation, perturbation.last_step() + 1);
+        let interceptor = self.cluster.interceptor.clone();
+        match fault {
+            Fault::StaleRestart { resource, from, before } => {
+                self.begin(step).await?;
+                self.settle(step..end, GLANCE).await?;
+                let Activity { revision, writes, .. } = &self.activities[*from];
+                let revision = before.as_ref().map_or(Some(*revision), |point| {
+                    Some(writes.iter().filter(|it| it.matches(point)).nth(point.nth.checked_sub(1)?)?.revision - 1)
+                });
+                let stale = Some(revision.ok_or(Stop::Inapplicable)?);
+                self.kill_operator();
+                interceptor.watches.send_replace(Watches::Held { resource: resource.clone(), stale });
+                self.remark("the operator restarts with the older view");
+                self.start_operator().await?;
+                self.wait(|run| run.is_watching() || run.clock.quiet >= run.timing().settle).await?;
+                self.let_react(*from..end).await?;
+            }
+            Fault::LateWatch { resource } | Fault::ExpiredWatch { resource } => {
+                interceptor.watches.send_replace(Watches::Held { resource: resource.clone(), stale: None });
+                self.remark("events are held");
+                self.begin(step).await?;
+                self.let_react(step..end).await?;
+            }
+            Fault::Downtime {} => {
+                self.kill_operator();
+                self.remark("the operator is killed");
+                self.begin(step).await?;
+                self.let_react(step..end).await?;
+            }
+            Fault::Crash { .. } | Fault::LostResponse { .. } | Fault::InternalError { .. } | Fault::Delay { .. } => {
+                interceptor.state().armed = Some(fault.clone());
+                interceptor.is_paused.send_replace(early_step);
+                self.begin(step).await?;
+                let is_over = |run: &Self| run.user.current().is_none() && run.clock.quiet >= run.reaction() * 3;
+                self.wait(|run| interceptor.state().is_injected || is_over(run)).await?;
+                if !interceptor.state().is_injected {
+                    return Err(Stop::Inapplicable);
+                }
+                if matches!(fault, Fault::Crash { .. }) {
+                    self.kill_operator();
+                }
+            }
+        }
+        if early_step {
+            self.begin(step + 1).await?;
+            self.let_react(step..end).await?;
+        }
+        self.end_fault(fault).await?;
+        Ok(if fault.is_stale_restart() { end..end } else { step..end })
+    }
+
+    async fn end_fault(&mut self, fault: &Fault) -> Result<(), Stop> {
+        let (watches, remark) = match fault {
+            Fault::Crash { .. } | Fault::Downtime {} => {
+                self.remark("the operator restarts");
+                return self.start_operator().await;
+            }
+            Fault::LostResponse { .. } | Fault::InternalError { .. } | Fault::Delay { .. } => {
+                self.cluster.interceptor.is_paused.send_replace(false);
+                return Ok(());
+            }
+            Fault::ExpiredWatch { .. } => (Watches::Expired, "the watch expires without the held events"),
+            Fault::LateWatch { .. } | Fault::StaleRestart { .. } => (Watches::Flowing, "the watch catches up"),
+        };
+        self.remark(remark);
+        self.cluster.interceptor.watches.send_replace(watches);
+        Ok(())
+    }
+
+    async fn start_operator(&mut self) -> Result<(), Stop> {
+        if self.cluster.interceptor.state().is_cut_off {
+            // The last requests of the killed process may still be in a socket.
+            self.tick().await?;
+            self.cluster.interceptor.release_locks().await;
+        }
+        {
+            let mut state = self.cluster.interceptor.state();
+            state.awaited = self.guide.map(|guide| guide.activities[0].watched.clone()).unwrap_or_default();
+            (state.is_cut_off, state.requests) = (false, BTreeSet::new());
+        }
+        self.operator =
+            Some(Process::start(&self.runner.scenario.operator, &self.cluster.operator_kubeconfig, &self.log)?);
+        let has_connected = |run: &Self| !run.cluster.interceptor.state().requests.is_empty();
+        self.wait(|run| has_connected(run) || run.clock.elapsed >= run.timing().timeout).await?;
+        if has_connected(self) { Ok(()) } else { Err(Stop::Diverged(vec![Symptom::Silent {}])) }
+    }
+
+    fn kill_operator(&mut self) {
+        self.operator = None;
+        let mut state = self.cluster.interceptor.state();
+        (state.is_cut_off, state.is_injected) = (true, true);
+    }
+
+    /// Waits until the operator and the user have done what they can while a fault lasts.
+    async fn let_react(&mut self, steps: Range<usize>) -> Result<(), Stop> {
+        let attempts = |run: &Self| run.cluster.interceptor.state().activity.attempts;
+        let usual: usize =
+            self.guide.iter().flat_map(|it| &it.activities[steps.clone()]).map(|it| it.writes.len()).sum();
+        let (limit, reaction) = (attempts(self) + usual + MAX_EXTRA_WRITES, self.reaction());
+        self.wait(|run| run.clock.quiet >= reaction || run.clock.elapsed >= reaction * 5 || attempts(run) > limit).await
+    }
+
+    /// Waits for the end of some steps, and records a checkpoint. The expected state has to last for `minimum`.
+    async fn settle(&mut self, steps: Range<usize>, minimum: Duration) -> Result<(), Stop> {
+        let (before, mut verdict) = (self.checkpoints.last().cloned().unwrap_or_default(), None);
+        self.wait(|run| {
+            if run.user.current().is_some() || run.clock.quiet < minimum {
+                verdict = None;
+                return false;
+            }
+            let Some(guide) = run.guide else { return run.clock.quiet >= run.timing().settle };
+            let symptoms = verdict.get_or_insert_with(|| {
+                guide.baseline.judge(steps.clone(), &before, &run.cluster.interceptor.state().journal.checkpoint())
+            });
+            run.clock.quiet >= run.required_quiet(symptoms.first())
+        })
+        .await?;
+        let mut state = self.cluster.interceptor.state();
+        let next = Activity { revision: state.journal.revision(), ..Activity::default() };
+        self.activities.push(std::mem::replace(&mut state.activity, next));
+        self.checkpoints.push(state.journal.take_checkpoint());
+        state.awaited.clear();
+        verdict.filter(|it| self.trial.is_some() && !it.is_empty()).map_or(Ok(()), |it| Err(Stop::Diverged(it)))
+    }
+
+    /// Returns how long a state with this worst symptom has to last.
+    fn required_quiet(&self, symptom: Option<&Symptom>) -> Duration {
+        match (symptom, self.trial) {
+            (None, _) if self.is_watching() => Duration::ZERO,
+            (None, _) | (_, None) => self.timing().settle,
+            (Some(symptom), _) if symptom.is_final() => Duration::ZERO,
+            (Some(symptom), Some(trial)) if self.is_watching() && (trial.is_known)(symptom) => self.reaction() * 2,
+            _ => self.patience(),
+        }
+    }
+
+    fn patience(&self) -> Duration {
+        let backoff = KOPF_BACKOFF * self.cluster.interceptor.state().uses_kopf.into();
+        let Timing { settle, patience, .. } = self.timing();
+        if self.trial.is_some() { patience.max(settle) + backoff } else { settle }
+    }
+
+    async fn wait(&mut self, mut is_done: impl FnMut(&Self) -> bool) -> Result<(), Stop> {
+        (self.clock.elapsed, self.clock.quiet) = (Duration::ZERO, Duration::ZERO);
+        loop {
+            self.tick().await?;
+            if is_done(self) {
+                return Ok(());
+            }
+            let allowance = if self.trial.is_some() { self.patience() } else { Duration::ZERO };
+            if self.clock.quiet.is_zero() && self.clock.elapsed > self.timing().timeout + allowance {
+                let change = self.cluster.interceptor.state().journal.last_change();
+                return Err(Stop::Diverged(vec![Symptom::Unsettled { change }]));
+            }
+        }
+    }
+
+    /// Ends the run if the user's step has failed for good.
+    fn check_user(&self) -> Result<(), Stop> {
+        let Some((number, action)) = self.user.current() else { return Ok(()) };
+        let message = match &self.user.error {
+            Some(error @ StepError::Command(..)) => error.to_string(),
+            Some(error) if self.clock.quiet >= self.patience() => error.to_string(),
+            None if self.clock.quiet >= self.timing().timeout.max(self.patience()) => "it does not finish".to_owned(),
+            _ => return Ok(()),
+        };
+        // A step may depend on the one before it, and a command on a webhook that the fault has stopped.
+        let is_excused = self.trial.is_some_and(|Trial { perturbation, .. }| {
+            perturbation.early_step && perturbation.last_step() == *number || self.operator.is_none()
+        });
+        if is_excused && !matches!(self.user.error, Some(StepError::Terminating(_))) {
+            return Err(Stop::Inapplicable);
+        }
+        Err(Stop::Diverged(vec![Symptom::StepFailed { step: action.step.to_string(), message }]))
+    }
+
+    async fn tick(&mut self) -> Result<(), Stop> {
+        if self.runner.is_interrupted.load(Ordering::Relaxed) {
+            return Err(Error::Interrupted.into());
+        }
+        self.check_user()?;
+        let has_stepped = self.user.advance(&self.cluster)?;
+        tokio::time::sleep(TICK).await;
+        if let Some(status) = self.operator.as_mut().and_then(Process::exit_status) {
+            return Err(Stop::Diverged(vec![Symptom::Exited { status: status.to_string() }]));
+        }
+        let loads = [self.operator.as_mut().map(Process::load).unwrap_or_default(), self.user.load()];
+        let used = loads.iter().map(|load| load.used).sum::<Duration>().min(TICK);
+        // Computing counts a little, so that an operator that spins still becomes quiet.
+        let (elapsed, quiet) = if loads.iter().any(|load| load.is_busy) { (used, used / 10) } else { (TICK, TICK) };
+        let (mut state, clock) = (self.cluster.interceptor.state(), &mut self.clock);
+        state.journal.catch_up().map_err(|error| Error::Rig(error.into()))?;
+        let progress = [state.journal.commits.len(), state.requests.len(), state.awaited.len()];
+        if progress[0] != clock.progress[0] && !self.checkpoints.is_empty() && self.user.current().is_none() {
+            clock.longest_pause = clock.longest_pause.max(clock.quiet);
+        }
+        clock.quiet = if has_stepped || progress != clock.progress { Duration::ZERO } else { clock.quiet + quiet };
+        (clock.elapsed, clock.progress) = (clock.elapsed + elapsed, progress);
+        Ok(())
+    }
+
+    fn is_watching(&self) -> bool {
+        self.cluster.interceptor.state().awaited.is_empty()
+    }
+
+    fn reaction(&self) -> Duration {
+        REACTION + self.guide.map_or(Duration::ZERO, |guide| guide.longest_pause)
+    }
+
+    fn timing(&self) -> Timing {
+        self.runner.scenario.timing
+    }
+
+    fn remark(&self, text: &str) {
+        self.cluster.interceptor.state().journal.remark(None, text.to_owned());
+    }
+}

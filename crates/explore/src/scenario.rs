@@ -1,0 +1,296 @@
+//! What the user does, and the sequences that are derived from it.
+
+use crate::Error;
+use crate::state::{Id, Ignore};
+use object::Value;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::time::Duration;
+
+/// An operator, and the steps that a user takes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Scenario {
+    /// The shell command that runs the operator.
+    pub operator: String,
+    /// The operator's ServiceAccount, as `NAMESPACE/NAME`. Without one, it has every permission.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_account: Option<String>,
+    /// The Kubernetes version, which the caller selects for the whole process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kubernetes_version: Option<String>,
+    /// The manifests that are applied before the operator starts.
+    #[serde(default)]
+    pub setup: Vec<PathBuf>,
+    /// The steps.
+    pub steps: Vec<Step>,
+    /// What is not compared.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ignore: Vec<Ignore>,
+    /// Further kinds whose objects must not be recreated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub data_kinds: Vec<String>,
+    /// How long a run waits.
+    #[serde(default)]
+    pub timing: Timing,
+}
+
+/// How long a run waits. Time in which the operator waits for a CPU does not count.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Timing {
+    /// The time without a change after which an undisturbed step is complete.
+    #[serde(with = "duration")]
+    pub settle: Duration,
+    /// The time without a change after which a wrong state is a finding.
+    #[serde(with = "duration")]
+    pub patience: Duration,
+    /// How long the operator may take to start, and how long the cluster may keep changing after a step.
+    #[serde(with = "duration")]
+    pub timeout: Duration,
+}
+
+impl Default for Timing {
+    /// The first two exceed the common requeue delays of five and ten seconds.
+    fn default() -> Timing {
+        let [settle, patience, timeout] = [6, 15, 60].map(Duration::from_secs);
+        Timing { settle, patience, timeout }
+    }
+}
+
+mod duration {
+    use serde::{Deserialize, Deserializer, Serializer, de};
+    use std::time::Duration;
+
+    pub fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("{duration:?}"))
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+        object::duration::positive(&String::deserialize(deserializer)?).map_err(de::Error::custom)
+    }
+}
+
+/// One action of the user.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub enum Step {
+    /// Applies the manifests of a file or a directory.
+    Apply(PathBuf),
+    /// Deletes their objects.
+    Delete(PathBuf),
+    /// Runs a shell command.
+    Run(String),
+}
+
+impl FromStr for Step {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Step, Error> {
+        match text.split_once(':') {
+            _ if matches!(text.trim(), "" | "delete:" | "run:") => {
+                Err(Error::Expected("FILE, delete:FILE or run:COMMAND"))
+            }
+            Some(("delete", path)) => Ok(Step::Delete(path.into())),
+            Some(("run", command)) => Ok(Step::Run(command.to_owned())),
+            _ => Ok(Step::Apply(text.into())),
+        }
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Step::Apply(path) => write!(f, "{}", path.display()),
+            Step::Delete(path) => write!(f, "delete:{}", path.display()),
+            Step::Run(command) => write!(f, "run:{command}"),
+        }
+    }
+}
+
+impl TryFrom<String> for Step {
+    type Error = Error;
+
+    fn try_from(text: String) -> Result<Step, Error> {
+        text.parse()
+    }
+}
+
+impl From<Step> for String {
+    fn from(step: Step) -> String {
+        step.to_string()
+    }
+}
+
+/// A step with the objects of its manifests.
+#[derive(Clone, Debug)]
+pub(crate) struct Action {
+    pub step: Step,
+    pub manifests: Vec<Manifest>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Manifest {
+    pub id: Id,
+    pub object: Value,
+}
+
+impl Manifest {
+    /// Returns whether this is a manifest of an object. Either may omit the default namespace.
+    pub fn declares(&self, id: &Id) -> bool {
+        let [own, other] = [&self.id, id]
+            .map(|it| (&it.kind, &it.name, if it.namespace.is_empty() { "default" } else { &it.namespace }));
+        own == other
+    }
+}
+
+impl Action {
+    pub fn load(step: Step) -> Result<Action, Error> {
+        let mut manifests = Vec::new();
+        if let Step::Apply(path) | Step::Delete(path) = &step {
+            read(path, &mut manifests)?;
+            if manifests.is_empty() {
+                return Err(Error::input(path, "it has no manifests"));
+            }
+        }
+        manifests.sort_by_key(|it| !matches!(it.id.builtin_kind(), "Namespace" | "CustomResourceDefinition"));
+        Ok(Action { step, manifests })
+    }
+
+    fn overlaps(&self, other: &Action) -> bool {
+        self.manifests.iter().any(|own| other.manifests.iter().any(|it| own.declares(&it.id)))
+    }
+}
+
+/// Reads a file or a directory. In a kustomization, such as kubebuilder's `config/crd`, only `resources` are manifests.
+fn read(path: &Path, manifests: &mut Vec<Manifest>) -> Result<(), Error> {
+    const MAX_PATH: usize = 1000;
+    if path.as_os_str().len() > MAX_PATH {
+        return Err(Error::input(path, "the directory includes itself"));
+    }
+    if path.is_dir() {
+        return entries(path)?.iter().try_for_each(|entry| read(entry, manifests));
+    }
+    for (document, line) in documents(path)?.into_iter().filter(|(document, _)| !document.is_null()) {
+        let is_list = document.str_at(&["kind"]).is_some_and(|kind| kind.ends_with("List"));
+        let items = document.get("items").and_then(Value::as_array).filter(|_| is_list);
+        for object in items.unwrap_or(std::slice::from_ref(&document)) {
+            let required = |field: &[&str]| {
+                let missing = || Error::input(path, format!("the object on line {line} has no {}", field.join(".")));
+                object.str_at(field).filter(|it| !it.is_empty()).map(str::to_owned).ok_or_else(missing)
+            };
+            let group = required(&["apiVersion"])?.split_once('/').map_or("", |(group, _)| group).to_owned();
+            let (kind, name) = (required(&["kind"])?, required(&["metadata", "name"])?);
+            let id = Id { group, kind, namespace: object.namespace().to_owned(), name };
+            manifests.push(Manifest { id, object: object.clone() });
+        }
+    }
+    Ok(())
+}
+
+fn entries(directory: &Path) -> Result<Vec<PathBuf>, Error> {
+    let file = directory.join("kustomization.yaml");
+    if !file.exists() {
+        let listed = directory.read_dir().and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
+        let mut paths: Vec<PathBuf> = listed.map_err(|error| Error::input(directory, error))?;
+        paths.retain(|it| it.is_dir() || it.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json"));
+        paths.sort();
+        return Ok(paths);
+    }
+    let mut paths = Vec::new();
+    for (key, value) in documents(&file)?.iter().filter_map(|(it, _)| it.as_object()).flat_map(|it| it.iter()) {
+        match (key, value.as_array()) {
+            ("resources", Some(list)) => {
+                paths.extend(list.iter().filter_map(Value::as_str).map(|it| directory.join(it)))
+            }
+            ("apiVersion" | "kind" | "configurations", _) | (_, Some([])) => {}
+            _ if value.is_null() => {}
+            _ => {
+                let remedy = "pass the output of `kustomize build`, or a directory of plain manifests";
+                return Err(Error::input(&file, format!("`{key}` is not supported; {remedy}")));
+            }
+        }
+    }
+    Ok(paths)
+}
+
+fn documents(file: &Path) -> Result<Vec<(Value, usize)>, Error> {
+    let bytes = std::fs::read(file).map_err(|error| Error::input(file, error))?;
+    object::yaml::parse_all(&bytes).map_err(|error| Error::input(file, error))
+}
+
+/// A list of steps. They are numbered from 1, and step 0 is the start of the operator.
+#[derive(Clone, Debug)]
+pub(crate) struct Sequence {
+    pub actions: Vec<Action>,
+    /// The first step that no earlier sequence has in this place.
+    pub first_new: usize,
+}
+
+impl Sequence {
+    pub fn steps(&self) -> Vec<Step> {
+        self.actions.iter().map(|action| action.step.clone()).collect()
+    }
+
+    /// Returns the sequences that revert each edit, and that delete and recreate each new object.
+    pub fn derive(&self) -> Vec<Sequence> {
+        let mut derived = Vec::new();
+        for (index, action) in self.actions.iter().enumerate() {
+            let Step::Apply(path) = &action.step else { continue };
+            let ending = match self.actions[..index].iter().rfind(|earlier| earlier.overlaps(action)) {
+                None => vec![Action { step: Step::Delete(path.clone()), ..action.clone() }, action.clone()],
+                Some(earlier) if matches!(&earlier.step, Step::Apply(other) if other != path) => vec![earlier.clone()],
+                Some(_) => continue,
+            };
+            let actions = [&self.actions[..=index], &ending].concat();
+            let shared = actions.iter().zip(&self.actions).take_while(|(a, b)| a.step == b.step).count();
+            if shared < actions.len() {
+                derived.push(Sequence { actions, first_new: shared + 1 });
+            }
+        }
+        derived
+    }
+}
+
+impl fmt::Display for Sequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.actions.iter().map(|action| action.step.to_string()).collect::<Vec<_>>().join(" "))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MANIFEST: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
+
+    fn load(files: &[(&str, &str)]) -> Result<Action, Error> {
+        let directory = tempfile::tempdir().unwrap();
+        files.iter().for_each(|(name, text)| std::fs::write(directory.path().join(name), text).unwrap());
+        Action::load(Step::Apply(directory.path().to_owned()))
+    }
+
+    #[test]
+    fn a_kustomization_may_only_list_resources() {
+        let load = |text| load(&[("kustomization.yaml", text), ("a.yaml", MANIFEST), ("patch.yaml", "a: b")]);
+        assert_eq!(load("resources: [a.yaml]\npatches:").unwrap().manifests.len(), 1);
+        for (text, error) in [("namePrefix: a", "kustomize build"), ("resources: [.]", "itself"), ("", "no manifests")]
+        {
+            assert!(load(text).unwrap_err().to_string().contains(error), "{text}");
+        }
+    }
+
+    #[test]
+    fn derived_sequences_recreate_and_revert() {
+        let loaded = load(&[("a.yaml", MANIFEST)]).unwrap();
+        let derive = |steps: &str| {
+            let actions = steps.split(' ').map(|it| Action { step: it.parse().unwrap(), ..loaded.clone() }).collect();
+            let derived = Sequence { actions, first_new: 0 }.derive();
+            derived.iter().map(|it| format!("{it} from {}", it.first_new)).collect::<Vec<_>>()
+        };
+        assert_eq!(derive("a b delete:b"), ["a delete:a a from 2", "a b a from 3"]);
+        assert!(derive("a delete:a a").is_empty());
+    }
+}

@@ -1,0 +1,294 @@
+//! Judges a run by several reference runs. Only what the references agree on is required.
+
+use super::names::Names;
+use super::{Fields, Id, Object, Symptom, differing, is_within, text};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// The objects at the end of a step, and the creations and deletions since the previous checkpoint.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Checkpoint {
+    pub objects: Vec<Arc<Object>>,
+    pub created: Vec<Arc<Object>>,
+    pub deleted: Vec<Arc<Object>>,
+}
+
+impl Checkpoint {
+    pub fn mentioned(&self) -> impl Iterator<Item = &Object> {
+        self.objects.iter().chain(&self.created).chain(&self.deleted).map(Arc::as_ref)
+    }
+}
+
+/// The expected state after each step.
+#[derive(Debug)]
+pub(crate) struct Baseline {
+    names: Names,
+    /// For each reference, a view for each step.
+    runs: Vec<Vec<View>>,
+}
+
+/// A checkpoint without generated names. Objects whose names are then equal are merged.
+#[derive(Debug, Default)]
+struct View {
+    counts: BTreeMap<Id, usize>,
+    fields: BTreeMap<Id, Fields>,
+    /// The creations of Jobs and data-bearing objects.
+    created: BTreeMap<Id, usize>,
+    /// The deleted data-bearing objects.
+    deleted: BTreeSet<Id>,
+}
+
+impl Baseline {
+    /// Learns from runs with equally many steps. `alternative` took other steps, but its results are valid too.
+    pub fn new(references: &[&[Checkpoint]], alternative: Option<&[Checkpoint]>) -> Baseline {
+        let objects = references.iter().map(|run| run.iter().flat_map(Checkpoint::mentioned).collect());
+        let names = Names::learn(&objects.collect::<Vec<_>>());
+        let runs = references.iter().copied().chain(alternative);
+        Baseline { runs: runs.map(|run| run.iter().map(|it| View::new(it, &names)).collect()).collect(), names }
+    }
+
+    /// Returns the symptoms of a run that went from `before` to `after` while it took `steps`, the worst first.
+    pub fn judge(&self, steps: Range<usize>, before: &Checkpoint, after: &Checkpoint) -> Vec<Symptom> {
+        let actual = View::new(after, &self.names);
+        let expected: Vec<&View> = self.runs.iter().map(|run| &run[steps.end - 1]).collect();
+        let mut symptoms = compare_objects(&actual, &expected);
+        symptoms.extend(mismatched_copies(&actual, &expected));
+        let is_kept = |id: &&Id| {
+            expected.iter().any(|view| view.counts.contains_key(id))
+                && !self.runs.iter().flat_map(|run| &run[steps.clone()]).any(|view| view.deleted.contains(id))
+        };
+        symptoms.extend(actual.deleted.iter().filter(is_kept).map(|id| Symptom::Deleted { object: id.clone() }));
+        for (id, &actual) in actual.created.iter().filter(|(id, _)| id.builtin_kind() == "Job") {
+            let created = |run: &Vec<View>| run[steps.clone()].iter().map(|view| count(&view.created, id)).sum();
+            let expected = self.runs.iter().map(created).max().unwrap_or_default();
+            symptoms.extend((actual > expected).then(|| Symptom::Created { object: id.clone(), actual, expected }));
+        }
+        symptoms.extend(self.regenerated(steps, before, &actual));
+        // A wrong status is usually the consequence of another symptom.
+        let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
+        symptoms.sort_by(|a, b| (is_status(a), a).cmp(&(is_status(b), b)));
+        symptoms
+    }
+
+    /// Compares whole runs, each of which is one checkpoint. Any other number of creations is a difference.
+    pub fn compare(&self, run: &Checkpoint) -> Vec<Symptom> {
+        let (actual, expected) = (View::new(run, &self.names), self.runs.iter().flatten().collect::<Vec<_>>());
+        let mut symptoms = compare_objects(&actual, &expected);
+        for (object, actual, expected) in outliers(&actual, &expected, |view| &view.created) {
+            if !symptoms.contains(&Symptom::Count { object: object.clone(), actual, expected }) {
+                symptoms.push(Symptom::Created { object, actual, expected });
+            }
+        }
+        symptoms.sort();
+        symptoms
+    }
+
+    /// Returns the objects, and the fields of other objects, on which the references disagree.
+    pub fn masked(&self) -> BTreeSet<(Id, Option<String>)> {
+        let mut masked = BTreeSet::new();
+        for (one, other) in self.runs.windows(2).flat_map(|pair| pair[0].iter().zip(&pair[1])) {
+            for (id, first, second) in differing(&one.fields, &other.fields) {
+                match first.zip(second).filter(|_| one.counts.get(id) == other.counts.get(id)) {
+                    Some((a, b)) => masked.extend(differing(a, b).map(|(path, ..)| (id.clone(), Some(shown(path))))),
+                    None => _ = masked.insert((id.clone(), None)),
+                }
+            }
+        }
+        masked
+    }
+
+    /// Finds the values of Secrets that have changed during steps in which every reference keeps them.
+    fn regenerated(&self, steps: Range<usize>, before: &Checkpoint, actual: &View) -> Vec<Symptom> {
+        let Some(previous) = steps.start.checked_sub(1) else { return Vec::new() };
+        let before = View::new(before, &self.names);
+        let changed = before.secret_values().filter(|&(id, path, old)| {
+            // An operator may renew its own certificate whenever it starts.
+            let keeps = |run: &Vec<View>| {
+                !run[0].created.contains_key(id)
+                    && run[steps.clone()].iter().all(|view| view.get(id, path) == run[previous].get(id, path))
+            };
+            actual.counts.get(id) == before.counts.get(id)
+                && actual.get(id, path).is_some_and(|new| new != old)
+                && self.runs.iter().all(keeps)
+        });
+        changed.map(|(id, path, _)| Symptom::Regenerated { object: id.clone(), field: shown(path) }).collect()
+    }
+}
+
+impl View {
+    fn new(checkpoint: &Checkpoint, names: &Names) -> View {
+        let (aliases, mut view) = (names.aliases(checkpoint.mentioned()), View::default());
+        let mut merged = BTreeMap::<Id, BTreeMap<String, Vec<Value>>>::new();
+        for object in &checkpoint.objects {
+            *view.counts.entry(aliases.id(&object.id)).or_default() += 1;
+            let fields = merged.entry(aliases.id(&object.id)).or_default();
+            for (path, value) in &object.fields {
+                let value = value.as_str().map_or_else(|| value.clone(), |text| aliases.text(text).into());
+                fields.entry(aliases.text(path)).or_default().push(value);
+            }
+        }
+        let join = |(path, mut values): (String, Vec<Value>)| {
+            values.sort_by_cached_key(Value::to_string);
+            (path, if values.len() == 1 { values.remove(0) } else { values.into() })
+        };
+        view.fields = merged.into_iter().map(|(id, fields)| (id, fields.into_iter().map(join).collect())).collect();
+        for object in checkpoint.created.iter().filter(|it| it.bears_data || it.id.builtin_kind() == "Job") {
+            *view.created.entry(aliases.id(&object.id)).or_default() += 1;
+        }
+        for object in checkpoint.deleted.iter().filter(|it| it.bears_data) {
+            let id = aliases.id(&object.id);
+            // Removing a new duplicate is a repair.
+            if id == object.id || !checkpoint.created.iter().any(|it| it.uid == object.uid) {
+                view.deleted.insert(id);
+            }
+        }
+        view
+    }
+
+    fn get(&self, id: &Id, path: &str) -> Option<&Value> {
+        self.fields.get(id)?.get(path)
+    }
+
+    fn secret_values(&self) -> impl Iterator<Item = (&Id, &str, &Value)> {
+        let secrets = self.fields.iter().filter(|(id, _)| id.builtin_kind() == "Secret");
+        let values = secrets.flat_map(|(id, fields)| fields.iter().map(move |(path, it)| (id, path.as_str(), it)));
+        values.filter(|(_, path, _)| is_within(path, ".data"))
+    }
+}
+
+fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+    let mut symptoms = Vec::new();
+    for (object, count, expected) in outliers(actual, expected, |view| &view.counts) {
+        symptoms.push(match actual.get(&object, Object::DELETION).and(actual.get(&object, ".metadata.finalizers")) {
+            Some(finalizers) if expected == 0 => Symptom::Stuck { object, finalizers: text(finalizers).to_owned() },
+            _ => Symptom::Count { object, actual: count, expected },
+        });
+    }
+    for (id, fields) in &actual.fields {
+        let peers = expected.iter().filter(|view| view.counts.get(id) == actual.counts.get(id));
+        let peers: Vec<&Fields> = peers.filter_map(|view| view.fields.get(id)).collect();
+        // One of several references cannot show which of its fields are random.
+        let Some(first) = peers.first().filter(|_| peers.len() > 1 || expected.len() == 1) else { continue };
+        for (path, actual, expected) in differing(fields, first) {
+            let is_required = match actual {
+                None => peers.iter().all(|peer| peer.contains_key(path)),
+                Some(_) => peers.iter().all(|peer| peer.get(path) == expected),
+            };
+            if is_required && !(expected.is_none() && has_random_key(path, &peers)) {
+                let [actual, expected] = [actual, expected].map(|value| value.map(Value::to_string));
+                symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
+            }
+        }
+    }
+    symptoms
+}
+
+/// Returns whether each reference has a path of its own that differs from `path` in one key.
+fn has_random_key(path: &str, peers: &[&Fields]) -> bool {
+    let is_similar = |other: &str| path.split('.').zip(other.split('.')).filter(|(a, b)| a != b).count() == 1;
+    let is_unique = |other: &str| peers.iter().filter(|peer| peer.contains_key(other)).count() == 1;
+    peers.len() > 1 && peers.iter().all(|peer| peer.keys().any(|other| is_unique(other) && is_similar(other)))
+}
+
+/// Finds the random values that two Secrets share in every reference, but not in this run.
+fn mismatched_copies(actual: &View, expected: &[&View]) -> Vec<Symptom> {
+    let (mut originals, mut symptoms) = (BTreeMap::new(), Vec::new());
+    for (id, path, value) in actual.secret_values() {
+        let values: Option<Vec<&str>> = expected.iter().map(|view| view.get(id, path)?.as_str()).collect();
+        let Some(values) = values.filter(|it| matches!(it[..], [first, second, ..] if first != second)) else {
+            continue;
+        };
+        let (other, original) = *originals.entry(values).or_insert((id, value));
+        if original != value {
+            symptoms.push(Symptom::Mismatch { object: id.clone(), field: shown(path), other: other.clone() });
+        }
+    }
+    symptoms
+}
+
+/// Returns the counts that are outside the range of the references, each with the nearest count within it.
+fn outliers(actual: &View, expected: &[&View], of: fn(&View) -> &BTreeMap<Id, usize>) -> Vec<(Id, usize, usize)> {
+    let ids = expected.first().into_iter().flat_map(|first| differing(of(actual), of(first)));
+    let outliers = ids.filter_map(|(id, ..)| {
+        let (actual, counts) = (count(of(actual), id), expected.iter().map(|view| count(of(view), id)));
+        let nearest = actual.clamp(counts.clone().min()?, counts.max()?);
+        (nearest != actual).then(|| (id.clone(), actual, nearest))
+    });
+    outliers.collect()
+}
+
+fn count(counts: &BTreeMap<Id, usize>, id: &Id) -> usize {
+    counts.get(id).copied().unwrap_or_default()
+}
+
+fn shown(path: &str) -> String {
+    path.trim_start_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Rules;
+    use super::*;
+    use serde_json::json;
+
+    /// Parses words of the form `KIND/NAME=VALUE`. A leading `+` or `-` records a creation or a deletion instead.
+    fn checkpoint(words: &str) -> Checkpoint {
+        let mut checkpoint = Checkpoint::default();
+        for word in words.split_whitespace() {
+            let parts: Vec<&str> = word.trim_start_matches(['+', '-']).split(['/', '=']).collect();
+            let metadata = json!({"name": parts[1], "uid": parts[1]});
+            let object = json!({"kind": parts[0], "metadata": metadata, "data": {"key": parts.get(2)}});
+            let list = match &word[..1] {
+                "+" => &mut checkpoint.created,
+                "-" => &mut checkpoint.deleted,
+                _ => &mut checkpoint.objects,
+            };
+            list.extend(Rules::default().reduce(object).map(Arc::new));
+        }
+        checkpoint
+    }
+
+    /// Judges the second of two steps, which `>` separates. `#` is a random word.
+    fn judge(reference: &str, alternative: Option<&str>, actual: &str) -> String {
+        let run = |text: &str, word| text.replace('#', word).split('>').map(checkpoint).collect::<Vec<_>>();
+        let (alternative, actual) = (alternative.map(|it| run(it, "r3")), run(actual, "r4"));
+        let baseline = Baseline::new(&[&run(reference, "r1"), &run(reference, "r2")], alternative.as_deref());
+        baseline.judge(1..2, &actual[0], &actual[1]).first().map(Symptom::to_string).unwrap_or_default()
+    }
+
+    #[test]
+    fn only_what_the_references_agree_on_is_required() {
+        for (reference, actual, expected) in [
+            ("> Secret/db-#=# Db/a=db-#", "> Secret/db-#=# Db/a=db-#", ""),
+            ("> Db/a=2020-01-01T00:00:00Z Event/a", "> Db/a=2021-01-01T00:00:00Z", ""),
+            ("> Secret/db-#", "> Secret/db-# Secret/db-x", "Secret db-* exists twice instead of once"),
+            ("> Secret/db-#", "> Secret/db-# +Secret/db-x -Secret/db-x", ""),
+            ("> Secret/db-# Db/a=db-#", "> Secret/db-# Db/a=db-x", r#"Db a has data.key: "db-x" instead of "db-*""#),
+            ("> Secret/a=#", "> Secret/a", "Secret a lacks data.key"),
+            ("> Secret/a", ">", "Secret a is missing"),
+            (">", "> Secret/a", "Secret a is left behind"),
+            (">", "> +Secret/a -Secret/a", ""),
+            ("> Secret/a", "> -Secret/a Secret/a", "Secret a is deleted"),
+            ("> ConfigMap/a", "> -ConfigMap/a ConfigMap/a", ""),
+            ("> +Job/a", "> +Job/a +Job/a", "Job a is created twice instead of once"),
+            ("Secret/a=# > Secret/a=#", "Secret/a=# > Secret/a=x", "Secret a gets a new value for data.key"),
+            ("> Secret/a=# Secret/b=#", "> Secret/a=# Secret/b=x", "Secret b disagrees with Secret a about data.key"),
+        ] {
+            assert_eq!(judge(reference, None, actual), expected, "{actual}");
+        }
+    }
+
+    #[test]
+    fn a_skipped_version_excuses_a_missing_object_but_not_a_deleted_one() {
+        assert_eq!(judge("> Secret/a", Some(">"), ">"), "");
+        assert_eq!(judge("> Secret/a", Some(">"), "> +Secret/a -Secret/a"), "Secret a is deleted");
+    }
+
+    #[test]
+    fn the_values_of_secrets_are_compared_but_not_shown() {
+        let symptom = judge("> Secret/a=hunter1", None, "> Secret/a=hunter2");
+        assert!(symptom.contains("<masked ") && !symptom.contains("hunter"), "{symptom}");
+    }
+}

@@ -1,0 +1,94 @@
+//! The patterns of `--ignore`.
+
+use super::Id;
+use crate::Error;
+use glob::Pattern;
+use serde::{Deserialize, Serialize};
+use std::str::FromStr;
+
+/// Objects or fields that are left out of a comparison, written as `KIND[/[NAMESPACE/]NAME][:FIELD]`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Ignore {
+    text: String,
+    kind: Pattern,
+    namespace: Pattern,
+    name: Pattern,
+    field: Option<Pattern>,
+}
+
+impl Ignore {
+    pub(crate) fn selects(&self, id: &Id) -> bool {
+        self.kind.matches(&id.kind.to_lowercase())
+            && self.namespace.matches(&id.namespace)
+            && self.name.matches(&id.name)
+    }
+
+    pub(super) fn covers_object(&self) -> bool {
+        self.field.is_none()
+    }
+
+    /// Returns whether the pattern matches a path or one of its parents.
+    pub(super) fn covers_field(&self, path: &str) -> bool {
+        let mut paths = path.match_indices('.').map(|(end, _)| &path[..end]).chain([path]);
+        self.field.as_ref().is_some_and(|field| paths.any(|path| field.matches(path)))
+    }
+}
+
+impl FromStr for Ignore {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Ignore, Error> {
+        let invalid =
+            || Error::Expected("KIND[/[NAMESPACE/]NAME][:FIELD], such as Secret/tls-* or '*:status.attempts'");
+        let pattern = |text: &str| Pattern::new(text).ok().filter(|_| !matches!(text, "" | ".")).ok_or_else(invalid);
+        let (object, field) = text.split_once(':').map_or((text, None), |(object, field)| (object, Some(field)));
+        let (kind, namespace, name) = match object.split('/').collect::<Vec<_>>()[..] {
+            [kind, ..] if kind.contains('.') => return Err(invalid()),
+            [kind] => (kind, "*", "*"),
+            [kind, name] => (kind, "*", name),
+            [kind, namespace, name] => (kind, namespace, name),
+            _ => return Err(invalid()),
+        };
+        Ok(Ignore {
+            text: text.to_owned(),
+            kind: pattern(&kind.to_lowercase())?,
+            namespace: pattern(namespace)?,
+            name: pattern(name)?,
+            field: field.map(|field| pattern(&format!(".{}", field.trim_start_matches('.')))).transpose()?,
+        })
+    }
+}
+
+impl TryFrom<String> for Ignore {
+    type Error = Error;
+
+    fn try_from(text: String) -> Result<Ignore, Error> {
+        text.parse()
+    }
+}
+
+impl From<Ignore> for String {
+    fn from(ignore: Ignore) -> String {
+        ignore.text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_field_covers_its_children_but_not_longer_names() {
+        let ignore: Ignore = "*:status.count".parse().unwrap();
+        let paths = [".status.count", ".status.count.a", ".status.counter", ".status"];
+        assert_eq!(paths.map(|path| ignore.covers_field(path)), [true, true, false, false]);
+    }
+
+    #[test]
+    fn malformed_patterns_are_rejected() {
+        for text in ["", "status.count", "Secret:", "Secret/", "a/b/c/d", "Secret/["] {
+            assert!(text.parse::<Ignore>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Compares the states of clusters. The simulator's convergence oracle shares [`flatten`] and [`differing`].
+
+mod baseline;
+mod ignore;
+mod names;
+mod object;
+mod symptom;
+
+pub(crate) use baseline::{Baseline, Checkpoint};
+pub use ignore::Ignore;
+pub use object::Id;
+pub(crate) use object::{Object, Rules, is_lock, items, text};
+pub use symptom::Symptom;
+
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The scalars of an object by their paths, such as `.spec.ports.0.name`.
+pub type Fields = BTreeMap<String, Value>;
+
+/// Returns the scalars of a value, except for nulls and those at masked paths.
+pub fn flatten(value: &Value, is_masked: impl Fn(&str) -> bool) -> Fields {
+    let (mut fields, mut pending) = (Fields::new(), vec![(String::new(), value)]);
+    while let Some((path, value)) = pending.pop() {
+        match value {
+            Value::Object(map) => pending.extend(map.iter().map(|(key, inner)| (format!("{path}.{key}"), inner))),
+            Value::Array(list) => pending.extend((0..).zip(list).map(|(i, inner)| (format!("{path}.{i}"), inner))),
+            _ if value.is_null() || is_masked(&path) => {}
+            _ => _ = fields.insert(path, value.clone()),
+        }
+    }
+    fields
+}
+
+/// Returns each key at which two maps differ, with its value in the first and in the second.
+pub fn differing<'a, K: Ord, V: PartialEq>(
+    first: &'a BTreeMap<K, V>,
+    second: &'a BTreeMap<K, V>,
+) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
+    let keys = first.keys().chain(second.keys().filter(|key| !first.contains_key(key)));
+    keys.map(|key| (key, first.get(key), second.get(key))).filter(|(_, first, second)| first != second)
+}
+
+/// Returns whether a path is `parent` or lies below it.
+pub(crate) fn is_within(path: &str, parent: &str) -> bool {
+    path.strip_prefix(parent).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}

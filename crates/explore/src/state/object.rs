@@ -1,0 +1,224 @@
+//! Reduces an object to the fields that should not depend on timing.
+
+use super::{Fields, Ignore, flatten, is_within};
+use confidential::{Exposure, mentions_secret};
+use regex::Regex;
+use serde::Serialize;
+use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::LazyLock;
+
+/// The kinds that lose data, credentials or an address when they are recreated.
+const DATA_KINDS: [&str; 6] =
+    ["PersistentVolumeClaim", "Namespace", "CustomResourceDefinition", "Secret", "StatefulSet", "Service"];
+/// The fields that the cluster allocates, or in which it records history, by kind.
+const INCIDENTAL: [(&str, &[&str]); 8] = [
+    ("Service", &[".spec.clusterIP", ".spec.clusterIPs", ".spec.healthCheckNodePort", ".status"]),
+    ("Pod", &[".spec.nodeName", ".status.containerStatuses", ".status.initContainerStatuses"]),
+    ("PersistentVolumeClaim", &[".metadata.annotations.volume.kubernetes.io/selected-node"]),
+    ("Deployment", &[".metadata.annotations.deployment.kubernetes.io/revision"]),
+    ("StatefulSet", &[".status.currentRevision", ".status.updateRevision"]),
+    ("DaemonSet", &[".metadata.annotations.deprecated.daemonset.template.generation"]),
+    ("CronJob", &[".status"]),
+    ("Node", &[".status"]),
+];
+/// Parts of the paths of such fields in any kind.
+const INCIDENTAL_PARTS: [&str; 6] =
+    ["/last-applied", "/last-handled", ".kube-api-access-", ".podIP", ".hostIP", ".resourceVersion"];
+
+/// Matches UIDs and times.
+static VOLATILE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let time = r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?";
+    Regex::new(&format!("(?-u)[0-9a-f]{{8}}(-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}|{time}")).ok()
+});
+/// The key of the digests that replace confidential values. It exists only in memory.
+static MASK_KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// The name of an object. In a comparison, `*` stands for a generated part.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Id {
+    pub(crate) group: String,
+    pub(crate) kind: String,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+}
+
+impl Id {
+    pub(crate) fn of(object: &Value) -> Id {
+        let group = text(&object["apiVersion"]).split_once('/').map_or("", |(group, _)| group).to_owned();
+        let [namespace, name] = ["namespace", "name"].map(|key| text(&object["metadata"][key]).to_owned());
+        Id { group, kind: text(&object["kind"]).to_owned(), namespace, name }
+    }
+
+    /// Returns `NAMESPACE/NAME`, or the name of a cluster-scoped object.
+    pub(crate) fn path(&self) -> String {
+        format!("{}/{}", self.namespace, self.name).trim_matches('/').to_owned()
+    }
+
+    /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
+    pub(crate) fn builtin_kind(&self) -> &str {
+        if !self.group.contains('.') || self.group.ends_with(".k8s.io") { &self.kind } else { "" }
+    }
+}
+
+impl fmt::Display for Id {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.kind, self.path())
+    }
+}
+
+/// One version of an object.
+#[derive(Clone, Debug)]
+pub(crate) struct Object {
+    pub id: Id,
+    pub uid: String,
+    pub has_generated_name: bool,
+    /// Whether a built-in controller derives it from an object that is compared in its place.
+    pub is_derived: bool,
+    pub bears_data: bool,
+    pub fields: Fields,
+}
+
+impl Object {
+    pub const DELETION: &str = ".metadata.deletionTimestamp";
+
+    pub fn is_terminating(&self) -> bool {
+        self.fields.contains_key(Self::DELETION)
+    }
+}
+
+/// The user's adjustments of a comparison.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rules {
+    pub ignore: Vec<Ignore>,
+    pub data_kinds: Vec<String>,
+}
+
+impl Rules {
+    /// Returns the comparable form of an object, unless it is ignored.
+    pub fn reduce(&self, mut value: Value) -> Option<Object> {
+        let id = Id::of(&value);
+        let ignores: Vec<&Ignore> = self.ignore.iter().filter(|ignore| ignore.selects(&id)).collect();
+        let kind = id.builtin_kind();
+        if matches!(kind, "Event" | "Lease") || is_lock(&value) || ignores.iter().any(|it| it.covers_object()) {
+            return None;
+        }
+        let metadata = value.get_mut("metadata")?.take();
+        let owners = items(&metadata["ownerReferences"]).iter();
+        let owners: BTreeSet<_> = owners.map(|it| format!("{}/{}", text(&it["kind"]), text(&it["name"]))).collect();
+        let finalizers: BTreeSet<_> = items(&metadata["finalizers"]).iter().map(|it| text(it).to_owned()).collect();
+        let joined = |set: BTreeSet<String>| set.into_iter().reduce(|all, next| format!("{all}, {next}"));
+        value["metadata"] = json!({
+            "labels": metadata["labels"],
+            "annotations": metadata["annotations"],
+            "deletionTimestamp": metadata["deletionTimestamp"],
+            "finalizers": joined(finalizers),
+            "ownerReferences": joined(owners),
+        });
+        if kind == "CustomResourceDefinition" {
+            value["spec"].take();
+        }
+        let exposure = Exposure::of_resource(&id.group, &format!("{}s", id.kind.to_lowercase()));
+        normalize(&mut value, Place { exposure, generation: &metadata["generation"], in_status: false });
+        let incidental = INCIDENTAL.iter().find(|(name, _)| *name == kind).map_or(&[][..], |(_, paths)| paths);
+        let fields = flatten(&value, |path| {
+            incidental.iter().any(|parent| is_within(path, parent))
+                || INCIDENTAL_PARTS.iter().any(|part| path.contains(part))
+                || ignores.iter().any(|ignore| ignore.covers_field(path))
+        });
+        let prefix = text(&metadata["generateName"]);
+        Some(Object {
+            uid: text(&metadata["uid"]).to_owned(),
+            has_generated_name: !prefix.is_empty() && id.name.len() == prefix.len().min(58) + 5,
+            is_derived: is_derived(&id, &metadata),
+            bears_data: DATA_KINDS.contains(&kind)
+                || self.data_kinds.iter().any(|it| it.eq_ignore_ascii_case(&id.kind)),
+            fields,
+            id,
+        })
+    }
+}
+
+/// Returns whether an object is the lock of a leader election.
+pub(crate) fn is_lock(object: &Value) -> bool {
+    (object["kind"] == "Lease" && object["spec"]["leaseDurationSeconds"].is_number())
+        || object["metadata"]["annotations"]["control-plane.alpha.kubernetes.io/leader"].is_string()
+}
+
+fn is_derived(id: &Id, metadata: &Value) -> bool {
+    let is_workload = |owner: &Value| matches!(text(&owner["apiVersion"]), "apps/v1" | "batch/v1");
+    match id.builtin_kind() {
+        "Pod" | "ReplicaSet" | "Job" => items(&metadata["ownerReferences"]).iter().any(is_workload),
+        "PersistentVolume" => metadata["annotations"]["pv.kubernetes.io/provisioned-by"].is_string(),
+        "ConfigMap" => id.name == "kube-root-ca.crt",
+        kind => matches!(kind, "ControllerRevision" | "Endpoints" | "EndpointSlice" | "IPAddress"),
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Place<'a> {
+    exposure: Exposure,
+    generation: &'a Value,
+    in_status: bool,
+}
+
+/// Masks times, UIDs and confidential values, and removes the order of lists in which it has no meaning.
+fn normalize(value: &mut Value, mut place: Place<'_>) {
+    if value["kind"] == "Secret" && place.exposure != Exposure::Masked {
+        place.exposure = Exposure::Secret;
+    }
+    match value {
+        Value::Object(map) => {
+            for (key, inner) in map {
+                let (exposure, in_status) = (place.exposure.of_field(key), place.in_status || key == "status");
+                normalize(inner, Place { exposure, in_status, ..place });
+                match (key.as_str(), inner) {
+                    ("observedGeneration", inner) if inner == place.generation => *inner = "current".into(),
+                    // The reason and the message describe the last transition, which depends on history.
+                    ("conditions", Value::Object(conditions)) if in_status => {
+                        conditions.values_mut().for_each(|condition| *condition = condition["status"].clone());
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Value::Array(list) => {
+            list.iter_mut().for_each(|item| normalize(item, place));
+            if let Some(map) = ["name", "type", "mountPath"].iter().find_map(|key| keyed(list, key)) {
+                *value = Value::Object(map);
+            } else if place.in_status {
+                list.sort_by_cached_key(Value::to_string);
+            }
+        }
+        Value::String(text) => {
+            if let Some(volatile) = VOLATILE.as_ref().filter(|_| text.len() > 18) {
+                *text = volatile.replace_all(text, "*").into_owned();
+            }
+            if place.exposure == Exposure::Masked || mentions_secret(text.as_bytes()) {
+                *value = mask(value);
+            }
+        }
+        Value::Number(_) if place.exposure == Exposure::Masked => *value = mask(value),
+        _ => {}
+    }
+}
+
+fn mask(value: &Value) -> Value {
+    format!("<masked {:016x}>", MASK_KEY.hash_one(value)).into()
+}
+
+/// Returns the items by their values of `key`, if that identifies each of them.
+fn keyed(list: &[Value], key: &str) -> Option<Map<String, Value>> {
+    let map: Map<_, _> = list.iter().map_while(|item| Some((item[key].as_str()?.to_owned(), item.clone()))).collect();
+    (map.len() == list.len()).then_some(map)
+}
+
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}

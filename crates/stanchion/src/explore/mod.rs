@@ -1,0 +1,184 @@
+//! `stanchion explore`: flags, signals and exit codes.
+
+mod output;
+
+use crate::cluster::Failure;
+use crate::server::pki::{self, Pki};
+use crate::terminal::{Progress, note};
+use ::explore::state::Ignore;
+use ::explore::{Environment, Options, Replay, Report, Scenario, Scope, Step, Timing};
+use apiserver::http::{Tls, TlsFiles, server_config};
+use object::duration::positive;
+use object::internal::version::{self, Version};
+use std::io::IsTerminal;
+use std::num::NonZeroUsize;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// The exit code if there is no result. It differs from the code for findings.
+const ERROR: u8 = 2;
+const INTERRUPTED: u8 = 130;
+
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+/// The flags of `stanchion explore`.
+#[derive(Debug, clap::Args)]
+pub struct Args {
+    /// What the user does, in order: a manifest to apply, delete:FILE or run:COMMAND
+    #[arg(value_name = "STEP", required_unless_present = "replay")]
+    steps: Vec<Step>,
+
+    /// Shell command that runs the operator in the foreground, with KUBECONFIG set
+    #[arg(long, value_name = "COMMAND", required_unless_present = "replay")]
+    operator: Option<String>,
+
+    /// File or directory of manifests to apply before the operator starts; can be repeated
+    #[arg(long, value_name = "PATH")]
+    setup: Vec<PathBuf>,
+
+    /// Run the operator with the roles of this ServiceAccount, instead of every permission
+    #[arg(long, value_name = "NAMESPACE/NAME")]
+    service_account: Option<String>,
+
+    /// Also revert each edit, and delete and recreate each new object
+    #[arg(long)]
+    derive: bool,
+
+    /// Repeat the finding in this file; other flags override or extend its settings
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["steps", "derive"])]
+    replay: Option<PathBuf>,
+
+    /// Objects or fields not to compare, such as Secret/tls-* or Database:status.attempts; can be repeated
+    #[arg(long, value_name = "PATTERN")]
+    ignore: Vec<Ignore>,
+
+    /// Another kind whose objects must not be deleted and recreated; can be repeated
+    #[arg(long, value_name = "KIND")]
+    data_kind: Vec<String>,
+
+    /// Time after which no further perturbation starts; the most promising ones come first
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = positive)]
+    time: Duration,
+
+    /// Number of parallel runs [default: three per core, up to 16]
+    #[arg(short, long, value_name = "NUMBER")]
+    jobs: Option<NonZeroUsize>,
+
+    /// Time without a change after which an undisturbed step is complete [default: 6s]
+    #[arg(long, value_name = "TIME", value_parser = positive)]
+    settle: Option<Duration>,
+
+    /// Time without a change after which a wrong state is a finding [default: 15s]
+    #[arg(long, value_name = "TIME", value_parser = positive)]
+    patience: Option<Duration>,
+
+    /// Maximum time for the operator to start, and for a step to settle [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = positive)]
+    timeout: Option<Duration>,
+
+    /// Kubernetes version to behave as [default: that of the server command]
+    #[arg(long, value_name = "VERSION")]
+    kubernetes_version: Option<Version>,
+
+    /// Directory for the replay file, the timeline and the operator's log of each finding
+    #[arg(long, value_name = "DIR", default_value = "explore")]
+    output_dir: PathBuf,
+
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t = output::Format::Text)]
+    output: output::Format,
+}
+
+/// Runs the command.
+pub fn run(args: &Args) -> ExitCode {
+    let code = explore(args).unwrap_or_else(|error| {
+        note!("stanchion: {error}");
+        ERROR
+    });
+    if IS_INTERRUPTED.load(Ordering::Relaxed) { INTERRUPTED } else { code }.into()
+}
+
+fn explore(args: &Args) -> Result<u8, Failure> {
+    let replay = args.replay.as_deref().map(Replay::read).transpose()?;
+    let scenario = args.scenario(replay.as_ref().map(|replay| replay.scenario.clone()).unwrap_or_default());
+    if let Some(version) = &scenario.kubernetes_version {
+        version::select(version.parse()?);
+    }
+    output::check_writable(&args.output_dir)?;
+    let _signals = catch_signals()?;
+    let private = std::fs::Permissions::from_mode(0o700);
+    let directory = tempfile::Builder::new().prefix("stanchion-explore-").permissions(private).tempdir()?;
+    let progress = Mutex::new(Progress::new("exploring"));
+    let show = |text: &str| {
+        if let (Ok(mut progress), true) = (progress.lock(), std::io::stderr().is_terminal()) {
+            progress.say(text);
+        }
+    };
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let options = Options {
+        scope: replay.as_ref().map_or(if args.derive { Scope::Derived } else { Scope::Steps }, Scope::Replay),
+        time: args.time,
+        // A run spends most of its time waiting.
+        jobs: args.jobs.map_or((cores * 3).min(16), usize::from),
+        is_interrupted: &IS_INTERRUPTED,
+        progress: &|report: &Report| show(&output::progress(report)),
+    };
+    show("undisturbed runs");
+    let report = ::explore::explore(&environment(directory.path())?, &scenario, &options)?;
+    drop(progress);
+    output::publish(&report, &args.output_dir, args.output)?;
+    match output::no_result(&report) {
+        Some(reason) => Err(reason.into()),
+        None => Ok((!report.findings.is_empty()).into()),
+    }
+}
+
+impl Args {
+    /// Returns a scenario with the flags applied.
+    fn scenario(&self, base: Scenario) -> Scenario {
+        Scenario {
+            operator: self.operator.clone().unwrap_or(base.operator),
+            service_account: self.service_account.clone().or(base.service_account),
+            kubernetes_version: self.kubernetes_version.map(|it| it.to_string()).or(base.kubernetes_version),
+            setup: if self.setup.is_empty() { base.setup } else { self.setup.clone() },
+            steps: [base.steps, self.steps.clone()].concat(),
+            ignore: [base.ignore, self.ignore.clone()].concat(),
+            data_kinds: [base.data_kinds, self.data_kind.clone()].concat(),
+            timing: Timing {
+                settle: self.settle.unwrap_or(base.timing.settle),
+                patience: self.patience.unwrap_or(base.timing.patience),
+                timeout: self.timeout.unwrap_or(base.timing.timeout),
+            },
+        }
+    }
+}
+
+fn environment(directory: &Path) -> Result<Environment, Failure> {
+    let pki = Pki { folder: directory.join("pki") };
+    pki.ensure(&["127.0.0.1".to_owned()])?;
+    pki.service_account_key()?;
+    let [certificate, key, authority] = ["server.crt", "server.key", "ca.crt"].map(|name| pki.file(name));
+    Ok(Environment {
+        directory: std::path::absolute(directory)?,
+        authority: pki::read(&authority)?,
+        signing_key: pki::read(&pki.file("sa.key"))?,
+        tls: Arc::new(Tls::new(server_config(&TlsFiles { certificate, key, client_authorities: vec![authority] })?)),
+    })
+}
+
+/// Turns the signals that end a command into [`IS_INTERRUPTED`], for as long as the result lives.
+fn catch_signals() -> std::io::Result<tokio::runtime::Runtime> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_io().build()?;
+    let _context = runtime.enter();
+    crate::process::prepare()?;
+    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+        let mut signal = signal(kind)?;
+        runtime.spawn(async move { IS_INTERRUPTED.fetch_or(signal.recv().await.is_some(), Ordering::Relaxed) });
+    }
+    Ok(runtime)
+}
