@@ -85,6 +85,23 @@ test("a saved timeline works as one private file, without requests or Secrets", 
   assert.doesNotMatch(await page.content(), new RegExp(`hunter2|${btoa("hunter2").slice(0, 8)}`));
 });
 
+test("discarded input is listed, and shows in its write", async () => {
+  await hub.kubectl("create configmap typo");
+  await hub.kubectl('patch configmap typo -p {"dta":{"size":"8"}}');
+  const file = join(fixture.directory, "discards.html");
+  await hub.stanchion(["trace", "html", trace, "-o", file]);
+  const live = await fixture.signedIn(hub, "--trace", trace);
+  for (const page of [live.page, await fixture.open(pathToFileURL(file).href)]) {
+    await region(page, "Unresolved").getByRole("link", { name: "configmaps/default/typo" }).click();
+    await rowCount(page, 2);
+    await region(page, "Writes")
+      .getByRole("row", { name: /discarded dta/ })
+      .getByRole("link")
+      .click();
+    await region(page, "Write").getByText("the schema lacks them: dta").waitFor();
+  }
+});
+
 test("a large trace needs no cluster, and every write can be reached", async () => {
   const [large, file] = ["large", "large.html"].map((name) => join(fixture.directory, name));
   writeTrace(large, 5_000);

@@ -1,4 +1,4 @@
-// The timeline of a trace: findings, lanes, the list of writes and the fields of one write.
+// The timeline of a trace: unresolved work, findings, lanes, the list of writes and the fields of one write.
 
 import { h } from "./dom.js";
 import { currentRoute, hrefOf, hrefWith, setQuery } from "./route.js";
@@ -34,6 +34,7 @@ import {
 const WRITES_PER_PAGE = 100;
 const MAX_SUGGESTIONS = 200;
 const MAX_FINDING_OBJECTS = 3;
+const MAX_UNRESOLVED = 200;
 
 /** @type {Record<string, [import("./widgets.js").Tone, string]>} */
 const OUTCOMES = {
@@ -85,6 +86,7 @@ export function timelineScreen(data, detailsOf) {
     ),
     dropped > 0 &&
       notice("warn", `The trace lacks ${counted(dropped, "request")}, because of its size limit or a write error.`),
+    data.report && unresolvedSection(data.report),
     data.report && findingsSection(data.report),
     selection.writes.length === 0
       ? h(
@@ -147,32 +149,56 @@ function timelineFilters({ marks, objects, lanes }) {
   );
 }
 
-/** @param {TraceReport} report */
-function findingsSection({ findings, busyObjects }) {
-  const link = (/** @type {TraceObject} */ object, /** @type {number} */ count) =>
-    h(
+/** @param {(TraceObject & {count?: number})[]} objects */
+function traceObjectLinks(objects) {
+  const links = objects.slice(0, MAX_FINDING_OBJECTS).map((object) => {
+    const name = traceObjectName(object);
+    return h(
       "div",
       null,
-      h(
-        "a",
-        { href: hrefOf(["timeline"], { object: traceObjectName(object).replace(/\*$/, "") }) },
-        traceObjectName(object),
-      ),
-      h("span.muted", null, ` ×${count.toLocaleString("en")}`),
+      h("a", { href: hrefOf(["timeline"], { object: name.replace(/\/?\*$/, "") }) }, name),
+      object.count !== undefined && h("span.muted", null, ` ×${object.count.toLocaleString("en")}`),
     );
+  });
+  const others = objects.length - links.length;
+  return [links, others > 0 && h("div.muted", null, `and ${counted(others, "other object")}`)];
+}
+
+/** @param {TraceReport} report */
+function unresolvedSection({ unresolved }) {
+  const rows = unresolved.slice(0, MAX_UNRESOLVED).map(({ kind, subject, client, objects, details, advice }) =>
+    h(
+      "tr",
+      null,
+      h("td.short", null, badge("warn", kind)),
+      h("td", null, traceObjectLinks(objects), h("code", null, subject)),
+      h("td", null, client && clientName(client)),
+      h(
+        "td",
+        null,
+        details.map((detail) => h("div", null, detail)),
+        h("div.muted", null, advice),
+      ),
+    ),
+  );
+  return (
+    rows.length > 0 &&
+    section(
+      "Unresolved",
+      h("span.muted", null, counted(unresolved.length, "item")),
+      h("div.findings", null, table(["Kind", "Objects", "Client", "Cause"], rows)),
+    )
+  );
+}
+
+/** @param {TraceReport} report */
+function findingsSection({ findings, busyObjects }) {
   const rows = findings.map(({ kind, clients, fields, objects, advice }) =>
     h(
       "tr",
       null,
       h("td.short", null, badge("bad", kind)),
-      h(
-        "td",
-        null,
-        objects.slice(0, MAX_FINDING_OBJECTS).map((object) => link(object, object.count)),
-        objects.length > MAX_FINDING_OBJECTS &&
-          h("div.muted", null, `and ${counted(objects.length - MAX_FINDING_OBJECTS, "other object")}`),
-        h("code", null, fields.join(", ")),
-      ),
+      h("td", null, traceObjectLinks(objects), h("code", null, fields.join(", "))),
       h(
         "td",
         null,
@@ -195,7 +221,7 @@ function findingsSection({ findings, busyObjects }) {
         "tr",
         null,
         h("td.short", null, badge("idle", "note")),
-        h("td", null, link(busy, busy.writes)),
+        h("td", null, traceObjectLinks([{ ...busy, count: busy.writes }])),
         h("td", null, clientName(busy.client)),
         h("td.muted", null, `Written for ${busy.seconds.toFixed(1)} s without a pause.`),
       ),
@@ -226,6 +252,8 @@ function writesSection({ marks, objects, lanes }, writes, position, detailsOf) {
       outcome === "rejected"
         ? details[row]?.message
         : outcome === "updated" && details[row]?.changes.map(({ path }) => path).join(", ");
+    const { pruned = [], ignored = [] } = details[row]?.remarks ?? {};
+    const discarded = [...pruned, ...ignored.map(({ path }) => path)].join(", ");
     return h(
       "tr.linked",
       {
@@ -243,7 +271,18 @@ function writesSection({ marks, objects, lanes }, writes, position, detailsOf) {
         ),
       ),
       h("td.short", null, badge(...OUTCOMES[outcome])),
-      h("td.main", null, h("div.clip", null, objectNames(objects)[object], " ", h("span.muted", null, summary))),
+      h(
+        "td.main",
+        null,
+        h(
+          "div.clip",
+          null,
+          objectNames(objects)[object],
+          " ",
+          discarded && h("span.warn", null, `discarded ${discarded} `),
+          h("span.muted", null, summary),
+        ),
+      ),
       h("td.short.muted", null, h("div.clip.narrow", null, clientName(lanes[lane]))),
     );
   });
@@ -316,11 +355,22 @@ function writeSection({ marks, objects, lanes }, write, detailsOf) {
       }),
       details?.message && notice("bad", details.message),
       details && fieldChanges(details),
+      details && writeRemarks(details),
     ),
   );
 }
 
 /** @param {TraceWrite} write */
+function writeRemarks({ remarks: { pruned, ignored, warnings = [], truncated } = {} }) {
+  return [
+    pruned && notice("warn", `Pruned, because the schema lacks them: ${pruned.join(", ")}`),
+    ignored && [notice("warn", "The server ignored these changes:"), fieldChanges({ changes: ignored, omitted: 0 })],
+    warnings.map((warning) => notice("warn", `Warning: ${warning}`)),
+    truncated && h("p.padded.muted", null, "The trace omits further discarded fields or warnings."),
+  ];
+}
+
+/** @param {Pick<TraceWrite, "changes" | "omitted">} write */
 function fieldChanges({ changes, omitted }) {
   const line = (/** @type {string} */ op, /** @type {string} */ sign, /** @type {string | undefined} */ text) =>
     text !== undefined && h("tr", null, h("td.sign", { class: op }, sign), h("td.code", { class: op }, readable(text)));

@@ -229,9 +229,18 @@ interface TraceWrite {
   fault: string | null;
   changes: { path: string; old?: string; new?: string }[];
   omitted: number;
+  remarks?: { pruned?: string[]; ignored?: TraceWrite["changes"]; warnings?: string[]; truncated?: boolean };
 }
 interface TraceReport {
   dropped: number;
+  unresolved: {
+    kind: string;
+    subject: string;
+    client: TraceClient | null;
+    objects: TraceObject[];
+    details: string[];
+    advice: string;
+  }[];
   findings: {
     kind: string;
     clients: TraceClient[];

@@ -15,7 +15,7 @@ const BLOCK: usize = 500;
 
 /// Returns the page for the trace in a directory.
 pub fn saved_timeline(directory: &Path) -> Result<String, Error> {
-    let timeline = timeline(Reader::open(directory)?)?;
+    let timeline = timeline(Reader::open(directory)?.with_remarks())?;
     let script = script();
     let policy = format!(
         "default-src 'none'; script-src {}; style-src {}; base-uri 'none'; require-trusted-types-for 'script'",

@@ -29,7 +29,8 @@ impl Trace {
     }
 
     pub fn reload(&self) -> Result<Arc<Timeline>> {
-        let timeline = Arc::new(Reader::open(&self.directory).and_then(timeline).map_err(unreadable)?);
+        let mut reader = Reader::open(&self.directory).map_err(unreadable)?;
+        let timeline = Arc::new(timeline(reader.with_remarks()).map_err(unreadable)?);
         *self.latest.lock() = timeline.clone();
         Ok(timeline)
     }
@@ -51,7 +52,7 @@ fn unreadable(error: impl std::fmt::Display) -> Error {
 
 /// Returns the output of `stanchion trace report -o json`, or `null` if the trace has no requests.
 pub(crate) fn report_json(directory: &Path) -> std::result::Result<String, analysis::Error> {
-    match report::report(Reader::open(directory)?, &report::Options::default()) {
+    match report::with_unresolved(Reader::open(directory)?.with_remarks(), &report::Options::default()) {
         Ok(report) => Ok(to_json(&report)),
         Err(analysis::Error::NoRequests) => Ok("null".to_owned()),
         Err(error) => Err(error),

@@ -87,6 +87,14 @@ impl Differ {
         }
         walk.changes
     }
+
+    /// Returns the path of an unknown field, or its mask if it does not look like a path. A slip in YAML, such as
+    /// `{password:value}`, makes a value part of a key.
+    #[doc(hidden)]
+    pub fn unknown_path(&self, path: &str) -> String {
+        let is_plain = path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./[]$".contains(&byte));
+        if is_plain && path.len() <= MAX_PATH { path.to_owned() } else { self.0.render(&path.into(), Exposure::Masked) }
+    }
 }
 
 /// A traversal of two values.
@@ -207,7 +215,7 @@ fn is_list_of_objects(value: &Value) -> bool {
     value.as_array().is_some_and(|items| items.iter().all(|item| item.as_object().is_some()))
 }
 
-fn fields(value: Option<&Value>) -> &Map {
+pub(crate) fn fields(value: Option<&Value>) -> &Map {
     static EMPTY: Map = Map::new();
     value.and_then(Value::as_object).unwrap_or(&EMPTY)
 }

@@ -8,9 +8,13 @@
 pub mod analysis;
 mod diff;
 mod exposure;
+#[doc(hidden)]
+pub mod ignored;
 mod mask;
 mod reader;
 pub mod record;
+#[doc(hidden)]
+pub mod remarks;
 mod segment;
 mod writer;
 

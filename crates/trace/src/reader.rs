@@ -1,6 +1,7 @@
 //! Streams the records of a trace directory.
 
 use crate::record::{Request, Run, VERSION};
+use crate::remarks::{Remarks, Source, WithRemarks};
 use crate::segment::{self, Header, MAX_LINE};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
@@ -93,6 +94,18 @@ impl Reader {
     #[doc(hidden)]
     pub fn has_lost_end(&self) -> bool {
         self.has_lost_end
+    }
+
+    /// Returns the remaining entries with their remarks.
+    #[doc(hidden)]
+    pub fn with_remarks(&mut self) -> impl Source {
+        WithRemarks(std::iter::from_fn(move || {
+            let entry = self.next()?;
+            Some(entry.and_then(|entry| match (&entry, &self.segment) {
+                (Entry::Request(_), Some(segment)) => Ok((entry, segment.remarks()?)),
+                _ => Ok((entry, Remarks::default())),
+            }))
+        }))
     }
 
     fn read(&mut self) -> Result<Option<Entry>, ReadError> {
@@ -204,6 +217,19 @@ impl Segment {
             return Err(ReadError::Version { path: self.path.clone(), version });
         }
         self.parse().map(Some)
+    }
+
+    /// Returns the remarks of the current line. Few lines have any, so a search saves parsing each line twice.
+    fn remarks(&self) -> Result<Remarks, ReadError> {
+        #[derive(serde::Deserialize)]
+        struct Line {
+            #[serde(default)]
+            remarks: Remarks,
+        }
+        match memchr::memmem::find(&self.line, b"\"remarks\"") {
+            Some(_) => self.parse().map(|line: Line| line.remarks),
+            None => Ok(Remarks::default()),
+        }
     }
 
     /// Parses the next line that is not blank. Returns `None` if no complete one remains.

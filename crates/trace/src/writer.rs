@@ -1,6 +1,7 @@
 //! Appends the requests of one run to a trace directory.
 
 use crate::record::{Request, Run};
+use crate::remarks::Remarks;
 use crate::segment::{self, Header, LAST_LOST_WIDTH, MAX_LINE};
 use std::collections::VecDeque;
 use std::fs::{self, DirBuilder, File, OpenOptions};
@@ -30,6 +31,14 @@ pub struct Writer {
     last_lost_offset: u64,
     last_seq: u64,
     line: Vec<u8>,
+}
+
+#[derive(serde::Serialize)]
+struct Line<'a> {
+    #[serde(flatten)]
+    request: &'a Request,
+    #[serde(skip_serializing_if = "Remarks::is_empty")]
+    remarks: &'a Remarks,
 }
 
 /// A failure to write a trace.
@@ -75,9 +84,15 @@ impl Writer {
 
     /// Numbers a request and appends it. After a failure its number stays unused, so readers can report the loss.
     pub fn append(&mut self, request: &mut Request) -> Result<(), WriteError> {
+        self.append_with(request, &Remarks::default())
+    }
+
+    /// Like [`Writer::append`], with remarks.
+    #[doc(hidden)]
+    pub fn append_with(&mut self, request: &mut Request, remarks: &Remarks) -> Result<(), WriteError> {
         self.last_seq += 1;
         request.seq = self.last_seq;
-        self.write(request).map_err(|source| {
+        self.write(&Line { request, remarks }).map_err(|source| {
             // If even this fails, the next request leaves an empty segment, which also marks a loss.
             let _ = self.record_loss();
             self.error(source)
@@ -91,10 +106,10 @@ impl Writer {
         OpenOptions::new().write(true).open(path)?.write_all_at(number.as_bytes(), self.last_lost_offset)
     }
 
-    fn write(&mut self, request: &Request) -> io::Result<()> {
+    fn write(&mut self, line: &Line<'_>) -> io::Result<()> {
         self.line.clear();
         self.line.shrink_to(RETAINED_BUFFER);
-        serde_json::to_writer(&mut self.line, request)?;
+        serde_json::to_writer(&mut self.line, line)?;
         self.line.push(b'\n');
         if self.line.len() > MAX_LINE {
             return Err(io::Error::other(format!("the record exceeds {} MiB", MAX_LINE >> 20)));

@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use tokio::time::Instant;
 use trace::record::Request;
+use trace::remarks::Remarks;
 use trace::{Differ, Writer};
 
 /// The status of a request whose client stopped waiting.
@@ -40,14 +41,14 @@ impl Tracer {
     /// Runs a request with a new record, which is written before the response is returned.
     pub(crate) async fn record<F: Future>(self: &Arc<Self>, request: F) -> F::Output {
         let record = Request { time: now(), code: ABANDONED, ..Request::default() };
-        let pending = Pending { tracer: self.clone(), began: Instant::now(), record };
+        let pending = Pending { tracer: self.clone(), began: Instant::now(), record, remarks: Remarks::default() };
         CURRENT.scope(RefCell::new(Box::new(pending)), request).await
     }
 
     /// Writes a record. A failure is logged, and does not affect the request.
-    pub(crate) fn append(&self, record: &mut Request) {
+    pub(crate) fn append(&self, record: &mut Request, remarks: &Remarks) {
         let mut output = self.output.lock();
-        match output.writer.append(record) {
+        match output.writer.append_with(record, remarks) {
             Ok(()) if output.lost > 0 => {
                 tracing::warn!(lost = std::mem::take(&mut output.lost), "resumed the trace after write errors");
             }
@@ -76,12 +77,13 @@ struct Pending {
     tracer: Arc<Tracer>,
     began: Instant,
     record: Request,
+    remarks: Remarks,
 }
 
 impl Drop for Pending {
     fn drop(&mut self) {
         self.record.micros = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        self.tracer.append(&mut self.record);
+        self.tracer.append(&mut self.record, &self.remarks);
     }
 }
 
@@ -93,6 +95,11 @@ pub(crate) fn is_recording() -> bool {
 /// Edits the record of the current request, if it is traced.
 pub(crate) fn amend(edit: impl FnOnce(&mut Request)) {
     let _ = CURRENT.try_with(|pending| edit(&mut pending.borrow_mut().record));
+}
+
+/// Edits the remarks on the current request, if it is traced.
+pub(crate) fn remark(edit: impl FnOnce(&mut Remarks)) {
+    let _ = CURRENT.try_with(|pending| edit(&mut pending.borrow_mut().remarks));
 }
 
 /// Returns the time in microseconds since the Unix epoch.

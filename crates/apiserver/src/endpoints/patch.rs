@@ -6,6 +6,7 @@ use crate::api::request::options::{self, FieldValidation, WriteOptions};
 use crate::api::response::{Failure, Outcome, Response};
 use crate::registry::strategy::Part;
 use crate::rest::Request;
+use crate::rest::generic::discards::Input;
 use crate::rest::generic::write::{self, Change};
 use crate::rest::generic::{decode, encode};
 use kinds::Issue;
@@ -228,11 +229,15 @@ fn decode(request: &mut Request<'_>, patched: Patched, ty: Type, validation: Fie
     // Errors quote a strategic merge patch itself.
     let document = if display.is_some() { Value::Null } else { value.clone() };
     let strategy = &request.resource.strategy;
+    let input = Input::capture(request, &value);
     let received = match display {
         Some(_) => strategy.receive_unstructured(&mut value).map(|unknown| (value, unknown)),
         None => decode::receive(&**strategy, value, None, Vec::new(), track),
     };
     let (object, unknown) = received.map_err(|error| invalid_patch(quoted(&document), &error))?;
+    if !track || !unknown.is_empty() {
+        input.record_pruned(request);
+    }
     if !track {
         return Ok(object);
     }

@@ -120,7 +120,9 @@ impl Filters {
         impersonated: Option<&Impersonation>,
     ) -> Response {
         let traced_body = tracer::is_recording().then(|| body.clone());
-        let (result, warnings) = match (self.enter(head, sender, impersonated).await, self.faults.get()) {
+        // A handler in this process can attach fault rules to a single request.
+        let faults = head.parts.extensions.get::<Arc<Faults>>().or(self.faults.get());
+        let (result, warnings) = match (self.enter(head, sender, impersonated).await, faults) {
             (Ok((user, seat)), None) => routing::route(&self.endpoints, host, head, body, &user, seat).await,
             (Ok((user, seat)), Some(faults)) => {
                 let route = Box::pin(routing::route(&self.endpoints, host, head, body.clone(), &user, seat));
@@ -128,8 +130,11 @@ impl Filters {
             }
             (Err(failure), _) => (Err(failure), Warnings::default()),
         };
-        if let (Some(body), Err(failure)) = (traced_body, &result) {
-            recording::failure(self.registry(), head, &body, failure);
+        if let Some(body) = traced_body {
+            recording::warnings(self.registry(), head, &body, &warnings);
+            if let Err(failure) = &result {
+                recording::failure(self.registry(), head, &body, failure);
+            }
         }
         let mut response = result.unwrap_or_else(|failure| endpoints::error_response(failure, head.parts, head.query));
         warnings.write_to(&mut response);

@@ -2,13 +2,15 @@
 
 use super::{Head, Origin};
 use crate::api::request::{RequestInfo, Verb};
-use crate::api::response::Failure;
+use crate::api::response::{Failure, Warnings};
 use crate::api::tracer;
 use crate::auth::UserInfo;
 use crate::registry::Registry;
+use crate::registry::strategy::unknown_field;
 use confidential::Exposure;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use trace::record::PatchType;
+use trace::remarks::Remarks;
 
 /// The length in bytes at which a text from a client or an error message is cut.
 const MAX_TEXT: usize = 512;
@@ -65,6 +67,20 @@ pub(super) fn failure(registry: &Registry, head: Head<'_>, body: &[u8], failure:
         record.reason = cut(reason);
         record.message = if is_safe { cut(message) } else { String::new() };
         record.body_name = cut(name.filter(|_| names_object).unwrap_or_default());
+    });
+}
+
+/// Records the warnings of a response, unless they could quote a masked value.
+pub(super) fn warnings(registry: &Registry, head: Head<'_>, body: &[u8], warnings: &Warnings) {
+    if warnings.iter().next().is_none() || carries_secrets(head.info, body) || is_encrypted(registry, head.info) {
+        return;
+    }
+    tracer::remark(|remarks| {
+        let pruned: Vec<String> = remarks.pruned.iter().map(|path| unknown_field(path)).collect();
+        let is_new = |text: &&str| !pruned.iter().any(|known| known == text);
+        let mut texts = warnings.iter().filter(is_new).filter(|text| !confidential::mentions_secret(text.as_bytes()));
+        remarks.warnings = texts.by_ref().take(Remarks::LIMIT).map(cut).collect();
+        remarks.truncated |= texts.next().is_some();
     });
 }
 

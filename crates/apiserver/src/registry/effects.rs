@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use store::{Entry, Revision};
 use trace::Changes;
 use trace::record::{Action, Effect, Request};
+use trace::remarks::Remarks;
 
 /// A stored object that a write replaces or deletes.
 #[derive(Clone, Copy)]
@@ -44,7 +45,7 @@ impl Registry {
         if tracer::is_recording() {
             self.trace(resource, written, revision);
         } else {
-            tracer.append(&mut own_request(resource, effect(tracer, resource, written, revision)));
+            tracer.append(&mut own_request(resource, effect(tracer, resource, written, revision)), &Remarks::default());
         }
     }
 }

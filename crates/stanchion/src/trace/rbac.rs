@@ -62,6 +62,15 @@ struct UnusedRule<'a> {
 pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
     let usage = rbac::usage(reader, &args.selection.into(), args.owner_references)?;
     warn_if_incomplete(usage.coverage);
+    for (client, left_out) in usage.left_out() {
+        let forbidden =
+            if left_out.forbidden > 0 { format!(", {} forbidden", left_out.forbidden) } else { String::new() };
+        note!(
+            "warning: left out {}, which has the same user ({}{forbidden}); name it in --client or --ignore-client",
+            escape(&client.to_string()),
+            counted(left_out.requests, "request")
+        );
+    }
     if usage.grants_permissions() {
         note!(
             "warning: the client writes roles or bindings, so it also needs the permissions in them, or escalate and bind"

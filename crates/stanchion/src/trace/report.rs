@@ -1,6 +1,6 @@
 //! `stanchion trace report`.
 
-use super::{Common, Output, Selection, counted, joined, print_json, warn_if_incomplete};
+use super::{Common, Output, Selection, counted, joined, print_json, unresolved, warn_if_incomplete};
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, say};
 use ::trace::Reader;
@@ -32,7 +32,8 @@ pub(super) struct Args {
 /// Prints the report, and returns whether it has no findings.
 pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
     let options = Options { clients: args.selection.into(), ignore: args.ignore, threshold: args.threshold };
-    let report = report::report(reader, &options)?;
+    let whole = report::with_unresolved(reader.with_remarks(), &options)?;
+    let report = &whole.result;
     warn_if_incomplete(report.coverage);
     if !report.has_clients {
         note!("warning: the trace has only the server's own requests");
@@ -44,8 +45,11 @@ pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
         note!("warning: the {} rule on line {} of the faults file injected nothing", rule.kind.name(), rule.line);
     }
     if args.common.output == Output::Json {
-        print_json(&report)?;
+        print_json(&whole)?;
     } else {
+        for paragraph in unresolved::paragraphs(&whole.unresolved, Style::of_stdout()) {
+            print(&(paragraph + "\n"));
+        }
         report.findings.iter().for_each(|finding| print(&text(finding, Style::of_stdout())));
         for busy in report.busy_objects.iter().take(MAX_LISTED) {
             say!("note: {}", escape(&busy_text(busy)));
@@ -59,7 +63,7 @@ pub(super) fn run(args: Args, reader: &mut Reader) -> Result<bool, Failure> {
         for NoOpSource { client, verb, resource, count } in report.no_op_sources.iter().take(MAX_LISTED) {
             say!("note: {}", escape(&format!("{verb} {resource} by {client} changed nothing {count} times")));
         }
-        say!("{}", summary(&report));
+        say!("{}", summary(report, whole.unresolved.len()));
     }
     Ok(report.findings.is_empty())
 }
@@ -91,10 +95,11 @@ fn busy_text(BusyObject { object, client, writes, failures, seconds, is_ongoing 
     format!("{writes} writes to {object} by {client} in {seconds:.1} s{failed}{ongoing}")
 }
 
-fn summary(report: &Report) -> String {
+fn summary(report: &Report, unresolved: usize) -> String {
+    let unresolved = if unresolved > 0 { format!(", {unresolved} unresolved") } else { String::new() };
     let ignored = if report.ignored > 0 { format!(", {} ignored", report.ignored) } else { String::new() };
     format!(
-        "{}, {} ({} without effect): {}{ignored}",
+        "{}, {} ({} without effect): {}{ignored}{unresolved}",
         counted(report.coverage.requests, "request"),
         counted(report.writes, "write"),
         report.no_op_writes,

@@ -1,12 +1,14 @@
 //! `stanchion trace show`.
 
-use super::{Common, Output, counted, print_json, warn_if_incomplete};
+use super::{Common, Output, counted, print_json, unresolved, warn_if_incomplete};
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, table};
 use ::trace::Reader;
 use ::trace::analysis::ObjectQuery;
 use ::trace::analysis::history::{self, Cause, Event, Histories, History, Outcome, Relation};
 use ::trace::analysis::overview::{self, Overview};
+use ::trace::analysis::unresolved::{Kind, WithUnresolved, waits_of};
+use ::trace::record::Change;
 
 /// The number of objects and of failures that the text of the overview lists.
 const MAX_ROWS: usize = 10;
@@ -32,10 +34,10 @@ pub(super) struct Args {
 
 /// Prints a history or the overview, and returns whether there was one.
 pub(super) fn run(args: &Args) -> Result<bool, Failure> {
-    let (reader, is_json) = (Reader::open(&args.common.directory)?, args.common.output == Output::Json);
+    let (mut reader, is_json) = (Reader::open(&args.common.directory)?, args.common.output == Output::Json);
     if args.object.is_empty() {
-        let overview = overview::overview(reader)?;
-        warn_if_incomplete(overview.coverage);
+        let overview = overview::with_unresolved(reader.with_remarks())?;
+        warn_if_incomplete(overview.result.coverage);
         if is_json {
             print_json(&overview)?
         } else {
@@ -45,13 +47,16 @@ pub(super) fn run(args: &Args) -> Result<bool, Failure> {
     }
     let object = args.object.join("/");
     let query = ObjectQuery::parse(&object, args.namespace.as_deref())?;
-    let found = history::histories(reader, &query, if args.tail == 0 { usize::MAX } else { args.tail })?;
+    let found = history::histories(reader.with_remarks(), &query, if args.tail == 0 { usize::MAX } else { args.tail })?;
     warn_if_incomplete(found.coverage);
+    let objects = found.histories.iter().map(|history| &history.object).collect();
+    let waits = waits_of(Reader::open(&args.common.directory)?, &objects)?;
     if is_json {
-        print_json(&found)?;
+        print_json(&WithUnresolved { unresolved: waits, result: &found })?;
     } else {
         let text = |history| history_text(history, found.coverage.runs > 1, Style::of_stdout());
-        print(&found.histories.iter().map(text).collect::<Vec<_>>().join("\n"));
+        let waits = unresolved::paragraphs(&waits, Style::of_stdout());
+        print(&found.histories.iter().map(text).chain(waits).collect::<Vec<_>>().join("\n"));
         explain_absence(&object, args.namespace.as_deref(), &found);
     }
     Ok(!found.histories.is_empty())
@@ -83,20 +88,41 @@ fn history_text(history: &History, has_other_runs: bool, style: Style) -> String
     for event in &history.events {
         out += &format!("{} {}\n", style.paint(Colour::Cyan, &event.time.to_string()), escape(&headline(event)));
         for change in &event.changes {
-            let (colour, text) = match (&change.old, &change.new) {
-                (Some(old), Some(new)) => (Colour::Yellow, format!("~ {}: {old} -> {new}", change.path)),
-                (None, Some(new)) => (Colour::Green, format!("+ {}: {new}", change.path)),
-                (Some(old), None) => (Colour::Red, format!("- {}: {old}", change.path)),
-                (None, None) => (Colour::Yellow, format!("~ {}", change.path)),
-            };
+            let (colour, text) = change_text(change);
             out += &format!("    {}\n", style.paint(colour, &text));
         }
         if event.omitted_changes > 0 {
             out += &format!("    and {}\n", counted(event.omitted_changes.into(), "other field"));
         }
+        out.extend(remarks(event).iter().map(|text| format!("    {}\n", style.paint(Colour::Bold, text))));
         out.extend(event.causes.iter().map(|cause| format!("    because {}\n", escape(&cause_text(cause)))));
     }
     out
+}
+
+fn change_text(Change { path, old, new }: &Change) -> (Colour, String) {
+    match (old, new) {
+        (Some(old), Some(new)) => (Colour::Yellow, format!("~ {path}: {old} -> {new}")),
+        (None, Some(new)) => (Colour::Green, format!("+ {path}: {new}")),
+        (Some(old), None) => (Colour::Red, format!("- {path}: {old}")),
+        (None, None) => (Colour::Yellow, format!("~ {path}")),
+    }
+}
+
+/// Returns a line for each discarded field and each warning.
+fn remarks(Event { remarks, subresource, .. }: &Event) -> Vec<String> {
+    let pruned = remarks.pruned.iter().map(|path| format!("! pruned: {path} is not in the schema"));
+    let ignored = remarks.ignored.iter().map(|change| {
+        let remedy = match (subresource.is_empty(), change.path.starts_with("status")) {
+            (true, true) => " (write the status subresource)",
+            (false, false) => " (write the main resource)",
+            _ => "",
+        };
+        format!("! ignored: {}{remedy}", change_text(change).1)
+    });
+    let warnings = remarks.warnings.iter().map(|warning| format!("! warning: {warning}"));
+    let more = remarks.truncated.then(|| "! and more, which the trace omits".to_owned());
+    pruned.chain(ignored).chain(warnings).chain(more).collect()
 }
 
 fn headline(event: &Event) -> String {
@@ -137,7 +163,7 @@ fn cause_text(cause: &Cause) -> String {
     }
 }
 
-fn overview_text(overview: &Overview) -> String {
+fn overview_text(WithUnresolved { unresolved: items, result: overview }: &WithUnresolved<Overview>) -> String {
     let mut out = format!(
         "{} in {}\n",
         counted(overview.coverage.requests, "request"),
@@ -163,6 +189,10 @@ fn overview_text(overview: &Overview) -> String {
         ]
     });
     out += &section(&["FAILED REQUEST", "AGENT", "COUNT", "CODE", "LAST MESSAGE"], failures, MAX_ROWS);
+    let items = items.iter().filter(|item| item.kind != Kind::FailedRequest);
+    let rows: Vec<_> =
+        items.map(|item| vec![item.kind.name().to_owned(), unresolved::objects(item), item.subject.clone()]).collect();
+    out += &section(&["UNRESOLVED", "OBJECT", "SUBJECT"], rows.into_iter(), MAX_ROWS);
     let faults = overview
         .faults
         .iter()

@@ -241,6 +241,8 @@ async fn the_minimal_role_suffices_and_has_nothing_to_spare() {
         assert!(code < 300, "{request}: {code}: {body:?}");
     }
     assert_eq!(traced.send("alice", "test", &format!("GET {MAPS}/second")).await.0, 403);
+    let warning = "left out test (user alice), which has the same user (2 requests, 2 forbidden)";
+    traced.expect("rbac trace role.yaml --client restricted", 0, &["0 missing", warning]);
     traced.expect("rbac trace", 2, &["select a client with --client", "operator (user admin)"]);
 }
 

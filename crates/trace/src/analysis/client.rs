@@ -136,6 +136,11 @@ impl<'a> Clients<'a> {
         known().any(|client| client.is_included) && !known().any(|client| client.is_excluded)
     }
 
+    /// Returns whether the filter leaves out a client explicitly.
+    pub fn excludes(&self, id: ClientId) -> bool {
+        self.known[id.0].is_excluded
+    }
+
     /// Returns the clients that are not part of the server.
     pub fn external(&self) -> Vec<Client> {
         let external = self.known.iter().filter(|known| !known.is_builtin);

@@ -1,6 +1,5 @@
 //! The number of faults that each rule injected.
 
-use super::Visitor;
 use crate::record::{FaultKind, Request, Run};
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -24,17 +23,15 @@ impl FaultCounts {
     pub fn into_rules(self) -> impl Iterator<Item = FaultActivity> {
         self.0.into_values()
     }
-}
 
-impl Visitor for FaultCounts {
-    fn start_run(&mut self, run: &Run) {
+    pub fn start_run(&mut self, run: &Run) {
         for rule in &run.fault_rules {
             let activity = FaultActivity { line: rule.line, kind: rule.kind, count: 0 };
             self.0.entry((rule.rule, rule.kind.name())).or_insert(activity);
         }
     }
 
-    fn request(&mut self, request: &Request) {
+    pub fn request(&mut self, request: &Request) {
         if let Some(rule) = request.fault.and_then(|fault| self.0.get_mut(&(fault.rule, fault.kind.name()))) {
             rule.count += 1;
         }

@@ -1,6 +1,7 @@
 //! Analyses of a trace. Each reads the entries once, performs no I/O, and returns serializable data.
 
 mod aliases;
+mod call;
 mod client;
 mod faults;
 pub mod history;
@@ -9,6 +10,8 @@ pub mod overview;
 pub mod rbac;
 pub mod report;
 pub mod timeline;
+#[doc(hidden)]
+pub mod unresolved;
 
 pub use client::{Client, ClientFilter};
 pub use faults::FaultActivity;
@@ -16,6 +19,7 @@ pub use glob::Pattern;
 pub use object::{ObjectQuery, ObjectRef};
 
 use crate::record::{Request, Run};
+use crate::remarks::{Remarks, Source};
 use crate::{Entry, ReadError};
 use serde::{Serialize, Serializer};
 
@@ -55,13 +59,14 @@ impl Serialize for Time {
 trait Visitor {
     fn start_run(&mut self, _run: &Run) {}
 
-    fn request(&mut self, request: &Request);
+    fn request(&mut self, request: &Request, remarks: &Remarks);
 }
 
-fn visit(entries: impl Entries, visitor: &mut impl Visitor) -> Result<Coverage, ReadError> {
+fn visit(entries: impl Source, visitor: &mut impl Visitor) -> Result<Coverage, ReadError> {
     let mut coverage = Coverage::default();
-    for entry in entries {
-        match entry? {
+    for item in entries.into_items() {
+        let (entry, remarks) = item?;
+        match entry {
             Entry::Run(run) => {
                 coverage.runs += 1;
                 visitor.start_run(&run);
@@ -69,7 +74,7 @@ fn visit(entries: impl Entries, visitor: &mut impl Visitor) -> Result<Coverage, 
             Entry::Dropped(count) => coverage.dropped = coverage.dropped.saturating_add(count),
             Entry::Request(request) => {
                 coverage.requests += 1;
-                visitor.request(&request);
+                visitor.request(&request, &remarks);
             }
         }
     }

@@ -1,11 +1,14 @@
 //! A summary of a trace: its clients, its most written objects, its failed requests and its injected faults.
 
+use super::call::Call;
 use super::client::{Clients, Identity};
 use super::faults::{FaultActivity, FaultCounts, is_injected_error};
 use super::object::qualified;
+use super::unresolved::{self, Tracker, WithUnresolved};
 use super::{Client, ClientFilter, Coverage, Entries, ObjectRef, Visitor, visit};
 use crate::ReadError;
 use crate::record::{Action, Request, Run};
+use crate::remarks::{Remarks, Source};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -20,7 +23,8 @@ pub struct Overview {
     pub clients: Vec<ClientActivity>,
     /// The objects that were written.
     pub objects: Vec<ObjectActivity>,
-    /// The requests that failed, except for injected faults and reads of missing objects.
+    /// The requests that failed, except for injected faults, reads of missing objects, and the races that the server's own
+    /// clients lose. The other failures of those clients come last.
     pub failures: Vec<Failure>,
     /// The rules of the faults file, in its order.
     pub faults: Vec<FaultActivity>,
@@ -70,6 +74,12 @@ pub struct Failure {
 
 /// Summarizes a trace.
 pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
+    with_unresolved(entries).map(|overview| overview.result)
+}
+
+/// Like [`overview`], with the unresolved work.
+#[doc(hidden)]
+pub fn with_unresolved(entries: impl Source) -> Result<WithUnresolved<Overview>, ReadError> {
     let everyone = ClientFilter::default();
     let mut counter = Counter {
         clients: Clients::new(&everyone),
@@ -77,6 +87,7 @@ pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
         objects: HashMap::new(),
         failures: BTreeMap::new(),
         faults: FaultCounts::default(),
+        unresolved: Tracker::default(),
     };
     let coverage = visit(entries, &mut counter)?;
     let mut clients: Vec<_> = counter.activity.into_values().collect();
@@ -85,8 +96,12 @@ pub fn overview(entries: impl Entries) -> Result<Overview, ReadError> {
     let mut objects: Vec<_> = objects.collect();
     objects.sort_by(|a, b| b.writes.cmp(&a.writes).then_with(|| a.object.cmp(&b.object)));
     let mut failures: Vec<_> = counter.failures.into_values().collect();
-    failures.sort_by_key(|failure| Reverse(failure.count));
-    Ok(Overview { coverage, clients, objects, failures, faults: counter.faults.into_rules().collect() })
+    let external = counter.clients.external();
+    failures.sort_by_key(|failure| (external.binary_search(&failure.client).is_err(), Reverse(failure.count)));
+    Ok(WithUnresolved {
+        unresolved: unresolved::group(counter.unresolved.finish(&counter.clients), &counter.clients),
+        result: Overview { coverage, clients, objects, failures, faults: counter.faults.into_rules().collect() },
+    })
 }
 
 struct Counter<'a> {
@@ -95,16 +110,19 @@ struct Counter<'a> {
     objects: HashMap<ObjectRef, u64>,
     failures: BTreeMap<(Identity, String, String, u16), Failure>,
     faults: FaultCounts,
+    unresolved: Tracker,
 }
 
 impl Visitor for Counter<'_> {
     fn start_run(&mut self, run: &Run) {
         self.faults.start_run(run);
+        self.unresolved.start_run(run);
     }
 
-    fn request(&mut self, request: &Request) {
-        let client = self.clients.intern(request);
-        let identity = self.clients.identity(client);
+    fn request(&mut self, request: &Request, remarks: &Remarks) {
+        let call = Call::new(request, &mut self.clients);
+        self.unresolved.observe(call, remarks);
+        let identity = call.identity;
         let new = || ClientActivity { client: self.clients.describe(identity), ..ClientActivity::default() };
         let activity = self.activity.entry(identity).or_insert_with(new);
         activity.requests += 1;
@@ -116,7 +134,9 @@ impl Visitor for Counter<'_> {
             }
         }
         self.faults.request(request);
-        if request.code >= 400 && !is_injected_error(request) && !(request.code == 404 && request.verb == "get") {
+        let is_routine =
+            request.code == 404 && request.verb == "get" || request.builtin && matches!(request.code, 404 | 409);
+        if request.code >= 400 && !is_injected_error(request) && !is_routine {
             activity.failures += 1;
             self.count_failure(identity, request);
         }

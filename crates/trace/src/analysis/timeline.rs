@@ -1,8 +1,9 @@
 //! Every write of a trace, in a compact form that a page can draw.
 
-use super::{Client, Coverage, Entries, ObjectRef, Visitor, visit};
+use super::{Client, Coverage, ObjectRef, Visitor, visit};
 use crate::ReadError;
 use crate::record::{Action, Change, Effect, FaultKind, Request};
+use crate::remarks::{Remarks, Source};
 use serde::{Serialize, Serializer};
 use std::collections::{BTreeMap, HashMap};
 
@@ -83,10 +84,12 @@ pub struct Write {
     fault: Option<FaultKind>,
     changes: Vec<Change>,
     omitted: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    remarks: Option<Box<Remarks>>,
 }
 
 impl Write {
-    fn new(request: &Request, effect: Option<&Effect>) -> Write {
+    fn new(request: &Request, effect: Option<&Effect>, remarks: &Remarks) -> Write {
         Write {
             verb: request.verb.clone(),
             subresource: request.subresource.clone(),
@@ -97,6 +100,7 @@ impl Write {
             fault: request.fault.map(|fault| fault.kind),
             changes: effect.map(|effect| effect.changes.clone()).unwrap_or_default(),
             omitted: effect.map_or(0, |effect| effect.omitted),
+            remarks: (!remarks.is_empty()).then(|| Box::new(remarks.clone())),
         }
     }
 }
@@ -112,7 +116,7 @@ impl Timeline {
 }
 
 /// Returns the writes of a trace, including those that were rejected. Dry runs are left out.
-pub fn timeline(entries: impl Entries) -> Result<Timeline, ReadError> {
+pub fn timeline(entries: impl Source) -> Result<Timeline, ReadError> {
     let mut builder = Builder::default();
     let coverage = visit(entries, &mut builder)?;
     Ok(Timeline { coverage, ..builder.timeline })
@@ -129,7 +133,7 @@ struct Builder {
 }
 
 impl Visitor for Builder {
-    fn request(&mut self, request: &Request) {
+    fn request(&mut self, request: &Request, remarks: &Remarks) {
         for effect in &request.effects {
             let object = self.object(ObjectRef::of(effect));
             if !effect.uid.is_empty() && !self.objects_by_uid.contains_key(&effect.uid) {
@@ -142,21 +146,21 @@ impl Visitor for Builder {
                 Action::Deleted => Outcome::Deleted,
                 Action::Unchanged => Outcome::Unchanged,
             };
-            self.add(request, object, outcome, Some(effect));
+            self.add(request, object, outcome, Write::new(request, Some(effect), remarks));
         }
         let is_write = WRITE_VERBS.contains(&request.verb.as_str()) && !request.resource.is_empty() && !request.dry_run;
         if is_write && request.code >= 400 && request.effects.is_empty() {
             let object = self.object(ObjectRef::target(request));
-            self.add(request, object, Outcome::Rejected, None);
+            self.add(request, object, Outcome::Rejected, Write::new(request, None, remarks));
         }
     }
 }
 
 impl Builder {
-    fn add(&mut self, request: &Request, object: usize, outcome: Outcome, effect: Option<&Effect>) {
+    fn add(&mut self, request: &Request, object: usize, outcome: Outcome, write: Write) {
         let (lane, owner) = (self.lane(request), self.owners.get(&object).copied().flatten());
         self.timeline.marks.push(Mark { time: request.time, lane, object, outcome, owner });
-        self.timeline.writes.push(Write::new(request, effect));
+        self.timeline.writes.push(write);
     }
 
     fn lane(&mut self, request: &Request) -> usize {

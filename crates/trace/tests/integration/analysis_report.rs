@@ -1,115 +1,10 @@
 //! The detectors of `report`, on scripted traces: each finds its bug, and none of its legitimate look-alikes.
 
+use crate::script::{CACHE, CHILD, SETTINGS, Script, fault, repeated, with_operator};
 use trace::Entry;
-use trace::analysis::report::{Options, Report, report};
+use trace::analysis::report::{Options, report};
 use trace::analysis::{ClientFilter, Error, Pattern};
-use trace::record::{Action, Change, Effect, Fault, FaultKind, PatchType, Request, Run};
-
-const CACHE: &str = "example.com/caches/web";
-const SETTINGS: &str = "/configmaps/settings";
-/// An object with an owner.
-const CHILD: &str = "/configmaps/child";
-
-/// A trace under construction. Objects are written as `GROUP/RESOURCE/NAME`.
-struct Script {
-    requests: Vec<Request>,
-    now: i64,
-}
-
-impl Script {
-    /// Starts a trace in which the client `suite` runs controllers.
-    fn new() -> Script {
-        let mut script = Script { requests: vec![], now: 0 };
-        for object in [CACHE, SETTINGS, "apps/deployments/", "/nodes/", "coordination.k8s.io/leases/"] {
-            script.request("suite", "watch", object);
-        }
-        script
-    }
-
-    fn request(&mut self, agent: &str, verb: &str, object: &str) -> &mut Request {
-        let [group, resource, name] = object.split('/').map(str::to_owned).collect::<Vec<_>>().try_into().unwrap();
-        self.now += 2_000;
-        let (user, namespace) = ("admin".to_owned(), "default".to_owned());
-        let (agent, verb, time) = (format!("{agent}/v1"), verb.to_owned(), self.now);
-        self.requests.push(Request {
-            time,
-            user,
-            agent,
-            verb,
-            group,
-            resource,
-            namespace,
-            name,
-            code: 200,
-            ..Request::default()
-        });
-        self.requests.last_mut().unwrap()
-    }
-
-    fn write(&mut self, agent: &str, verb: &str, object: &str, action: Action) -> &mut Request {
-        let request = self.request(agent, verb, object);
-        let Request { group, resource, namespace, name, .. } = request.clone();
-        let owner = if name.starts_with("child") { "uid-web".to_owned() } else { String::new() };
-        let uid = format!("uid-{name}");
-        request.effects.push(Effect { action, group, resource, namespace, name, uid, owner, ..Effect::default() });
-        request
-    }
-
-    fn set(&mut self, agent: &str, object: &str, path: &str, old: impl ToString, new: impl ToString) -> &mut Request {
-        let request = self.write(agent, "update", object, Action::Updated);
-        request.effects[0].changes.push(Change {
-            path: path.into(),
-            old: Some(old.to_string()),
-            new: Some(new.to_string()),
-        });
-        request
-    }
-
-    fn stamp(&mut self, object: &str, path: &str, round: u32) -> &mut Request {
-        let time = |round| format!("\"2026-01-02T03:04:05.{round:06}Z\"");
-        self.set("suite", object, path, time(round), time(round + 1))
-    }
-
-    fn edit(&mut self, round: u32) {
-        self.set("suite", CACHE, "spec.entries", round, round + 1);
-    }
-
-    fn reject(&mut self, agent: &str, verb: &str, object: &str, reason: &str) -> &mut Request {
-        let request = self.request(agent, verb, object);
-        (request.code, request.reason) = (409, reason.to_owned());
-        request
-    }
-
-    fn generate(&mut self, name: &str, data: &str) -> &mut Request {
-        let request = self.write("suite", "create", &format!("/configmaps/child-{name}"), Action::Created);
-        let field = |path: &str, value: &str| Change { path: path.into(), old: None, new: Some(value.into()) };
-        request.effects[0].changes = vec![field("metadata.generateName", "\"child-\""), field("data.key", data)];
-        request
-    }
-
-    fn report(&self, options: &Options) -> Result<Report, Error> {
-        let requests = self.requests.iter().cloned().map(Entry::Request);
-        report([Entry::Run(Run::default())].into_iter().chain(requests).map(Ok), options)
-    }
-
-    fn findings(&self) -> Vec<String> {
-        let findings = self.report(&Options::default()).unwrap().findings;
-        findings
-            .iter()
-            .map(|f| format!("{} {} {}", f.kind.name(), f.resource, f.fields.join(",")).trim().to_owned())
-            .collect()
-    }
-}
-
-fn repeated(rounds: u32, round: impl Fn(&mut Script, u32)) -> Script {
-    let mut script = Script::new();
-    (0..rounds).for_each(|number| round(&mut script, number));
-    script
-}
-
-fn fault(kind: FaultKind) -> Option<Fault> {
-    Some(Fault { rule: 1, kind })
-}
+use trace::record::{Action, FaultKind, PatchType, Run};
 
 #[track_caller]
 fn assert_finds(expected: &[&str], rounds: u32, round: impl Fn(&mut Script, u32)) {
@@ -351,19 +246,6 @@ fn findings_can_be_selected_and_ignored() {
     assert!("noop".parse::<trace::analysis::report::Ignore>().is_err());
 }
 
-/// Returns a trace in which `suite` creates the objects, and `operator` is a separate controller.
-fn with_operator(rounds: u32, round: impl Fn(&mut Script, u32)) -> Script {
-    let mut script = Script::new();
-    script.request("operator", "watch", CACHE);
-    script.request("operator", "watch", CHILD);
-    script.write("suite", "create", CACHE, Action::Created).effects[0].kind = "Cache".into();
-    script.write("operator", "create", CHILD, Action::Created);
-    (0..rounds).for_each(|number| round(&mut script, number));
-    script.now += 3_000_000;
-    script.request("suite", "get", CACHE);
-    script
-}
-
 #[test]
 fn a_separate_controller_loops_on_any_field_at_the_threshold() {
     for (object, path) in
@@ -469,4 +351,29 @@ fn a_trace_without_requests_is_an_error() {
     for entries in [vec![], vec![Ok(Entry::Run(Run::default()))]] {
         assert!(matches!(report(entries, &Options::default()), Err(Error::NoRequests)));
     }
+}
+
+#[test]
+fn a_loop_is_not_excused_by_its_own_rollouts() {
+    let findings = |path: &str, is_edited: bool| {
+        let script = with_operator(20, |script, round| {
+            for workload in ["apps/deployments/child-a", "apps/deployments/child-b"] {
+                if round == 0 {
+                    script.request("operator", "watch", workload);
+                    script.write("operator", "create", workload, Action::Created);
+                }
+                if is_edited {
+                    script.edit(round);
+                }
+                script.set("operator", workload, path, round, round + 1);
+                script.write("kube", "create", &format!("/pods/child-{round}"), Action::Created).builtin = true;
+                script.set("kube", workload, "status.observedGeneration", round, round + 1).builtin = true;
+                script.set("operator", CACHE, "status.updated", round, round + 1);
+            }
+        });
+        script.findings()
+    };
+    assert_eq!(findings("spec.template.spec.env", false), ["update-loop deployments.apps spec.template.spec.env"]);
+    assert_eq!(findings("spec.template.spec.env", true), [""; 0]);
+    assert_eq!(findings("spec.replicas", false), [""; 0]);
 }

@@ -1,5 +1,6 @@
 //! Creating objects.
 
+use super::discards::Input;
 use super::encode::Versioned;
 use super::{size, write};
 use crate::admission::plugins::{self, Charge};
@@ -74,6 +75,7 @@ pub(crate) async fn store_new(
             if let Some(warning) = restore_invalid_entries(&object, &mut sent) {
                 request.warnings.add(warning);
             }
+            Input::capture(request, &sent).record_pruned(request);
             object = sent;
             resource.strategy.adopt(&mut object).map_err(Status::internal)?;
             write::match_namespace(request, &mut object)?;
@@ -223,7 +225,9 @@ fn prepare(request: &mut Request<'_>, object: &mut Value) -> Outcome<()> {
     meta.insert("creationTimestamp", time(request.now));
     meta.insert("uid", uid()?);
     let writer = Writer { user: request.user, now: request.now };
+    let input = Input::capture(request, object);
     request.resource.strategy.prepare_create(object, writer);
+    input.record_ignored(request, None, object);
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! Decoding the object in a request body.
 
+use super::discards::Input;
 use crate::api::request::body::{self, Language, Parsed, Text};
 use crate::api::request::options::FieldValidation;
 use crate::api::response::{Failure, Outcome};
@@ -34,6 +35,7 @@ pub(crate) fn read_body(request: &mut Request<'_>, validation: FieldValidation) 
     };
     let expected = request.resource.api_version();
     let json = (language == Language::Json).then_some(Text { json: &text, repeats });
+    let input = Input::capture(request, &object);
     // An object of another type is not checked against this schema.
     let strategy = &request.resource.strategy;
     let (object, issues) = match other_version(request, &object) {
@@ -49,6 +51,9 @@ pub(crate) fn read_body(request: &mut Request<'_>, validation: FieldValidation) 
             (object, issues)
         }
     };
+    if !strict || !issues.is_empty() {
+        input.record_pruned(request);
+    }
     match validation {
         FieldValidation::Strict if !issues.is_empty() => return Err(cannot(&body::strict_error(&issues))),
         FieldValidation::Warn => issues.into_iter().for_each(|i| request.warnings.add(i)),

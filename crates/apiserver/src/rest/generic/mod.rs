@@ -3,6 +3,7 @@
 pub(crate) mod create;
 pub(crate) mod decode;
 pub(crate) mod delete;
+pub(crate) mod discards;
 pub(crate) mod encode;
 pub(crate) mod indent;
 mod permissions;

@@ -1,5 +1,6 @@
 //! The steps that all writes share: metadata handling, admission, validation and storage.
 
+use super::discards::Input;
 use super::encode::Versioned;
 use super::{permissions, size};
 use crate::admission::plugins::{self, RequestAttributes};
@@ -344,6 +345,7 @@ async fn admit(request: &mut Request<'_>, change: &Change<'_>, live: &Value, obj
             if let Some(warning) = restore_invalid_entries(object, &mut new) {
                 request.warnings.add(warning);
             }
+            Input::capture(request, &new).record_pruned(request);
             *object = new;
             request.resource.strategy.adopt(object).map_err(Status::internal)?;
         }
@@ -443,7 +445,9 @@ async fn replace(
     match_namespace(request, &mut object)?;
     let writer = Writer { user: request.user, now: request.now };
     keep_system_fields(&mut object, live);
+    let input = Input::capture(request, &object);
     resource.strategy.prepare_update(&mut object, live, change.part, writer);
+    input.record_ignored(request, Some(live), &object);
     // Ownership was computed before fields were dropped and reset, which may have undone the only change.
     keep_times_of_noop(&resource.strategy.comparable(live, &object), &mut object);
     let mut checked = resource.strategy.validate_update(&object, live, change.part);

@@ -1,6 +1,7 @@
 //! Request traces and injected faults, on the real binary. `STANCHION_KEEP_TRACES` retains the temporary directories.
 
 mod controllers;
+mod discards;
 mod faults;
 mod recording;
 

@@ -5,10 +5,12 @@ mod names;
 
 pub use deletion::{Cause, Relation};
 
+use super::call::starts_deletion;
 use super::object::ObjectRef;
-use super::{Client, Coverage, Entries, ObjectQuery, Time, Visitor, visit};
+use super::{Client, Coverage, ObjectQuery, Time, Visitor, visit};
 use crate::ReadError;
 use crate::record::{Action, Change, Effect, FaultKind, Request, Run};
+use crate::remarks::{Remarks, Source};
 use deletion::Deletions;
 use names::Names;
 use serde::Serialize;
@@ -78,6 +80,10 @@ pub struct Event {
     pub omitted_changes: u32,
     /// For a deletion by a Kubernetes controller: the deletions that led to it, nearest first.
     pub causes: Vec<Cause>,
+    /// The discarded input and the warnings.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Remarks::is_empty")]
+    pub remarks: Remarks,
     #[serde(skip)]
     uid: String,
     /// The revision at which the event belongs in the history.
@@ -105,10 +111,9 @@ pub enum Outcome {
 
 impl Outcome {
     fn of(effect: &Effect) -> Outcome {
-        let starts_deletion = |change: &Change| change.path == "metadata.deletionTimestamp" && change.old.is_none();
         match effect.action {
             Action::Created => Outcome::Created,
-            Action::Updated if effect.changes.iter().any(starts_deletion) => Outcome::Terminating,
+            Action::Updated if starts_deletion(effect) => Outcome::Terminating,
             Action::Updated => Outcome::Updated,
             Action::Unchanged => Outcome::Unchanged,
             Action::Deleted => Outcome::Deleted,
@@ -121,7 +126,7 @@ impl Outcome {
 }
 
 /// Returns the histories of the objects that match a query, each with its last `limit` events.
-pub fn histories(entries: impl Entries, query: &ObjectQuery, limit: usize) -> Result<Histories, ReadError> {
+pub fn histories(entries: impl Source, query: &ObjectQuery, limit: usize) -> Result<Histories, ReadError> {
     let mut collector = Collector { query, servers: vec![], current: 0, names: Names::default() };
     let coverage = visit(entries, &mut collector)?;
     let Collector { servers, names, .. } = collector;
@@ -179,14 +184,14 @@ impl Visitor for Collector<'_> {
         }
     }
 
-    fn request(&mut self, request: &Request) {
+    fn request(&mut self, request: &Request, remarks: &Remarks) {
         let Some(server) = self.servers.get_mut(self.current) else { return };
         for effect in &request.effects {
             server.revision = server.revision.max(effect.after);
             server.deletions.observe(request, effect);
             self.names.observe(effect);
             if self.query.name.matches(&effect.name) && self.query.matches_namespace(&effect.namespace) {
-                server.push(ObjectRef::of(effect), Event::write(request, effect));
+                server.push(ObjectRef::of(effect), Event::write(request, remarks, effect));
             }
         }
         if request.code < 400 || !request.effects.is_empty() || request.resource.is_empty() {
@@ -197,9 +202,9 @@ impl Visitor for Collector<'_> {
             return;
         }
         if object.name.is_empty() && request.verb == "create" {
-            server.failed_creates.insert(object, Event::failure(request, server.revision));
+            server.failed_creates.insert(object, Event::failure(request, remarks, server.revision));
         } else if !object.name.is_empty() && self.query.name.matches(&object.name) {
-            server.push(object, Event::failure(request, server.revision));
+            server.push(object, Event::failure(request, remarks, server.revision));
         }
     }
 }
@@ -215,7 +220,7 @@ impl Server {
 }
 
 impl Event {
-    fn failure(request: &Request, position: u64) -> Event {
+    fn failure(request: &Request, remarks: &Remarks, position: u64) -> Event {
         Event {
             time: Time(request.time),
             client: Client::of(request),
@@ -231,25 +236,26 @@ impl Event {
             changes: vec![],
             omitted_changes: 0,
             causes: vec![],
+            remarks: remarks.clone(),
             uid: String::new(),
             position,
         }
     }
 
-    fn write(request: &Request, effect: &Effect) -> Event {
+    fn write(request: &Request, remarks: &Remarks, effect: &Effect) -> Event {
         Event {
             outcome: Outcome::of(effect),
             resource_version: effect.after,
             changes: effect.changes.clone(),
             omitted_changes: effect.omitted,
             uid: effect.uid.clone(),
-            ..Event::failure(request, effect.after)
+            ..Event::failure(request, remarks, effect.after)
         }
     }
 
     fn repeats(&self, last: &Event) -> bool {
         fn key(e: &Event) -> impl PartialEq {
-            (e.outcome, &e.client, &e.verb, &e.subresource, e.code, &e.message, e.fault, e.resource_version)
+            (e.outcome, &e.client, &e.verb, &e.subresource, e.code, &e.message, e.fault, e.resource_version, &e.remarks)
         }
         !self.outcome.is_change() && key(self) == key(last)
     }

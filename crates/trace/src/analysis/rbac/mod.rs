@@ -8,6 +8,8 @@ mod usage;
 
 pub use compare::{Comparison, Missing, Unused, compare, minimal_role};
 pub use roles::{Role, RoleError, Rule, parse_roles};
+#[doc(hidden)]
+pub use usage::LeftOut;
 pub use usage::{Access, Usage, usage};
 
 /// Compiles a rule into a function that returns whether the rule allows an access, whatever its namespace.

@@ -3,6 +3,7 @@
 use crate::analysis::client::Clients;
 use crate::analysis::{Client, ClientFilter, Coverage, Entries, Error, Visitor, visit};
 use crate::record::{Permission, Request};
+use crate::remarks::Remarks;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The attributes of a request that RBAC evaluates.
@@ -63,9 +64,27 @@ pub struct Usage {
     pub(super) required: BTreeMap<Access, u64>,
     /// The permissions that only some clusters require for the same requests.
     pub(super) optional: BTreeSet<Access>,
+    /// The outside clients that the filter neither includes nor excludes.
+    unselected: BTreeMap<Client, LeftOut>,
+}
+
+/// The requests of a client that was not selected.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct LeftOut {
+    /// The number of requests.
+    pub requests: u64,
+    /// The number of those that failed with 403.
+    pub forbidden: u64,
 }
 
 impl Usage {
+    /// Returns the other user agents of the selected users. Roles apply to a user, whatever its agent.
+    #[doc(hidden)]
+    pub fn left_out(&self) -> impl Iterator<Item = (&Client, &LeftOut)> {
+        self.unselected.iter().filter(|(other, _)| self.clients.iter().any(|client| client.user == other.user))
+    }
+
     /// Returns whether the clients wrote roles or bindings, which also requires the permissions that those grant.
     pub fn grants_permissions(&self) -> bool {
         let is_write = |access: &Access| matches!(access.verb.as_str(), "create" | "update" | "patch");
@@ -97,11 +116,17 @@ struct Collector<'a> {
 }
 
 impl Visitor for Collector<'_> {
-    fn request(&mut self, request: &Request) {
+    fn request(&mut self, request: &Request, _: &Remarks) {
         let client = self.clients.intern(request);
         // envtest polls the health endpoints without credentials.
         let is_incidental = request.builtin || matches!(request.user.as_str(), "" | "system:anonymous");
         if !self.clients.selects(&[client]) || is_incidental && !self.is_explicit {
+            if !is_incidental && !self.clients.excludes(client) {
+                let other = self.clients.describe(self.clients.identity(client));
+                let left_out = self.usage.unselected.entry(other).or_default();
+                left_out.requests += 1;
+                left_out.forbidden += u64::from(request.code == 403);
+            }
             return;
         }
         let usage = &mut self.usage;

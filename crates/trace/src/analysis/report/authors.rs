@@ -3,7 +3,7 @@
 //! A test creates objects without an owner. They, and everything that they own, have that test as their author.
 
 use super::Call;
-use super::series::hash;
+use crate::analysis::call::hash;
 use crate::analysis::client::Identity;
 use crate::record::Effect;
 use std::collections::{HashMap, HashSet};

@@ -3,7 +3,7 @@
 //! In a busy suite, some change that could explain a write is never far away. A loop still shows between those changes,
 //! as a burst of writes that give the same fields ever new values. The phases of a reconciliation, in contrast, recur.
 
-use super::series::hash;
+use crate::analysis::call::hash;
 use crate::record::Change;
 
 /// The number of writes, without a possible cause between them, that make a burst.

@@ -3,7 +3,8 @@
 use super::Update;
 use super::activity::{Activity, Origin};
 use super::finding::{Kind, Symptom};
-use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series, hash};
+use super::series::{DOUBTFUL, INDISTINGUISHABLE, Series};
+use crate::analysis::call::hash;
 use crate::analysis::client::{ClientId, Identity};
 use crate::record::{Change, PatchType};
 

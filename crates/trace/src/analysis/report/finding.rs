@@ -2,7 +2,7 @@
 
 use crate::analysis::aliases::Aliases;
 use crate::analysis::client::{ClientId, Clients};
-use crate::analysis::{Client, ObjectQuery, ObjectRef, Pattern};
+use crate::analysis::{Client, ObjectQuery, ObjectRef, Pattern, unresolved};
 use serde::{Serialize, Serializer};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,7 +100,7 @@ pub struct AffectedObject {
 /// A pattern of findings to leave out: `KIND`, `KIND:RESOURCE` or `KIND:OBJECT`.
 #[derive(Clone, Debug)]
 pub struct Ignore {
-    text: String,
+    pub(super) text: String,
     kind: Pattern,
     object: Option<Pattern>,
     /// The object as `show` reads it.
@@ -116,15 +116,16 @@ impl FromStr for Ignore {
         let query = object.and_then(|object| ObjectQuery::parse(object, None).ok());
         let ignore =
             Ignore { text: text.to_owned(), kind: pattern(kind)?, object: object.map(pattern).transpose()?, query };
-        if !Kind::ALL.iter().any(|kind| ignore.kind.matches(kind.name())) {
-            return Err(format!("unknown kind \"{kind}\"; expected one of {}", Kind::ALL.map(Kind::name).join(", ")));
+        let kinds = [&Kind::ALL.map(Kind::name)[..], &unresolved::Kind::ALL.map(unresolved::Kind::name)].concat();
+        if !kinds.iter().any(|kind| ignore.kind.matches(kind)) {
+            return Err(format!("unknown kind \"{kind}\"; expected one of {}", kinds.join(", ")));
         }
         Ok(ignore)
     }
 }
 
 impl Ignore {
-    fn matches(&self, kind: Kind, object: &ObjectRef, aliases: &Aliases) -> bool {
+    pub(super) fn matches(&self, kind: &str, object: &ObjectRef, aliases: &Aliases) -> bool {
         let matches_object = |pattern: &Pattern| {
             let without_group = ObjectRef { group: String::new(), ..object.clone() };
             [object, &without_group]
@@ -138,7 +139,7 @@ impl Ignore {
                 None => is_named || aliases.denotes(&query.name.as_str().to_lowercase(), object),
             }
         };
-        self.kind.matches(kind.name())
+        self.kind.matches(kind)
             && (self.object.as_ref().is_none_or(matches_object) || self.query.as_ref().is_some_and(matches_query))
     }
 }
@@ -189,12 +190,14 @@ impl Findings {
     /// Returns the findings, the number of ignored ones, and the patterns that matched nothing.
     pub fn finish(self, ignore: &[Ignore], aliases: &Aliases) -> (Vec<Finding>, usize, Vec<String>) {
         let is_used = |pattern: &Ignore| {
-            self.0.iter().any(|(key, objects)| objects.keys().any(|object| pattern.matches(key.kind, object, aliases)))
+            self.0
+                .iter()
+                .any(|(key, objects)| objects.keys().any(|object| pattern.matches(key.kind.name(), object, aliases)))
         };
         let unused = ignore.iter().filter(|pattern| !is_used(pattern)).map(|pattern| pattern.text.clone()).collect();
         let (mut findings, total) = (Vec::new(), self.0.len());
         for (Key { kind, resource, clients, fields }, mut objects) in self.0 {
-            objects.retain(|object, _| !ignore.iter().any(|pattern| pattern.matches(kind, object, aliases)));
+            objects.retain(|object, _| !ignore.iter().any(|pattern| pattern.matches(kind.name(), object, aliases)));
             let mut objects: Vec<_> =
                 objects.into_iter().map(|(object, count)| AffectedObject { object, count }).collect();
             objects.sort_by_key(|object| Reverse(object.count));

@@ -4,9 +4,10 @@ use super::Update;
 use super::activity::{Activity, Class};
 use super::bursts::Bursts;
 use super::finding::{Kind, Symptom};
-use super::series::{DOUBTFUL, INDISTINGUISHABLE, MAX_INTERVAL, REST, Series, find_or_push, hash};
+use super::series::{DOUBTFUL, INDISTINGUISHABLE, MAX_INTERVAL, REST, Series, find_or_push};
+use crate::analysis::call::{hash, is_workload};
 use crate::analysis::client::ClientId;
-use crate::record::Change;
+use crate::record::{Change, Effect};
 
 /// The number of writes that an object needs to settle after an edit. They count as progress.
 const SETTLING_WRITES: u32 = 3;
@@ -124,6 +125,13 @@ impl Candidate {
             self.series.peak >= threshold * factor || self.bursts.peak.bursts >= MIN_BURSTS.max(threshold.div_ceil(2));
         is_loop.then_some(self.series.peak.max(self.bursts.peak.writes))
     }
+}
+
+/// Returns whether an update changes the Pod template of a workload, or only stamps it with the time. The progress of
+/// a rollout does not justify either, as it does the next step of `replicas` or of a partition.
+pub(super) fn is_rollout(effect: &Effect) -> bool {
+    let changes_template = effect.changes.iter().any(|change| change.path.starts_with("spec.template."));
+    is_workload(effect) && (changes_template || effect.changes.iter().all(changes_time))
 }
 
 /// Returns the class of an update. `is_repeated` means that the previous update changed the same fields.

@@ -21,10 +21,13 @@ pub use streaks::BusyObject;
 pub use totals::NoOpSource;
 
 use super::aliases::Aliases;
-use super::client::{ClientId, Clients, Identity};
+use super::call::{Call, generated_prefix, is_periodic};
+use super::client::{Clients, Identity};
 use super::faults::{FaultActivity, FaultCounts, is_injected_error};
+use super::unresolved::{self, Tracker, WithUnresolved};
 use super::{ClientFilter, Coverage, Entries, Error, ObjectRef, Visitor, visit};
 use crate::record::{Action, Effect, Request, Run};
+use crate::remarks::{Remarks, Source};
 use activity::{Activity, Class, Origin};
 use authors::Authors;
 use contests::Contests;
@@ -88,6 +91,12 @@ pub struct Report {
 
 /// Returns the findings in a trace.
 pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error> {
+    with_unresolved(entries, options).map(|report| report.result)
+}
+
+/// Like [`report`], with the unresolved work.
+#[doc(hidden)]
+pub fn with_unresolved(entries: impl Source, options: &Options) -> Result<WithUnresolved<Report>, Error> {
     let mut detector = Detector {
         clients: Clients::new(&options.clients),
         threshold: options.threshold.into(),
@@ -96,6 +105,7 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
         aliases: Aliases::default(),
         totals: Totals::default(),
         faults: FaultCounts::default(),
+        unresolved: Tracker::default(),
         run: RunState::default(),
         key: ObjectRef::default(),
     };
@@ -108,8 +118,15 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
     let (mut busy_objects, reported) = (detector.busy_objects, detector.findings.objects());
     busy_objects.retain(|busy| !reported.contains(&busy.object));
     busy_objects.sort_by(|a, b| (b.writes, &a.object, &a.client).cmp(&(a.writes, &b.object, &b.client)));
-    let (findings, ignored, unused_ignores) = detector.findings.finish(&options.ignore, &detector.aliases);
-    Ok(Report {
+    let (findings, ignored, mut unused_ignores) = detector.findings.finish(&options.ignore, &detector.aliases);
+    let mut problems = detector.unresolved.finish(&detector.clients);
+    problems.retain(|problem| {
+        let matches = |pattern: &&Ignore| pattern.matches(problem.kind.name(), &problem.object, &detector.aliases);
+        let patterns: Vec<_> = options.ignore.iter().filter(matches).map(|pattern| &pattern.text).collect();
+        unused_ignores.retain(|unused| !patterns.contains(&unused));
+        patterns.is_empty()
+    });
+    let result = Report {
         coverage,
         writes: detector.totals.writes,
         no_op_writes: detector.totals.no_op_writes,
@@ -120,15 +137,8 @@ pub fn report(entries: impl Entries, options: &Options) -> Result<Report, Error>
         ignored,
         unused_ignores,
         unused_faults: detector.faults.into_rules().filter(|rule| rule.count == 0).collect(),
-    })
-}
-
-/// A request with its client.
-#[derive(Clone, Copy)]
-struct Call<'a> {
-    request: &'a Request,
-    client: ClientId,
-    identity: Identity,
+    };
+    Ok(WithUnresolved { unresolved: unresolved::group(problems, &detector.clients), result })
 }
 
 /// A change of an existing object.
@@ -148,6 +158,8 @@ struct ObjectState {
     /// The clients that have read the object since it last changed.
     readers: Vec<Identity>,
     loops: Loops,
+    /// The loops of a workload, as they would be without the built-in controllers, whose reactions are no excuse.
+    rollouts: Option<Box<Loops>>,
     contests: Contests,
     retries: Retries,
 }
@@ -155,6 +167,8 @@ struct ObjectState {
 #[derive(Default)]
 struct RunState {
     activity: Activity,
+    /// The same without the server's own clients.
+    outside_activity: Activity,
     authors: Authors,
     streaks: Streaks,
     objects: HashMap<ObjectRef, ObjectState>,
@@ -170,6 +184,7 @@ struct Detector<'a> {
     aliases: Aliases,
     totals: Totals,
     faults: FaultCounts,
+    unresolved: Tracker,
     run: RunState,
     /// The current object, as a reusable buffer.
     key: ObjectRef,
@@ -179,13 +194,17 @@ impl Visitor for Detector<'_> {
     fn start_run(&mut self, run: &Run) {
         self.finish_run();
         self.faults.start_run(run);
+        self.unresolved.start_run(run);
     }
 
-    fn request(&mut self, request: &Request) {
-        let client = self.clients.intern(request);
-        let call = Call { request, client, identity: self.clients.identity(client) };
+    fn request(&mut self, request: &Request, remarks: &Remarks) {
+        let call = Call::new(request, &mut self.clients);
+        self.unresolved.observe(call, remarks);
         self.run.now = self.run.now.max(request.time);
         self.run.activity.observe(call);
+        if !request.builtin {
+            self.run.outside_activity.observe(call);
+        }
         self.faults.request(request);
         if request.verb == "get" {
             self.read(call);
@@ -201,7 +220,7 @@ impl Visitor for Detector<'_> {
             self.run.streaks.count(call, &self.key, self.threshold * DOUBTFUL);
         }
         for effect in &request.effects {
-            if self.clients.selects(&[client]) {
+            if self.clients.selects(&[call.client]) {
                 self.totals.count(call, effect);
             }
             if !is_periodic(&effect.group, &effect.resource) {
@@ -226,7 +245,11 @@ impl Detector<'_> {
         // A controller's churn on one object must not excuse its loop on another.
         let is_churn = self.extend_streak(call, effect) && self.run.authors.is_controller(call);
         let as_cause = |class| if is_churn && class != Class::StatusTimestamps { Class::Controller } else { class };
-        let RunState { activity, authors, objects, duplicates, .. } = &mut self.run;
+        let RunState { activity, outside_activity, authors, objects, duplicates, .. } = &mut self.run;
+        let is_outside = !call.request.builtin;
+        if is_outside && matches!(effect.action, Action::Created | Action::Deleted) {
+            outside_activity.count(as_cause(Class::Progress), Origin::of(call));
+        }
         match effect.action {
             Action::Created => {
                 activity.count(as_cause(Class::Progress), Origin::of(call));
@@ -252,8 +275,15 @@ impl Detector<'_> {
                 object.readers.clear();
                 object.retries.changed(call);
                 let origin = object.contests.observe(&update, activity);
-                if let Some(class) = object.loops.observe(&update, activity) {
+                let mut class = object.loops.observe(&update, activity);
+                if let Some(class) = class {
                     activity.count(as_cause(class), origin);
+                }
+                if is_outside && loops::is_rollout(effect) {
+                    class = object.rollouts.get_or_insert_default().observe(&update, outside_activity);
+                }
+                if let Some(class) = class.filter(|_| is_outside) {
+                    outside_activity.count(as_cause(class), origin);
                 }
             }
         }
@@ -272,7 +302,10 @@ impl Detector<'_> {
 
     /// Records the findings for an object that was deleted, or whose server stopped, at the time `end`.
     fn finish_object(&mut self, object: &ObjectRef, state: &ObjectState, end: i64) {
-        let loops = state.loops.symptoms(self.threshold, end);
+        let mut loops = state.loops.symptoms(self.threshold, end);
+        if let Some(rollouts) = state.rollouts.as_ref().filter(|_| loops.is_empty()) {
+            loops = rollouts.symptoms(self.threshold, end);
+        }
         let contests = state.contests.symptoms(self.threshold, !loops.is_empty());
         // A contest is also a loop, and is the more specific finding.
         let repetitions = if contests.is_empty() { loops } else { contests };
@@ -303,24 +336,10 @@ fn state<'a>(objects: &'a mut HashMap<ObjectRef, ObjectState>, object: &ObjectRe
     objects.entry(object.clone()).or_default()
 }
 
-/// Returns the `generateName` of a new object.
-fn generated_prefix(effect: &Effect) -> Option<&str> {
-    let change = effect.changes.iter().find(|change| change.path == "metadata.generateName")?;
-    Some(change.new.as_deref()?.trim_matches('"')).filter(|_| effect.action == Action::Created)
-}
-
 /// Returns whether an outside client's write failed for a reason other than an injected fault.
 fn is_failed_write(request: &Request) -> bool {
     request.code >= 400
         && matches!(request.verb.as_str(), "create" | "update" | "patch" | "delete")
         && request.effects.is_empty()
         && !(request.builtin || is_injected_error(request) || is_periodic(&request.group, &request.resource))
-}
-
-/// Returns whether objects of a resource are rewritten by design.
-fn is_periodic(group: &str, resource: &str) -> bool {
-    matches!(
-        (group, resource),
-        ("coordination.k8s.io", "leases" | "leasecandidates") | ("" | "events.k8s.io", "events")
-    )
 }

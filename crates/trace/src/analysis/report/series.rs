@@ -1,7 +1,5 @@
 //! A count of repetitions that other events do not explain.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-
 /// The number of repetitions that one cause explains: a reconciliation, and the one that its own write triggers.
 const REPETITIONS_PER_CAUSE: u64 = 2;
 
@@ -48,10 +46,4 @@ pub(super) fn find_or_push<T>(items: &mut Vec<T>, is_match: impl Fn(&T) -> bool,
         items.len() - 1
     });
     &mut items[index]
-}
-
-pub(super) fn hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
 }

@@ -1,7 +1,8 @@
 //! Long runs of writes to one object, whatever their cause. They catch the loops that no detector recognizes.
 
 use super::Call;
-use super::series::{MAX_INTERVAL, REST, hash};
+use super::series::{MAX_INTERVAL, REST};
+use crate::analysis::call::hash;
 use crate::analysis::client::{ClientId, Clients};
 use crate::analysis::{Client, ObjectRef};
 use serde::Serialize;
