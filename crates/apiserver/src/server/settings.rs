@@ -13,8 +13,7 @@ pub struct Settings {
     pub admission: plugins::Configuration,
     /// The built-in APIs to serve.
     pub apis: RuntimeConfig,
-    /// The ranges of the default ServiceCIDR. Pass their families to
-    /// [`configure_families`](kinds::admission::service_ips::configure_families) unless they are IPv4 only.
+    /// The ranges of the default ServiceCIDR. The first server that is not IPv4 only sets the IP families of its process.
     pub service_cidrs: ServiceCidrs,
     /// The ports available to NodePort and LoadBalancer Services.
     pub node_ports: PortRange,

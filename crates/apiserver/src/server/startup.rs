@@ -89,6 +89,10 @@ impl Server {
             plugins: options.plugins,
             configuration: settings.admission,
         };
+        let families = settings.service_cidrs.families();
+        if families != kinds::admission::service_ips::families() {
+            kinds::admission::service_ips::configure_families(families);
+        }
         let rest_options = RestOptions {
             tokens: options.tokens.clone(),
             service_cidrs: settings.service_cidrs,

@@ -25,9 +25,8 @@ pub struct Args {
 }
 
 impl Args {
-    /// Applies the flags to the settings of a server that listens on `port`, and sets this process's IP families.
+    /// Applies the flags to the settings of a server that listens on `port`.
     pub fn apply(&self, settings: &mut Settings, port: u16) {
-        kinds::admission::service_ips::configure_families(self.service_cluster_ip_range.families());
         settings.service_cidrs = self.service_cluster_ip_range.clone();
         settings.node_ports = self.service_node_port_range.clone();
         settings.external_address = self.external_hostname.as_ref().map(|host| match host.parse() {
