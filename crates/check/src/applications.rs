@@ -20,9 +20,10 @@ pub fn validate_applications(
     let all: Vec<Value> = reviewed.iter().map(|(application, _)| *application).chain(files).map(portable).collect();
     let (objects, context) = all.split_at(reviewed.len());
     let (objects, context) = (objects.iter().collect(), context.iter().collect());
-    let job = Job { objects, context, old: Vec::new(), templates: &[], options, target: Target::Assumed };
+    let network = &crate::settings::Network::default();
+    let job = Job { network, objects, context, old: Vec::new(), templates: &[], options, target: Target::Assumed };
     let renderings: Vec<_> = reviewed.iter().map(|(application, review)| rendering(application, review)).collect();
-    let diagnostics = pipeline::diagnose_rendered(&Sandbox::start(&options.namespace)?, &job, &renderings);
+    let diagnostics = pipeline::diagnose_rendered(&Sandbox::start(&options.namespace, network)?, &job, &renderings);
     let findings = reviewed.iter().zip(diagnostics).map(|((application, _), diagnostics)| {
         let finding = |Diagnostic { severity, field, message }| Finding {
             kind: "Application".to_owned(),

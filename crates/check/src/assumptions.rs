@@ -4,13 +4,13 @@ use crate::input::type_of;
 use crate::sandbox::Sandbox;
 use object::{Map, Value, map};
 use std::collections::HashSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Creates the missing namespaces, classes and Service address ranges of `objects`.
 pub(crate) fn provide<'a>(sandbox: &'a Sandbox, objects: impl Iterator<Item = &'a Value>) {
     let mut seen = HashSet::new();
-    let mut assume = |version: &str, kind: &'static str, name: &'a str, mut fields: Map| {
-        if !name.is_empty() && seen.insert((kind, name)) {
+    let mut assume = |version: &str, kind: &'static str, name: &str, mut fields: Map| {
+        if !name.is_empty() && seen.insert((kind, name.to_owned())) {
             fields.insert("apiVersion", version);
             fields.insert("kind", kind);
             fields.insert("metadata", map! { "name" => name });
@@ -37,9 +37,20 @@ pub(crate) fn provide<'a>(sandbox: &'a Sandbox, objects: impl Iterator<Item = &'
                 assume("storage.k8s.io/v1", "StorageClass", text("storageClassName"), class);
             }
             ("", _, "Service") => {
-                if let Ok([a, b, ..]) = text("clusterIP").parse().map(|address: Ipv4Addr| address.octets()) {
-                    let range = map! { "spec" => map! { "cidrs" => vec![format!("{a}.{b}.0.0/16")] } };
-                    assume("networking.k8s.io/v1", "ServiceCIDR", text("clusterIP"), range);
+                let listed = object.at(&["spec", "clusterIPs"]).and_then(Value::as_array).unwrap_or_default();
+                for address in listed.iter().filter_map(Value::as_str).chain([text("clusterIP")]) {
+                    let cidr = match address.parse() {
+                        Ok(IpAddr::V4(ip)) => format!("{}/16", Ipv4Addr::from_bits(ip.to_bits() & !0xffff)),
+                        Ok(IpAddr::V6(ip)) => format!("{}/112", Ipv6Addr::from_bits(ip.to_bits() & !0xffff)),
+                        Err(_) => continue,
+                    };
+                    let name = format!("range-{}", cidr.replace([':', '/'], "-"));
+                    assume(
+                        "networking.k8s.io/v1",
+                        "ServiceCIDR",
+                        &name,
+                        map! { "spec" => map! { "cidrs" => vec![cidr] } },
+                    );
                 }
             }
             _ => {}

@@ -3,6 +3,7 @@
 use crate::input::Pattern;
 use crate::repository::{CONFIGURATION_FILES, Chart, is_variable_name};
 use crate::settings::FieldValidation;
+use apiserver::settings::{PortRange, ServiceCidrs};
 use object::internal::configuration;
 use object::internal::spelling::nearest;
 use object::internal::version::Version;
@@ -13,7 +14,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 19] = [
     "build-timeout",
     "charts",
     "exclude",
@@ -24,7 +25,10 @@ const KEYS: [&str; 16] = [
     "no-build",
     "paths",
     "remote-bases",
+    "require-coverage",
     "schemas",
+    "service-cluster-ip-range",
+    "service-node-port-range",
     "skip-kinds",
     "strict",
     "validate",
@@ -49,6 +53,9 @@ pub struct Configuration {
     pub namespace: Option<String>,
     pub validate: Option<FieldValidation>,
     pub build_timeout: Option<NonZeroU32>,
+    pub service_cluster_ip_range: Option<String>,
+    pub service_node_port_range: Option<String>,
+    pub require_coverage: bool,
     pub strict: bool,
     pub ignore_missing_schemas: bool,
     pub no_build: bool,
@@ -107,6 +114,9 @@ impl Configuration {
             namespace: get("namespace").optional()?,
             validate: get("validate").optional()?,
             build_timeout: get("build-timeout").optional()?,
+            service_cluster_ip_range: get("service-cluster-ip-range").validated::<ServiceCidrs>()?,
+            service_node_port_range: get("service-node-port-range").validated::<PortRange>()?,
+            require_coverage: get("require-coverage").switch()?,
             strict: get("strict").switch()?,
             ignore_missing_schemas: get("ignore-missing-schemas").switch()?,
             no_build: get("no-build").switch()?,
@@ -195,6 +205,11 @@ impl<'a> Node<'a> {
 
     fn optional<T: FromStr<Err: Display>>(&self) -> Result<Option<T>, ConfigurationError> {
         (!self.value.is_null()).then(|| self.parse()).transpose()
+    }
+
+    /// Returns the text of an optional value that must be a valid `T`.
+    fn validated<T: FromStr<Err: Display>>(&self) -> Result<Option<String>, ConfigurationError> {
+        self.optional::<T>()?.map(|_| self.text()).transpose()
     }
 
     fn switch(&self) -> Result<bool, ConfigurationError> {

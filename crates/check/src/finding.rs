@@ -16,6 +16,11 @@ pub enum Severity {
 }
 
 impl Severity {
+    /// Returns the lower of two severities.
+    pub(crate) fn at_most(self, limit: Severity) -> Severity {
+        if (self as u8) < limit as u8 { limit } else { self }
+    }
+
     /// Returns the level shown in reports.
     pub fn name(self) -> &'static str {
         match self {
@@ -91,7 +96,7 @@ impl Finding {
     }
 }
 
-fn names_unknown_field(message: &str) -> bool {
+pub(crate) fn names_unknown_field(message: &str) -> bool {
     message.starts_with("unknown field ") || message.starts_with("field ") && message.contains(" exists in Kubernetes ")
 }
 

@@ -5,6 +5,7 @@ use crate::input::{is_crd, type_of};
 use crate::platform::{self, Rendering};
 use crate::sandbox::{Mode, Sandbox, StartError, Verdict};
 use crate::schemas::JsonSchemas;
+use crate::settings::Network;
 use crate::upgrade::{self, Identity};
 use crate::validate::Options;
 use crate::{applications, assumptions, breaking, decoding, node_ports, parallel, unknown, unserved};
@@ -30,12 +31,13 @@ pub(crate) struct Job<'a> {
     /// The path templates of JSON schemas.
     pub templates: &'a [String],
     pub options: &'a Options,
+    pub network: &'a Network,
     pub target: Target,
 }
 
 /// Returns the diagnostics of each object, followed by those of each object of the context.
 pub(crate) fn diagnose(job: &Job) -> Result<Vec<Vec<Diagnostic>>, StartError> {
-    let sandbox = Sandbox::start(&job.options.namespace)?;
+    let sandbox = Sandbox::start(&job.options.namespace, job.network)?;
     let renderings = platform::render(&sandbox, &job.objects, &job.context, &job.options.namespace);
     Ok(diagnose_rendered(&sandbox, job, &renderings))
 }

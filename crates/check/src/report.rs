@@ -1,5 +1,6 @@
 //! Machine-readable reports. Each format escapes file names and messages by its own rules.
 
+use crate::coverage::Coverage;
 use crate::decoding::with_field;
 use crate::input::Input;
 use crate::summary::summarize;
@@ -20,11 +21,11 @@ pub fn describe(finding: &Finding) -> String {
 
 /// Returns the counts and findings as one JSON object.
 pub fn json(outcome: &Outcome) -> String {
-    json_with(outcome, |_, _| {})
+    json_with(outcome, None, |_, _| {})
 }
 
 /// Like [`json`]. `extend` can add fields to the finding at an index.
-pub(crate) fn json_with(outcome: &Outcome, extend: impl Fn(usize, &mut Map)) -> String {
+pub(crate) fn json_with(outcome: &Outcome, coverage: Option<&Coverage>, extend: impl Fn(usize, &mut Map)) -> String {
     let findings = outcome.findings.iter().enumerate().map(|(index, f)| {
         let mut out = map! { "severity" => f.severity.name(), "file" => &*f.file, "message" => &*f.message };
         if f.line > 0 {
@@ -38,13 +39,16 @@ pub(crate) fn json_with(outcome: &Outcome, extend: impl Fn(usize, &mut Map)) -> 
         extend(index, &mut out);
         out
     });
-    let document = map! {
+    let mut document = map! {
         "files" => outcome.files as i64,
         "definitions" => outcome.definitions as i64,
         "objects" => outcome.objects as i64,
         "unchecked" => outcome.count(Severity::Unchecked) as i64,
         "findings" => findings.collect::<Vec<Map>>(),
     };
+    if let Some(coverage) = coverage {
+        document.insert("coverage", coverage.fields(outcome));
+    }
     json::to_string(&document.into()) + "\n"
 }
 

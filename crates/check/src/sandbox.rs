@@ -1,6 +1,7 @@
 //! The in-memory API server that validates the manifests.
 
 use crate::finding::{Diagnostic, Severity};
+use crate::settings::Network;
 use apiserver::Server;
 use apiserver::admission::Chain;
 use apiserver::admission::plugins::Plugin;
@@ -67,7 +68,7 @@ pub(crate) struct Sandbox {
 
 impl Sandbox {
     /// Starts a server with admission policies and the default plugins. Its runtime has no I/O driver.
-    pub fn start(default_namespace: &str) -> Result<Self, StartError> {
+    pub fn start(default_namespace: &str, network: &Network) -> Result<Self, StartError> {
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder.worker_threads(1).thread_stack_size(crate::parallel::STACK).enable_time().build()?;
         let defaults = apiserver::Options::default();
@@ -81,7 +82,10 @@ impl Sandbox {
         };
         let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
         let mut settings = apiserver::settings::Settings::default();
-        settings.service_cidrs = SERVICE_RANGES.parse().unwrap_or_default();
+        settings.service_cidrs =
+            network.service_cluster_ip_range.as_deref().unwrap_or(SERVICE_RANGES).parse().unwrap_or_default();
+        settings.node_ports =
+            network.service_node_port_range.as_ref().and_then(|it| it.parse().ok()).unwrap_or_default();
         let server = runtime.block_on(Server::with_settings(store, options, settings))?;
         let user =
             UserInfo { name: "stanchion-check".into(), groups: vec!["system:masters".into()], ..UserInfo::default() };

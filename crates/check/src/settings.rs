@@ -16,6 +16,21 @@ pub struct Settings {
     pub validation: FieldValidation,
     /// The Kubernetes versions that the user named, in ascending order.
     pub versions: Vec<Version>,
+    /// Whether everything that would be deployed must be validated.
+    pub require_coverage: bool,
+    /// Whether the input accounts for the charts of `helmchart` components.
+    pub reports_releases: bool,
+    /// The ranges for Services.
+    pub network: Network,
+}
+
+/// The server's flags of the same names, as they are written.
+#[derive(Clone, Debug, Default)]
+pub struct Network {
+    /// By default, the cluster is dual-stack.
+    pub service_cluster_ip_range: Option<String>,
+    /// By default, the range is that of Kubernetes.
+    pub service_node_port_range: Option<String>,
 }
 
 /// The modes of kubectl's `--validate`.

@@ -8,7 +8,6 @@ use crate::finding::{Diagnostic, Severity};
 use crate::input::{is_crd, path};
 use crate::sandbox::Verdict;
 use object::Value;
-use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const OPENING: &str = "xq";
@@ -20,14 +19,14 @@ const NOTE: &str = "not checked, because the value is unknown";
 const MAX_ATTEMPTS: usize = 32;
 
 /// The placeholders of one object.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Unknowns {
     /// Each placeholder, and the text that it replaces in messages.
     originals: Vec<(String, String)>,
     /// Whether the object has variables that nothing is known to substitute.
     pub is_unexpected: bool,
-    /// The variables that Flux would replace with an empty string, because nothing sets them.
-    pub unset: BTreeSet<String>,
+    /// The variables that nothing sets, in the order of their use.
+    pub unset: Vec<String>,
 }
 
 impl Unknowns {
@@ -39,6 +38,11 @@ impl Unknowns {
         let shown = if is_encrypted(text) { "ENC[...]" } else { text };
         self.originals.push((placeholder.clone(), shown.to_owned()));
         placeholder
+    }
+
+    /// Adds the placeholders of an object that this one is made from.
+    pub fn inherit(&mut self, other: &Unknowns) {
+        self.originals.extend_from_slice(&other.originals);
     }
 
     /// Removes the metadata of SOPS from an object, and replaces its encrypted values.
@@ -60,9 +64,9 @@ impl Unknowns {
             diagnostic.severity = Severity::Warning;
             diagnostic.message += "; no postBuild of a Flux Kustomization applies, so set it with --variable";
         } else if !self.unset.is_empty() && diagnostic.message.contains(NOTE) {
-            let names = self.unset.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+            let names = self.unset.join(", ");
             diagnostic.severity = Severity::Warning;
-            diagnostic.message += &format!("; postBuild does not set {names}, so Flux substitutes an empty string");
+            diagnostic.message += &format!("; postBuild does not set {names}");
         }
         Diagnostic { message: self.restore(&diagnostic.message), ..diagnostic }
     }
@@ -237,6 +241,10 @@ fn contains_placeholder(value: &Value) -> bool {
         Value::String(text) => has_placeholder(text),
         _ => false,
     }
+}
+
+pub(crate) fn is_placeholder(text: &str) -> bool {
+    text.len() == LENGTH && has_placeholder(text)
 }
 
 pub(crate) fn has_placeholder(text: &str) -> bool {

@@ -11,6 +11,10 @@ use object::internal::version::selected;
 
 /// How the message about an unserved type starts.
 pub(crate) const NO_MATCHES: &str = "no matches for kind";
+/// How the message ends if another Kubernetes version has the type.
+pub(crate) const CHOOSE_VERSION: &str = "choose the version with --kubernetes-version";
+/// How the message ends if other kinds of the group have a CRD.
+pub(crate) const NOT_IN_GROUP: &str = "none of the group's CRDs defines it; add its CRD to the files";
 
 /// Returns an error that names the replacement or the Kubernetes versions with the API, or reports that the object's CRD is missing.
 pub(crate) fn explain(
@@ -40,12 +44,20 @@ pub(crate) fn explain(
         let may_exist = target == Target::Assumed && (ignore_missing_schemas || !is_built_in);
         let remedy = match related.first().filter(|other| other.kind == kind && span.until < selected()) {
             Some(successor) => format!("use {}", successor.api_version()),
-            None => "choose the version with --kubernetes-version".to_owned(),
+            None => CHOOSE_VERSION.to_owned(),
         };
         let severity = if may_exist { Severity::Unchecked } else { Severity::Error };
         return report(severity, "apiVersion", &format!("it exists in Kubernetes {span}; {remedy}"));
     }
     match related.first() {
+        Some(other)
+            if other.kind == kind
+                && is_built_in
+                && other.api_version().ends_with("/v1alpha1")
+                && version == "v1beta1" =>
+        {
+            report(Severity::Error, "apiVersion", &format!("use {}, or {CHOOSE_VERSION}", other.api_version()))
+        }
         Some(other) if other.kind == kind => {
             report(Severity::Error, "apiVersion", &format!("use {}", other.api_version()))
         }
@@ -59,7 +71,7 @@ pub(crate) fn explain(
             report(Severity::Error, "kind", &format!("Kubernetes {} does not serve this kind", selected()))
         }
         Some(_) if catalogue.group(group).is_some() && !ignore_missing_schemas => {
-            report(Severity::Error, "kind", "none of the group's CRDs defines it; add its CRD to the files")
+            report(Severity::Error, "kind", NOT_IN_GROUP)
         }
         _ => report(Severity::Unchecked, "", "not checked"),
     }

@@ -6,7 +6,7 @@ use crate::pipeline::{self, Job, Target};
 use crate::sandbox::StartError;
 use crate::schemas::Sources;
 use crate::settings::{FieldValidation, Settings};
-use crate::{parallel, scopes};
+use crate::{delivery, parallel, scopes};
 use object::Value;
 use object::internal::version::{self, Version};
 use std::collections::HashSet;
@@ -68,6 +68,7 @@ impl<'a> Check<'a> {
             old: old.map(|manifest| &manifest.value).collect(),
             templates: &self.sources.templates,
             options: &self.settings.options,
+            network: &self.settings.network,
             target: if self.settings.versions.is_empty() { Target::Assumed } else { Target::Requested },
         };
         let mut found = scopes::diagnose(&job, &manifests, run)?.into_iter();
@@ -77,7 +78,7 @@ impl<'a> Check<'a> {
 
     /// Locates the diagnostics of the job, and adds the findings about files.
     pub fn outcome(&self, mut diagnostics: Vec<Vec<Diagnostic>>) -> Outcome {
-        let Check { input, previous, settings: Settings { options, validation, .. }, sources } = self;
+        let Check { input, previous, settings: Settings { options, validation, require_coverage, .. }, sources } = self;
         let objects: Vec<&Value> = input.manifests.iter().map(|manifest| &manifest.value).collect();
         let mut findings = [&input.findings[..], &sources.findings].concat();
         for (manifest, diagnostics) in sources.manifests.iter().zip(diagnostics.split_off(objects.len())) {
@@ -87,6 +88,7 @@ impl<'a> Check<'a> {
             findings.extend(previous.findings.iter().filter(|finding| finding.severity != Severity::Note).cloned());
             findings.extend(removed_crds(previous, &objects));
         }
+        delivery::adjust(&input.manifests, &sources.manifests, self.settings, &mut diagnostics);
         let mut flagged: Vec<_> = input.manifests.iter().zip(diagnostics).enumerate().collect();
         flagged.retain(|(_, (manifest, diagnostics))| !diagnostics.is_empty() || manifest.has_duplicate_keys());
         let located =
@@ -94,7 +96,13 @@ impl<'a> Check<'a> {
         findings.extend(located.into_iter().flatten().filter_map(|finding| validate_fields(finding, *validation)));
         let mut failing = vec![Severity::Unreadable, Severity::Error];
         failing.extend(options.strict.then_some(Severity::Warning));
-        failing.extend((options.strict && !options.ignore_missing_schemas).then_some(Severity::Unchecked));
+        // `--strict` alone needs no schemas for what the charts of releases render.
+        let mut unchecked = findings.iter().filter(|it| it.severity == Severity::Unchecked).peekable();
+        let is_of_release =
+            |finding: &Finding| finding.manifest.is_some_and(|index| input.manifests[index].delivery.is_of_release);
+        let is_excused = unchecked.peek().is_some() && unchecked.all(is_of_release);
+        let needs_schemas = *require_coverage || options.strict && !is_excused;
+        failing.extend((needs_schemas && !options.ignore_missing_schemas).then_some(Severity::Unchecked));
         let definitions = objects.iter().filter(|object| is_crd(object)).count();
         Outcome { files: input.files, definitions, objects: objects.len() - definitions, findings, failing }
     }

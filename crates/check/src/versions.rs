@@ -1,5 +1,6 @@
 //! Checks manifests against several Kubernetes versions, and reports each finding once.
 
+use crate::coverage::Coverage;
 use crate::input::Input;
 use crate::settings::Settings;
 use crate::validate::Check;
@@ -19,8 +20,8 @@ pub struct Comparison {
 
 impl Comparison {
     /// Returns the JSON report, in which each finding has `kubernetesVersions`.
-    pub fn json(&self) -> String {
-        report::json_with(&self.outcome, |index, finding| {
+    pub fn json(&self, coverage: &Coverage) -> String {
+        report::json_with(&self.outcome, Some(coverage), |index, finding| {
             finding.insert("kubernetesVersions", names(&self.versions[index]));
         })
     }
@@ -60,7 +61,9 @@ pub fn compare(
     });
     let (mut outcome, mut merged) = (Outcome::default(), Merged::default());
     for (version, reply) in versions.iter().zip(replies) {
+        let failing = outcome.failing;
         outcome = check.outcome(reply?);
+        outcome.failing.extend(failing);
         merged.add(*version, std::mem::take(&mut outcome.findings));
     }
     merged.findings.sort_by_key(|(finding, _)| finding.manifest);

@@ -6,6 +6,7 @@
 use crate::finding::{Diagnostic, Severity};
 use crate::pipeline::{self, Job, Target};
 use crate::sandbox::StartError;
+use crate::settings::Network;
 use crate::validate::Options;
 use object::{Value, json, map};
 use std::io::{self, Read, Write};
@@ -32,10 +33,12 @@ pub enum WorkerError {
 }
 
 /// Encodes the request for a worker.
-pub(crate) fn request(Job { objects, context, old, templates, options, .. }: &Job) -> String {
+pub(crate) fn request(Job { objects, context, old, templates, options, network, .. }: &Job) -> String {
     let header = Value::Object(map! {
         "namespace" => options.namespace.as_str(),
         "ignoreMissingSchemas" => options.ignore_missing_schemas,
+        "clusterIPs" => network.service_cluster_ip_range.clone(),
+        "nodePorts" => network.service_node_port_range.clone(),
         "templates" => templates.to_vec(),
         "objects" => objects.len() as i64,
         "context" => context.len() as i64,
@@ -77,7 +80,11 @@ pub fn serve(mut input: impl Read, mut output: impl Write) -> Result<(), WorkerE
     };
     let line =
         |diagnostics: &Vec<Diagnostic>| json::to_string(&Value::Array(diagnostics.iter().map(encode).collect())) + "\n";
-    let job = Job { objects, context, old, templates: &templates, options: &options, target: Target::Requested };
+    let range = |key| header.str_at(&[key]).map(str::to_owned);
+    let network =
+        &Network { service_cluster_ip_range: range("clusterIPs"), service_node_port_range: range("nodePorts") };
+    let job =
+        Job { network, objects, context, old, templates: &templates, options: &options, target: Target::Requested };
     let reply: String = pipeline::diagnose(&job)?.iter().map(line).collect();
     output.write_all(reply.as_bytes())?;
     Ok(output.flush()?)

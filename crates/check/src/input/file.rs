@@ -10,6 +10,8 @@ use std::path::Path;
 
 /// The name of `-` in findings.
 pub(crate) const STANDARD_INPUT: &str = "(standard input)";
+/// The warning about a Go or Jinja template.
+pub(crate) const TEMPLATE: &str = "not checked: a template that belongs to no chart";
 
 /// Returns the objects of a file, or why it is skipped or unreadable.
 pub(crate) fn manifests(file: &File) -> Result<Vec<Manifest>, Finding> {
@@ -36,9 +38,7 @@ fn read(file: &File, may_be_malformed: bool) -> Result<Vec<Manifest>, Finding> {
             true if !foreign::mentions_type(&text) => {
                 skipped("not valid YAML or JSON, and it has no apiVersion or kind")
             }
-            true if foreign::is_template(&text) => {
-                Finding::in_file(Severity::Warning, &name, 0, "not checked: a template that belongs to no chart")
-            }
+            true if foreign::is_template(&text) => Finding::in_file(Severity::Warning, &name, 0, TEMPLATE),
             _ => finding,
         }
     })?;

@@ -17,6 +17,8 @@ pub(crate) struct Selection {
     pub kustomizations: Vec<PathBuf>,
     /// `Chart.yaml` files.
     pub charts: Vec<PathBuf>,
+    /// `.gotmpl` files, which can be helmfiles.
+    pub templates: Vec<PathBuf>,
     /// Directories that cannot be read, and links that are not followed.
     pub findings: Vec<Finding>,
 }
@@ -125,6 +127,7 @@ impl Walk<'_> {
                 _ if is_directory && file_type.is_symlink() => self.links.push_back(path),
                 _ if is_directory => self.directory(&path),
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
+                _ if extension == "gotmpl" => self.found.templates.push(path),
                 _ => {}
             }
         }
@@ -166,7 +169,7 @@ impl Walk<'_> {
 /// Flux's Kustomization is an API object, often in a file of the same name.
 fn is_tool_input(content: &Value) -> bool {
     let version = content.str_at(&["apiVersion"]).unwrap_or_default();
-    content.get("spec").is_none() && content.get("metadata").is_none()
+    content.get("spec").is_none() && (content.get("metadata").is_none() || version.is_empty())
         || version.starts_with("kustomize.config.k8s.io/")
 }
 

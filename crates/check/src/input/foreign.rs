@@ -31,8 +31,12 @@ pub(super) fn mentions_type(text: &str) -> bool {
 
 /// Returns whether a text is YAML apart from the actions of a Go or Jinja template.
 pub(super) fn is_template(text: &str) -> bool {
-    // These are Prometheus's templates, which a manifest must quote.
-    if !text.contains("{{") && !text.contains("{%") || text.contains("$labels") || text.contains("$value") {
+    // Prometheus's templates, which a manifest must quote, use these variables without declaring them.
+    let is_undeclared = |name: &&str| {
+        text.contains(name)
+            && !text.lines().filter_map(|line| line.split_once(":=")).any(|(left, _)| left.contains(name))
+    };
+    if !text.contains("{{") && !text.contains("{%") || ["$labels", "$value"].iter().any(is_undeclared) {
         return false;
     }
     let statements = text.lines().filter(|line| !["{{", "{%"].iter().any(|start| line.trim_start().starts_with(start)));

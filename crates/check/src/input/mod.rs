@@ -30,7 +30,7 @@ pub struct Input {
 }
 
 /// An object and its position.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Manifest {
     /// The object.
     pub value: Value,
@@ -42,7 +42,35 @@ pub struct Manifest {
     /// The Kubernetes versions for which a chart renders it; empty if it does not depend on the version.
     pub(crate) versions: Vec<Version>,
     /// Warnings about duplicate keys, each starting with its line.
-    duplicates: Vec<String>,
+    pub(crate) duplicates: Vec<String>,
+    pub(crate) delivery: Delivery,
+}
+
+/// How an object reaches the cluster.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Delivery {
+    /// Whether it belongs to a Helm release that the repository declares.
+    pub is_of_release: bool,
+    /// Whether it was rendered without some of the values that deploy it.
+    pub lacks_values: bool,
+    /// Whether a Flux Kustomization certainly applies it.
+    pub is_applied: bool,
+    /// Whether the repository enables the feature gate that its `minReplicas` needs.
+    pub may_scale_to_zero: bool,
+    /// If Flux applies it without a namespace: the severity, should its kind be namespaced.
+    pub missing_namespace: Option<Severity>,
+}
+
+impl Delivery {
+    /// Keeps the stricter of two ways in which the same object is deployed.
+    pub fn merge(&mut self, other: Delivery) {
+        self.is_of_release &= other.is_of_release;
+        self.is_applied |= other.is_applied;
+        self.lacks_values &= other.lacks_values;
+        if self.missing_namespace != Some(Severity::Error) {
+            self.missing_namespace = other.missing_namespace.or(self.missing_namespace);
+        }
+    }
 }
 
 /// Reads files, directories and `-` (standard input), except the paths that match `exclude`. It runs no program, so
@@ -92,8 +120,8 @@ pub fn is_crd(object: &Value) -> bool {
 
 impl Manifest {
     pub(crate) fn new(Fragment { value, place }: Fragment) -> Self {
-        let (unknowns, builds, versions, duplicates) = Default::default();
-        Manifest { value, place, origin: Origin::File, unknowns, builds, versions, duplicates }
+        let (unknowns, builds, versions, duplicates, delivery) = Default::default();
+        Manifest { value, place, origin: Origin::File, unknowns, builds, versions, duplicates, delivery }
     }
 
     /// Returns the names of the sets of objects that it is applied with: its builds, or else its directory.
@@ -133,6 +161,16 @@ impl Manifest {
         self.origin.trace(&self.value, &self.place, &path::parse(field, is_crd(&self.value)))
     }
 
+    /// Returns the value of a field, as the server names it.
+    pub(crate) fn field(&self, field: &str) -> Option<&Value> {
+        origin::follow(&self.value, &path::parse(field, is_crd(&self.value)))
+    }
+
+    /// Returns whether a field has its value from the `values.yaml` of its chart.
+    pub(crate) fn is_chart_default(&self, field: &str) -> bool {
+        matches!(&self.origin, Origin::Helm { layers } if layers.defaults.as_ref() == Some(&self.trace(field).0.name))
+    }
+
     pub(crate) fn has_duplicate_keys(&self) -> bool {
         !self.duplicates.is_empty()
     }
@@ -150,7 +188,8 @@ impl Manifest {
                 // The parser's line is that of the output.
                 _ => (self.line(""), text.split_once(": ").map_or(text.as_str(), |(_, message)| message)),
             };
-            self.finding_at((self.place.source(), line), Diagnostic::new(Severity::Warning, "", message))
+            let severity = if self.delivery.is_of_release { Severity::Note } else { Severity::Warning };
+            self.finding_at((self.place.source(), line), Diagnostic::new(severity, "", message))
         };
         let findings = self.duplicates.iter().map(duplicate).chain(diagnostics.into_iter().map(|d| self.finding(d)));
         findings.map(|finding| Finding { manifest: Some(index), ..finding }).collect()

@@ -8,7 +8,7 @@ use object::Value;
 use std::sync::Arc;
 
 /// How an object was produced.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Origin {
     /// It is written in a file.
     File,
@@ -16,6 +16,8 @@ pub(crate) enum Origin {
     Kustomize { base: Value, layers: Arc<Layers> },
     /// Helm rendered it. Its place is the template.
     Helm { layers: Arc<Layers> },
+    /// Helm rendered it from a remote chart. Its place is the declaration of the release.
+    Packed { layers: Arc<Layers> },
 }
 
 /// The inputs of one build that can override a base or a template, highest precedence first.
@@ -26,6 +28,8 @@ pub(crate) struct Layers {
     pub patches: Vec<Patch>,
     /// Kustomizations or values files.
     pub settings: Vec<Fragment>,
+    /// The name of a local chart's `values.yaml`.
+    pub defaults: Option<String>,
 }
 
 /// A strategic merge patch, or a list of JSON patch operations.
@@ -40,7 +44,9 @@ impl Origin {
     pub fn label(&self) -> Option<&str> {
         match self {
             Origin::File => None,
-            Origin::Kustomize { layers, .. } | Origin::Helm { layers } => layers.label.as_deref(),
+            Origin::Kustomize { layers, .. } | Origin::Helm { layers } | Origin::Packed { layers } => {
+                layers.label.as_deref()
+            }
         }
     }
 
@@ -54,7 +60,10 @@ impl Origin {
                 let field = Field { object, path: existing, value };
                 field.in_layers(base, layers).unwrap_or_else(|| (place, field.translate(base).0))
             }
-            Origin::Helm { layers } => match in_values(&layers.settings, place.source(), existing, value) {
+            Origin::Packed { layers } => {
+                in_values(&layers.settings, None, existing, value).unwrap_or((place, Vec::new()))
+            }
+            Origin::Helm { layers } => match in_values(&layers.settings, Some(place.source()), existing, value) {
                 Some(found) => found,
                 None => return (place.source(), in_template(place, type_of(object).2, path)),
             },
@@ -156,7 +165,7 @@ fn matching_item(items: &[Value], item: &Value, index: &str) -> Option<String> {
 
 impl Patch {
     /// Returns false if the patch is clearly meant for another object.
-    fn may_select(&self, object: &Value, base: &Value) -> bool {
+    pub fn may_select(&self, object: &Value, base: &Value) -> bool {
         let (kind, name) = match &self.target {
             Value::Null => (type_of(&self.content.value).2, self.content.value.name()),
             target => (target.str_at(&["kind"]).unwrap_or_default(), target.str_at(&["name"]).unwrap_or_default()),
@@ -182,14 +191,16 @@ fn accounts_for(written: &Value, value: &Value) -> bool {
 /// Finds the Helm value that a template inserted: an equal scalar whose key the field or the template names.
 fn in_values<'a>(
     files: &'a [Fragment],
-    template: &Source,
+    template: Option<&Source>,
     path: &[String],
     value: &Value,
 ) -> Option<(&'a Place, Vec<String>)> {
     let text = scalar_text(value)?;
     let is_equal = |written: &Value| scalar_text(written).is_some_and(|written| written == text);
     let has_same_key = |key: &str, written: &Value| path.last().is_some_and(|last| last == key) && is_equal(written);
-    let is_used = |key: &str, written: &Value| is_equal(written) && template.text.contains(&format!(".{key}"));
+    let is_used = |key: &str, written: &Value| {
+        is_equal(written) && template.is_none_or(|it| it.text.contains(&format!(".{key}")))
+    };
     let search = |is_source: &dyn Fn(&str, &Value) -> bool| {
         files.iter().find_map(|file| Some((&file.place, find(&file.value, "", is_source)?)))
     };
@@ -207,7 +218,7 @@ fn in_template(template: &Place, kind: &str, path: &[String]) -> usize {
     at.map_or(1, |index| index + 1)
 }
 
-fn scalar_text(value: &Value) -> Option<String> {
+pub(crate) fn scalar_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.to_string()),
         Value::Bool(_) | Value::Int(_) | Value::Float(_) => Some(object::json::to_string(value)),
@@ -225,7 +236,7 @@ fn find(value: &Value, key: &str, is_wanted: &dyn Fn(&str, &Value) -> bool) -> O
     }
 }
 
-fn follow<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
+pub(super) fn follow<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
     path.iter().try_fold(value, |value, step| step_into(value, step))
 }
 

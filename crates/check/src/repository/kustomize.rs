@@ -1,5 +1,6 @@
 //! Builds a planned kustomization with the user's `kustomize` or `kubectl`.
 
+use super::fields::list;
 use super::paths;
 use super::plan::{Plan, kustomization_file};
 use super::process::{self, RunError};
@@ -9,7 +10,7 @@ use crate::input::files::{self, is_excluded};
 use crate::input::origin::Origin;
 use crate::input::place::{Fragment, Place};
 use crate::input::{Manifest, file};
-use object::{Value, yaml};
+use object::{Value, map, yaml};
 use std::collections::HashMap;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,6 +18,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 const ORIGIN: &str = "config.kubernetes.io/origin";
+/// Numbers the objects of charts while kustomize transforms them.
+const INDEX: &str = "check.stanchion.dev/index";
+const RENDERED: &str = "stanchion-rendered.yaml";
 
 /// Returns the user's kustomize, or else kubectl, which contains it.
 pub(super) fn program() -> Option<PathBuf> {
@@ -29,9 +33,15 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
     if !plan.errors.is_empty() {
         return Build { findings: plan.errors.clone(), ..build };
     }
-    let output = run(context, program, directory, plan);
-    let is_partial = !plan.omissions.is_empty();
-    build.findings.clone_from(&plan.omissions);
+    plan.omissions.iter().for_each(|(gap, finding)| build.gap(*gap, finding.clone()));
+    let (mut is_partial, mut rendered) = (!plan.omissions.is_empty(), Rendered::default());
+    for chart in &plan.charts {
+        match chart.render(context, &mut build) {
+            Some(manifests) => rendered.add(&chart.directory, manifests),
+            None => is_partial = true,
+        }
+    }
+    let output = run(context, program, directory, plan, &rendered);
     let failure = |severity, cause: &str| place.finding(severity, format!("{} failed: {cause}", files::name(program)));
     match output.map(|output| file::output("the output", &output)) {
         Ok(Ok(manifests)) => {
@@ -41,7 +51,11 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
                 let Fragment { value: base, place } =
                     bases.take(&mut manifest).unwrap_or_else(|| Fragment { value: Value::Null, place: place.clone() });
                 manifest.relocate(place, Origin::Kustomize { base, layers: layers.clone() });
-                build.manifests.push(manifest);
+                build.manifests.push(Manifest {
+                    builds: Vec::new(),
+                    versions: Vec::new(),
+                    ..rendered.restore(manifest)
+                });
             }
             build.manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
         }
@@ -62,29 +76,103 @@ pub(super) fn build(context: &Context<'_>, program: &Path, directory: &Path, pla
     build
 }
 
-fn run(context: &Context<'_>, program: &Path, directory: &Path, plan: &Plan) -> Result<Vec<u8>, RunError> {
+/// Applies the patches and images of a Flux post-renderer to the objects of a release.
+pub(super) fn transform(
+    context: &Context<'_>,
+    program: &Path,
+    manifests: Vec<Manifest>,
+    options: &Value,
+) -> Result<Vec<Manifest>, RunError> {
+    let as_text = |patch: &Value| patch.as_str().map_or_else(|| yaml::to_string_unfolded(patch), str::to_owned);
+    // Only these fields are copied, because others could name files or URLs.
+    let patch = |entry: &Value| map! { "patch" => as_text(entry.get("patch").unwrap_or(entry)), "target" => entry.get("target").cloned() };
+    let patches =
+        ["patches", "patchesStrategicMerge", "patchesJson6902"].into_iter().flat_map(|key| list(options, &[key]));
+    let kustomization =
+        map! { "patches" => patches.map(patch).collect::<Vec<_>>(), "images" => list(options, &["images"]).to_vec() };
+    let (directory, mut rendered) = (Path::new("/release"), Rendered::default());
+    let plan = Plan { kustomizations: [(directory.to_owned(), kustomization.into())].into(), ..Plan::default() };
+    // Hooks can repeat the names of other objects, or have none, which kustomize rejects.
+    let mut seen = std::collections::HashSet::new();
+    let is_unique =
+        |it: &Manifest| super::duplicates::identity(it).is_some_and(|identity| seen.insert(identity.join("/")));
+    let (unique, others): (Vec<_>, Vec<_>) = manifests.into_iter().partition(is_unique);
+    rendered.add(directory, unique);
+    let output = run(context, program, directory, &plan, &rendered)?;
+    let output = file::output("the output", &output).map_err(|finding| RunError::Failed(finding.message))?;
+    Ok(output.into_iter().map(|manifest| rendered.restore(manifest)).chain(others).collect())
+}
+
+/// The objects of charts that are resources of a build.
+#[derive(Default)]
+struct Rendered {
+    manifests: Vec<Manifest>,
+    /// Their YAML, by the directory of the kustomization.
+    files: HashMap<PathBuf, String>,
+}
+
+impl Rendered {
+    fn add(&mut self, directory: &Path, manifests: Vec<Manifest>) {
+        let text = self.files.entry(directory.to_owned()).or_default();
+        for mut manifest in manifests {
+            let mut value = std::mem::take(&mut manifest.value);
+            value.set_at(&["metadata", "annotations", INDEX], self.manifests.len().to_string().into());
+            *text += &format!("---\n{}", yaml::to_string_unfolded(&value));
+            self.manifests.push(manifest);
+        }
+    }
+
+    /// Gives an object of the output the origin that it had before the build, if it is from a chart.
+    fn restore(&self, mut built: Manifest) -> Manifest {
+        let index = take_annotation(&mut built.value, INDEX).and_then(|index| index.as_str()?.parse::<usize>().ok());
+        match index.and_then(|index| self.manifests.get(index)) {
+            Some(original) => Manifest { value: built.value, ..original.clone() },
+            None => built,
+        }
+    }
+}
+
+fn take_annotation(object: &mut Value, key: &str) -> Option<Value> {
+    let annotation = object.remove_at(&["metadata", "annotations", key])?;
+    if object.at(&["metadata", "annotations"])?.as_object()?.is_empty() {
+        object.remove_at(&["metadata", "annotations"]);
+    }
+    Some(annotation)
+}
+
+fn run(
+    context: &Context<'_>,
+    program: &Path,
+    directory: &Path,
+    plan: &Plan,
+    rendered: &Rendered,
+) -> Result<Vec<u8>, RunError> {
     let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
     let root = temporary.path().canonicalize()?;
-    stage(&root, plan)?;
+    stage(&root, plan, rendered)?;
     let mut command = Command::new(program);
     command.arg(if files::name(program) == "kubectl" { "kustomize" } else { "build" });
     // The files are links, and Flux allows files outside the directory too.
     command.arg(mirror(&root, directory)).arg("--load-restrictor=LoadRestrictionsNone");
-    if !context.sources.remote_bases {
-        process::disable_network(&mut command);
-    }
-    process::run(&mut command, context.sources.timeout).map_err(|error| match error {
-        RunError::Failed(cause) => RunError::Failed(cause.replace(&*root.to_string_lossy(), "")),
-        other => other,
-    })
+    let output = match context.sources.remote_bases {
+        true => process::run(&mut command, context.sources.timeout),
+        false => context.cache.run(&mut command, &root),
+    };
+    output.map_err(|error| error.replace(&root.to_string_lossy(), ""))
 }
 
 /// Recreates the planned part of the file system below `root`.
-fn stage(root: &Path, plan: &Plan) -> io::Result<()> {
+fn stage(root: &Path, plan: &Plan, rendered: &Rendered) -> io::Result<()> {
     // Links come last, so that nothing is written through one.
     for (directory, kustomization) in &plan.kustomizations {
         std::fs::create_dir_all(mirror(root, directory))?;
-        std::fs::write(mirror(root, directory).join("kustomization.yaml"), yaml::to_string_unfolded(kustomization))?;
+        let mut kustomization = kustomization.clone();
+        if let Some(text) = rendered.files.get(directory) {
+            std::fs::write(mirror(root, directory).join(RENDERED), text)?;
+            let resources = [list(&kustomization, &["resources"]), &[RENDERED.into()]].concat();
+            kustomization.set_at(&["resources"], resources.into());
+        }
+        std::fs::write(mirror(root, directory).join("kustomization.yaml"), yaml::to_string_unfolded(&kustomization))?;
     }
     for (file, link) in plan.files.iter().map(|file| (file, mirror(root, file))).filter(|(_, link)| !link.exists()) {
         std::fs::create_dir_all(link.parent().unwrap_or(root))?;
@@ -107,10 +195,7 @@ struct Bases<'a> {
 impl Bases<'_> {
     /// Removes the annotation in which kustomize names the file, and returns the object's document in that file.
     fn take(&mut self, manifest: &mut Manifest) -> Option<Fragment> {
-        let annotation = manifest.value.remove_at(&["metadata", "annotations", ORIGIN])?;
-        if manifest.value.at(&["metadata", "annotations"])?.as_object()?.is_empty() {
-            manifest.value.remove_at(&["metadata", "annotations"]);
-        }
+        let annotation = take_annotation(&mut manifest.value, ORIGIN)?;
         let origin = yaml::parse(annotation.as_str()?.as_bytes()).ok().filter(|origin| origin.get("repo").is_none())?;
         let name = origin.str_at(&["path"]).or(origin.str_at(&["configuredIn"]))?;
         let path = paths::clean(&self.directory.join(name));

@@ -1,26 +1,45 @@
 //! Reads a repository as it would be applied: kustomizations built, charts rendered and variables substituted.
 
 mod argo;
+mod build;
+mod cache;
+mod deployments;
 mod duplicates;
+mod envsubst;
+mod fields;
 mod flux;
+mod gates;
 mod helm;
+mod inflation;
 mod kustomize;
+mod other_tools;
 mod overlays;
 mod paths;
 mod plan;
 mod process;
+mod pull;
+mod references;
+mod source_paths;
+mod standalone;
 mod unused;
 mod variables;
+mod vela;
+mod wildcard;
 
+pub use helm::RemoteChart;
+pub use pull::{PullError, PullOptions, Pulled, pull};
 pub use variables::is_variable_name;
 
+use crate::coverage::{Coverage, Gap};
 use crate::finding::{Finding, Severity};
 use crate::input::files::{self, File, Selection};
 use crate::input::origin::Origin;
 use crate::input::{Input, Manifest, Pattern, file};
 use crate::parallel;
+use build::Build;
+use deployments::Deployer;
 use object::internal::version::Version;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -54,6 +73,12 @@ pub struct Sources {
     pub remote_bases: bool,
     /// The time limit of one build.
     pub timeout: Duration,
+    /// The absolute path of the directory with remote charts and earlier builds.
+    pub cache: Option<PathBuf>,
+    /// Whether to reuse and store the output of builds.
+    pub caches_builds: bool,
+    /// Whether missing coverage is an error.
+    pub require_coverage: bool,
 }
 
 /// A chart and the settings of one release.
@@ -73,95 +98,78 @@ pub struct Chart {
 struct Context<'a> {
     sources: &'a Sources,
     names: paths::Names,
-    variables: variables::Variables,
+    variables: envsubst::Variables,
+    cache: cache::Cache,
+    /// The API versions that the files define, and those that they use.
+    custom_types: [BTreeSet<String>; 2],
 }
 
-/// The result of one or more builds.
-#[derive(Default)]
-struct Build {
-    manifests: Vec<Manifest>,
-    findings: Vec<Finding>,
-    /// The canonical paths of the inputs, which are not validated alone.
-    covered: HashSet<PathBuf>,
-}
-
-impl Build {
-    fn not_run(finding: Finding) -> Build {
-        Build { findings: vec![finding], ..Build::default() }
+impl Context<'_> {
+    /// Returns whether the user has excluded a canonical path.
+    fn excludes(&self, path: &Path) -> bool {
+        !self.sources.exclude.is_empty() && files::is_excluded(Path::new(&self.names.of(path)), &self.sources.exclude)
     }
 
-    fn append(&mut self, other: Build) {
-        self.manifests.extend(other.manifests);
-        self.findings.extend(other.findings);
-        self.covered.extend(other.covered);
-    }
-
-    fn covers(&self, file: &File) -> bool {
-        !self.covered.is_empty() && file.path.canonicalize().is_ok_and(|path| self.covered.contains(&path))
-    }
-
-    /// Keeps one copy of the findings and the objects that several builds have in common.
-    fn deduplicate(&mut self) {
-        let mut seen = HashSet::new();
-        self.findings.retain(|finding| seen.insert((finding.file.clone(), finding.line, finding.message.clone())));
-        let mut positions = HashMap::new();
-        for manifest in std::mem::take(&mut self.manifests) {
-            let key = (manifest.file().to_owned(), object::json::to_string(&manifest.value));
-            let position = *positions.entry(key).or_insert(self.manifests.len());
-            match self.manifests.get_mut(position) {
-                Some(first) => {
-                    add_missing(&mut first.builds, manifest.builds);
-                    add_missing(&mut first.versions, manifest.versions);
-                    first.unknowns.unset.extend(manifest.unknowns.unset);
-                }
-                None => self.manifests.push(manifest),
-            }
-        }
+    /// Records that a chart is needed, and returns its archive if the cache has it.
+    fn archive(&self, chart: &RemoteChart, build: &mut Build) -> Option<PathBuf> {
+        build.remote_charts.insert(chart.is_known().then(|| chart.clone())?);
+        Some(chart.archive(self.sources.cache.as_ref()?)).filter(|archive| archive.is_file())
     }
 }
 
-fn add_missing<T: PartialEq>(list: &mut Vec<T>, mut items: Vec<T>) {
-    items.retain(|item| !list.contains(item));
-    list.append(&mut items);
-}
-
-/// Returns the objects that applying the repository would send to a cluster.
-pub fn read(sources: &Sources) -> Input {
-    let context = Context {
+/// Returns the objects that applying the repository would send to a cluster, and what remains unknown.
+pub fn read(sources: &Sources) -> (Input, Coverage) {
+    let builds = sources.cache.as_ref().filter(|_| sources.caches_builds).map(|cache| cache.join("builds"));
+    let mut context = Context {
         sources,
         names: paths::Names::new(&sources.paths),
         variables: sources.variables.iter().map(|(name, value)| (name.clone(), Some(value.clone()))).collect(),
+        cache: cache::Cache::new(builds.clone(), sources.timeout),
+        custom_types: Default::default(),
     };
     let selection = select(sources);
     let parsed = parallel::map(&selection.files, file::manifests);
-    let build = build(&context, &selection, &parsed);
+    let mut build = build(&mut context, &selection, &parsed);
     let mut input = Input { findings: selection.findings, ..Input::default() };
     for (file, mut parsed) in selection.files.iter().zip(parsed).filter(|(file, _)| !build.covers(file)) {
-        parsed.iter_mut().for_each(|manifests| prepare(&context, manifests));
+        parsed.iter_mut().for_each(|manifests| prepare_file(&context, manifests));
         input.add(if file.is_fragment { Err(file.unbuilt()) } else { parsed });
     }
     input.findings.extend(duplicates::in_files(&input.manifests));
+    input.files += build.manifests.iter().map(Manifest::file).collect::<HashSet<_>>().len();
+    input.manifests.append(&mut build.manifests);
+    other_tools::report_generators(&input.manifests, &mut build);
+    let templates = input.findings.iter().filter(|finding| finding.message == file::TEMPLATE);
+    build.gaps.extend(templates.map(|finding| (build::key(finding), Gap::OtherTool)));
     // A named file has already been reported if it is unreadable.
     let reported: HashSet<_> = input.findings.iter().map(|f| (f.file.clone(), f.message.clone())).collect();
     input
         .findings
-        .extend(build.findings.into_iter().filter(|f| !reported.contains(&(f.file.clone(), f.message.clone()))));
-    input.files += build.manifests.iter().map(Manifest::file).collect::<HashSet<_>>().len();
-    input.manifests.extend(build.manifests);
+        .extend(build.findings.drain(..).filter(|f| !reported.contains(&(f.file.clone(), f.message.clone()))));
+    if let Some((directory, error)) = builds.zip(context.cache.failure.get()) {
+        let message = format!("failed to write to the cache: {error}; see --cache-dir and --no-build-cache");
+        input.findings.push(Finding::in_file(Severity::Note, &directory.display().to_string(), 0, message));
+    }
     input.warn_if_empty(&sources.paths);
+    if sources.require_coverage {
+        let gaps = input.findings.iter_mut().filter(|finding| build.gaps.contains_key(&build::key(finding)));
+        gaps.for_each(|finding| finding.severity = Severity::Error);
+    }
     skip_kinds(&mut input, &sources.skip_kinds);
-    input
+    let mut gaps = BTreeMap::new();
+    build.gaps.into_values().for_each(|gap| *gaps.entry(gap).or_default() += 1);
+    (input, Coverage { releases: build.releases.into_values().collect(), gaps, charts: build.remote_charts })
 }
 
 /// Like [`read`], for the deployed version of the repository at `paths`, whose faults must not fail the check.
 pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Input {
-    let mut sources = Sources { paths: paths.to_vec(), ..current.clone() };
+    let mut sources = Sources { paths: paths.to_vec(), require_coverage: false, ..current.clone() };
     if !current.charts.is_empty() {
         let found = files::select(paths, &current.exclude).charts;
         sources.charts = current.charts.iter().filter_map(|chart| chart.moved_to_one_of(&found)).collect();
     }
-    let mut input = read(&sources);
-    input.findings.retain(|finding| finding.kind.is_empty());
+    let (mut input, _) = read(&sources);
+    input.findings.retain(|finding| finding.kind.is_empty() && finding.severity != Severity::Note);
     input.findings.iter_mut().filter(|f| f.severity == Severity::Error).for_each(|f| f.severity = Severity::Warning);
     // Overlays for different clusters give one object different content, and only one of them can be stored.
     let mut counts: HashMap<_, usize> = HashMap::new();
@@ -177,7 +185,9 @@ pub fn read_previous(current: &Sources, paths: &[PathBuf]) -> Input {
             "not checked as updates: {} objects that differ between builds; check each overlay alone",
             ambiguous.len()
         );
-        input.findings.push(Finding::in_file(Severity::Warning, first.file(), 0, message));
+        let is_optional = !current.require_coverage && ambiguous.iter().all(|it| it.delivery.is_of_release);
+        let severity = if is_optional { Severity::Note } else { Severity::Warning };
+        input.findings.push(Finding::in_file(severity, first.file(), 0, message));
     }
     input
 }
@@ -212,26 +222,55 @@ fn select(sources: &Sources) -> Selection {
     selection
 }
 
-fn build(context: &Context<'_>, selection: &Selection, parsed: &[Result<Vec<Manifest>, Finding>]) -> Build {
+fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<Manifest>, Finding>]) -> Build {
+    let (mut build, files) =
+        (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
+    let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
+    let helmfiles = skipped.chain(&selection.templates).filter(|path| other_tools::is_helmfile(path));
+    other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
+    let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     if !context.sources.build {
-        return Build {
-            findings: selection.charts.iter().filter_map(|c| files::unrendered(c)).collect(),
-            ..Build::default()
-        };
+        selection
+            .charts
+            .iter()
+            .filter_map(|chart| files::unrendered(chart))
+            .for_each(|it| build.gap(Gap::NotBuilt, it));
+        deployments::report_unbuilt(&written, &mut build);
+        return build;
     }
-    // The Flux objects in a pipe or in a named file are validated, but their paths are not followed.
-    let found = selection.files.iter().zip(parsed).filter(|(file, _)| file.is_optional && !file.is_fragment);
-    let found: Vec<&Manifest> = found.flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
-    let all: Vec<&Manifest> = parsed.iter().flatten().flatten().collect();
-    let rendered = helm::render_all(context, &selection.charts, &all);
-    let mut build = overlays::build_all(context, selection, &found, &rendered.manifests);
-    build.append(rendered);
+    let may_deploy = |it: &&Manifest| flux::is_flux(it) || Deployer::of(it).is_some();
+    if selection.charts.is_empty() && selection.kustomizations.is_empty() && !written.iter().any(may_deploy) {
+        return build;
+    }
+    // The Flux Kustomizations in a pipe or in a named file are validated, but their paths are not followed.
+    let [found, named] = [true, false].map(|is_optional| -> Vec<&Manifest> {
+        files().filter(|(file, _)| file.is_optional == is_optional).flat_map(|(_, all)| all.iter().flatten()).collect()
+    });
+    for flux in named.into_iter().filter_map(flux::Kustomization::of) {
+        helm::Owner::new(&flux.manifest, "spec").skip(
+            Gap::OutsidePaths,
+            "path",
+            "only the Kustomizations in a directory are followed",
+            &mut build,
+        );
+    }
+    context.custom_types = helm::custom_types(&written);
+    let mut build = deployments::follow(context, selection, &written, &found, build);
     build.deduplicate();
+    gates::mark_scale_to_zero(context, &mut build.manifests);
     build
 }
 
+/// Replaces the encrypted values and the variables of an object that Flux is not known to apply.
+fn prepare(context: &Context<'_>, manifest: &mut Manifest) {
+    manifest.unknowns.hide_encrypted(&mut manifest.value);
+    if !manifest.delivery.is_of_release {
+        variables::substitute_cautiously(manifest, &context.variables);
+    }
+}
+
 /// Prepares the objects of a file that no build includes.
-fn prepare(context: &Context<'_>, manifests: &mut [Manifest]) {
+fn prepare_file(context: &Context<'_>, manifests: &mut [Manifest]) {
     let Some(source) = manifests.first().map(|first| first.place.source().clone()) else { return };
     let has_variables = source.text.contains("${");
     for manifest in manifests.iter_mut() {
@@ -253,7 +292,7 @@ fn skip_kinds(input: &mut Input, kinds: &[String]) {
             None => manifest.kind() == kind,
         };
         let skipped: Vec<_> = input.manifests.extract_if(.., is_skipped).collect();
-        input.findings.retain(|finding| finding.kind != *kind);
+        input.findings.retain(|finding| finding.kind != *kind || finding.severity == Severity::Error);
         if let Some(first) = skipped.first() {
             let message = format!("skipped: all objects of kind {kind} ({})", skipped.len());
             input.findings.push(Finding::in_file(Severity::Note, first.file(), first.line(""), message));

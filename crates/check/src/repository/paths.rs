@@ -6,6 +6,8 @@ use std::path::{Component, Path, PathBuf};
 pub(super) struct Names {
     /// The canonical and the given form of each directory that the user named.
     roots: Vec<(PathBuf, PathBuf)>,
+    /// The canonical form of each file and directory that the user named.
+    checked: Vec<PathBuf>,
     working_directory: PathBuf,
 }
 
@@ -17,7 +19,8 @@ impl Names {
         };
         let mut roots: Vec<_> = paths.iter().filter_map(root).collect();
         roots.dedup();
-        Names { roots, working_directory: std::env::current_dir().unwrap_or_default() }
+        let checked = paths.iter().flat_map(|path| path.canonicalize()).collect();
+        Names { roots, checked, working_directory: std::env::current_dir().unwrap_or_default() }
     }
 
     pub fn of(&self, path: &Path) -> String {
@@ -32,14 +35,26 @@ impl Names {
         }
     }
 
-    /// Returns the canonical directory of the first of `paths` that exists. A GitOps source's root is not always the
-    /// repository's, so each directory above `file` is tried, from the top down.
-    pub fn find_directory(&self, file: &str, paths: &[PathBuf]) -> Option<PathBuf> {
+    /// Returns whether the user's paths include a canonical path.
+    pub fn is_checked(&self, path: &Path) -> bool {
+        self.checked.iter().any(|named| path.starts_with(named))
+    }
+
+    /// Returns a root, and the canonical form of the first of `paths` below it that is wanted. A GitOps source's root
+    /// is not always the repository's, so each directory above `file` is tried, from the top down.
+    pub fn find(&self, file: &str, paths: &[PathBuf], is_wanted: impl Fn(&Path) -> bool) -> Option<(PathBuf, PathBuf)> {
         let file = Path::new(file).canonicalize().ok()?;
         let top = self.top_of(&file)?;
         let roots: Vec<_> = file.ancestors().skip(1).filter(|root| root.starts_with(top)).collect();
-        let joined = roots.iter().rev().flat_map(|root| paths.iter().map(|path| root.join(path)));
-        joined.filter_map(|path| path.canonicalize().ok()).find(|path| path.is_dir())
+        let pairs = roots.into_iter().rev().flat_map(|root| paths.iter().map(move |path| (root, root.join(path))));
+        pairs
+            .filter_map(|(root, path)| Some((root.to_owned(), path.canonicalize().ok()?)))
+            .find(|(_, path)| is_wanted(path))
+    }
+
+    /// Like [`Self::top_of`], for a file as findings name it.
+    pub fn top(&self, file: &str) -> Option<PathBuf> {
+        self.top_of(&Path::new(file).canonicalize().ok()?).map(Path::to_owned)
     }
 
     /// Returns the top of the repository that contains a file: the Git work tree, or else the working directory or
@@ -79,4 +94,16 @@ pub(super) fn shared_depth(a: &Path, b: &Path) -> usize {
 /// Returns the canonical form of a path, or an empty path if it does not exist.
 pub(super) fn canonical(path: impl AsRef<Path>) -> PathBuf {
     path.as_ref().canonicalize().unwrap_or_default()
+}
+
+/// Returns a path of a source, relative to its root.
+pub(super) fn within(written: &str) -> PathBuf {
+    clean(Path::new(written.trim_start_matches('/')))
+}
+
+/// Returns the existing paths that a glob pattern matches below a directory, in name order.
+pub(super) fn expand(directory: &Path, pattern: &str) -> Vec<PathBuf> {
+    let escaped = PathBuf::from(glob::Pattern::escape(&directory.to_string_lossy()));
+    let pattern = clean(&escaped.join(pattern.trim_start_matches('/')));
+    glob::glob(&pattern.to_string_lossy()).into_iter().flatten().flatten().collect()
 }

@@ -3,9 +3,12 @@
 //! kustomize has no option that forbids remote bases. It therefore gets edited copies of the kustomizations, without
 //! the entries that need the network or a plugin, and links to the files that they name.
 
+use super::fields::{given, text};
+use super::inflation::Inflation;
 use super::paths::{self, Names};
+use crate::coverage::Gap;
 use crate::finding::{Finding, Severity};
-use crate::input::files::{self, KUSTOMIZATIONS};
+use crate::input::files::KUSTOMIZATIONS;
 use crate::input::origin::{Layers, Patch};
 use crate::input::place::{Fragment, Place};
 use crate::input::{file, type_of};
@@ -32,7 +35,11 @@ pub(super) struct Plan {
     pub inputs: HashSet<PathBuf>,
     pub layers: Layers,
     /// The entries that were left out.
-    pub omissions: Vec<Finding>,
+    pub omissions: Vec<(Gap, Finding)>,
+    /// The charts to render first.
+    pub charts: Vec<Inflation>,
+    /// The entries for files outside their kustomization's directory.
+    pub unrestricted: Vec<Place>,
     /// The reasons why the build would fail.
     pub errors: Vec<Finding>,
 }
@@ -95,6 +102,8 @@ impl<'a> Planner<'a> {
         let patches = self.patches(directory, &kustomization);
         self.plan.layers.patches.extend(patches.into_iter().rev());
         self.plan.layers.settings.push(kustomization.clone());
+        let home = directory.join(given(&kustomization.value, &["helmGlobals", "chartHome"]).unwrap_or("charts"));
+        let namespace = text(&kustomization.value, &["namespace"]).to_owned();
         let Fragment { value: Value::Object(mut fields), place } = kustomization else {
             self.fail(&kustomization.place, "a kustomization must be a mapping".to_owned());
             return Map::new();
@@ -108,9 +117,15 @@ impl<'a> Planner<'a> {
                 "generators" | "transformers" | "validators" => {
                     retain(value, &place, |entry, at| self.plugin(directory, entry, at))
                 }
-                "helmcharts" | "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
-                    let name = chart.str_at(&["name"]).or(chart.str_at(&["chartName"])).unwrap_or_default();
-                    self.omit(at, format!("the chart {name} needs kustomize's Helm plugin"))
+                "helmcharts" => retain(value, &place, |chart, at| {
+                    let entry = Fragment { value: chart.clone(), place: at.clone() };
+                    let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());
+                    self.plan.charts.push(Inflation { directory, home, namespace, entry });
+                    false
+                }),
+                "helmchartinflationgenerator" => retain(value, &place, |chart, at| {
+                    let name = text(chart, &["chartName"]);
+                    self.omit(Gap::OtherTool, at, format!("the chart {name} needs kustomize's Helm plugin"))
                 }),
                 _ => self.field(directory, key, value, &place),
             }
@@ -140,9 +155,13 @@ impl<'a> Planner<'a> {
             }
             // A Helm post-renderer writes the chart's output to a file, and then runs kustomize.
             Err(_) if directory.join("Chart.yaml").exists() => {
-                return self.omit(place, format!("{text} does not exist, and is probably the output of Helm"));
+                return self.omit(
+                    Gap::OtherTool,
+                    place,
+                    format!("{text} does not exist, and is probably the output of Helm"),
+                );
             }
-            _ if self.link(&path, text, place) => {}
+            _ if self.link(directory, text, place) => {}
             _ => return false,
         }
         // With a leading dot, kustomize cannot mistake it for a repository.
@@ -159,13 +178,19 @@ impl<'a> Planner<'a> {
             _ if is_remote(&text) => return true,
             _ => match self.plugin_configurations(&paths::clean(&directory.join(&text)), 0) {
                 Some(configurations) => configurations,
-                None => return self.omit(place, format!("{text} builds the configuration of a plugin")),
+                None => {
+                    return self.omit(Gap::OtherTool, place, format!("{text} builds the configuration of a plugin"));
+                }
             },
         };
         configurations.into_iter().all(|Fragment { mut value, place: at }| {
             let kind = type_of(&value).2;
             if value.str_at(&["apiVersion"]) != Some("builtin") || kind == "HelmChartInflationGenerator" {
-                return self.omit(place, format!("{kind} is a plugin of kustomize, and plugins are not run"));
+                return self.omit(
+                    Gap::OtherTool,
+                    place,
+                    format!("{kind} is a plugin of kustomize, and plugins are not run"),
+                );
             }
             let before = self.plan.omissions.len();
             self.references(directory, &mut value, &at, false);
@@ -209,26 +234,29 @@ impl<'a> Planner<'a> {
             Value::Array(_) => retain(value, place, |item, at| self.references(directory, item, at, is_file)),
             Value::String(text) if !is_file || text.is_empty() || is_inline(text) => true,
             Value::String(text) if text.contains("://") => self.remote(text, place),
-            Value::String(text) => self.link(&paths::clean(&directory.join(&**text)), text, place),
+            Value::String(text) => self.link(directory, text, place),
             _ => true,
         }
     }
 
-    fn link(&mut self, path: &Path, text: &str, place: &Place) -> bool {
+    fn link(&mut self, directory: &Path, text: &str, place: &Place) -> bool {
+        let path = paths::clean(&directory.join(text));
         if !path.is_file() {
             return self.fail(place, format!("{text}: no such file"));
         }
         self.plan.inputs.extend(path.canonicalize());
-        self.plan.files.insert(path.to_owned());
+        self.plan.unrestricted.extend((!path.starts_with(directory)).then(|| place.clone()));
+        self.plan.files.insert(path);
         true
     }
 
     fn remote(&mut self, url: &str, place: &Place) -> bool {
-        self.allows_remote || self.omit(place, format!("{url} is remote; --remote-bases lets kustomize fetch it"))
+        self.allows_remote
+            || self.omit(Gap::RemoteBase, place, format!("{url} is remote; --remote-bases lets kustomize fetch it"))
     }
 
-    fn omit(&mut self, place: &Place, reason: String) -> bool {
-        self.plan.omissions.push(place.finding(Severity::Warning, format!("not checked: {reason}")));
+    fn omit(&mut self, gap: Gap, place: &Place, reason: String) -> bool {
+        self.plan.omissions.push((gap, place.finding(Severity::Warning, format!("not checked: {reason}"))));
         false
     }
 
@@ -259,20 +287,6 @@ impl<'a> Planner<'a> {
         }
         out
     }
-}
-
-/// Lists what Flux builds in a directory without a kustomization: its manifests, and the kustomizations below it.
-pub(super) fn implied_resources(directory: &Path, is_resource: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut entries: Vec<_> =
-        entries.map(|entry| (entry.path(), entry.file_type().is_ok_and(|t| t.is_dir()))).collect();
-    entries.sort();
-    let expand = |(path, is_directory): (PathBuf, bool)| match is_directory {
-        true if files::name(&path) == ".git" || path.join("Chart.yaml").exists() => Vec::new(),
-        true if kustomization_file(&path).is_none() => implied_resources(&path, is_resource),
-        _ => is_resource(&path).then_some(path).into_iter().collect(),
-    };
-    entries.into_iter().flat_map(expand).collect()
 }
 
 /// Keeps the items of a list that `keep` accepts. Anything but a list is left for kustomize to reject.

@@ -28,6 +28,14 @@ pub(super) enum RunError {
 }
 
 impl RunError {
+    /// Replaces a temporary path in the program's message.
+    pub fn replace(self, path: &str, name: &str) -> Self {
+        match self {
+            RunError::Failed(message) => RunError::Failed(message.replace(path, name)),
+            other => other,
+        }
+    }
+
     /// Returns whether the program failed because [`disable_network`] stopped a request.
     pub fn needs_network(&self) -> bool {
         matches!(self, RunError::Failed(message) if message.contains("proxyconnect"))

@@ -1,21 +1,21 @@
 //! Variables of the form `${NAME}`, as Flux substitutes them after a build.
 
+use super::envsubst::{self, Variables};
+use crate::field;
+use crate::finding::{Diagnostic, Severity};
 use crate::input::{Manifest, is_crd};
-use crate::unknown::{self, Unknowns};
+use crate::unknown::{self};
 use object::{Value, yaml};
-use std::collections::BTreeMap;
 
 const SWITCH: &str = "kustomize.toolkit.fluxcd.io/substitute";
-const MAX_NESTING: usize = 16;
-
-/// Values by name. `None` is a variable that is set to an unknown value, so that its default does not apply.
-pub(super) type Variables = BTreeMap<String, Option<String>>;
 
 /// The variables of a Flux Kustomization.
 pub(super) struct PostBuild {
     pub variables: Variables,
     /// Whether all their sources are among the files, so that no other variable is set.
     pub is_complete: bool,
+    /// False if all sources are optional and may be absent, in which case Flux substitutes nothing.
+    pub is_certain: bool,
 }
 
 /// Returns whether Flux accepts the name of a variable.
@@ -29,19 +29,39 @@ fn name_length(text: &str) -> usize {
 }
 
 /// Substitutes in the object's YAML text, like Flux. A value that looks like a number therefore becomes one.
-pub(super) fn substitute(
-    manifest: &mut Manifest,
-    PostBuild { variables, is_complete }: &PostBuild,
-) -> Result<(), String> {
+/// Returns each variable that is certainly not set, with a field that uses it.
+pub(super) fn substitute(manifest: &mut Manifest, post_build: &PostBuild) -> Result<Vec<(String, String)>, Diagnostic> {
     let text = if is_disabled(&manifest.value) { String::new() } else { yaml::to_string_unfolded(&manifest.value) };
-    if text.contains('$') {
-        let text = Expansion { variables, unknowns: &mut manifest.unknowns }.text(&text, 0);
-        if !is_complete {
-            manifest.unknowns.unset.clear();
-        }
-        manifest.value = yaml::parse(text.as_bytes())?;
+    if !text.contains('$') {
+        return Ok(Vec::new());
     }
-    Ok(())
+    let field_with = |part: &str| {
+        let mut leaves = field::leaves("", &manifest.value).into_iter();
+        leaves
+            .rfind(|(_, value)| value.as_str().is_some_and(|it| it.contains(part)))
+            .map(|(path, _)| path)
+            .unwrap_or_default()
+    };
+    let is_secret = manifest.kind() == "Secret";
+    let expanded =
+        envsubst::expand(&text, &post_build.variables, &mut manifest.unknowns).map_err(|(error, rest)| {
+            let expression = format!("{:.60}", rest.split_inclusive(['}', '\n']).next().unwrap_or_default().trim_end());
+            let shown = if is_secret { "an expression" } else { &expression };
+            let message = format!("Flux cannot substitute {shown}: {error}; write $${{ for a literal ${{");
+            Diagnostic::new(Severity::Error, &field_with(&expression), message)
+        })?;
+    if !post_build.is_complete {
+        manifest.unknowns.unset.clear();
+    }
+    let unset = manifest.unknowns.unset.iter().map(|name| (name.clone(), field_with(&format!("${{{name}")))).collect();
+    manifest.value = yaml::parse(expanded.as_bytes()).map_err(|cause| {
+        Diagnostic::new(
+            Severity::Error,
+            "",
+            format!("the object is not valid YAML after substituting variables: {cause}"),
+        )
+    })?;
+    Ok(unset)
 }
 
 /// Substitutes in an object that is not known to pass through Flux. This leaves scripts alone, and changes the type of
@@ -50,19 +70,24 @@ pub(super) fn substitute_cautiously(manifest: &mut Manifest, variables: &Variabl
     if is_disabled(&manifest.value) || is_crd(&manifest.value) {
         return;
     }
-    let mut expansion = Expansion { variables, unknowns: &mut manifest.unknowns };
+    let unknowns = &mut manifest.unknowns;
     unknown::rewrite(&mut manifest.value, &mut |text| {
         if !text.contains("${") || text.contains('\n') {
             return None;
         }
-        let expanded = expansion.text(text, 0);
-        expansion.unknowns.is_unexpected |= unknown::has_placeholder(&expanded);
+        let has_name = text.split("${").skip(1).any(|rest| name_length(rest) > 0 && rest.contains('}'));
+        let expanded = match has_name.then(|| envsubst::expand(text, variables, unknowns))? {
+            Ok(expanded) => expanded,
+            // Another tool may accept the expression.
+            Err(_) => unknowns.placeholder(text),
+        };
+        unknowns.is_unexpected |= unknown::has_placeholder(&expanded);
         let is_set = text.strip_prefix("${").is_some_and(|rest| variables.contains_key(&rest[..name_length(rest)]));
         Some(match yaml::parse(expanded.as_bytes()) {
             Ok(value @ (Value::Int(_) | Value::Float(_) | Value::Bool(_))) if is_set => value,
             Ok(Value::Int(_) | Value::Float(_) | Value::Bool(_)) => {
-                expansion.unknowns.is_unexpected = true;
-                expansion.unknowns.placeholder(text).into()
+                unknowns.is_unexpected = true;
+                unknowns.placeholder(text).into()
             }
             _ => expanded.into(),
         })
@@ -71,79 +96,4 @@ pub(super) fn substitute_cautiously(manifest: &mut Manifest, variables: &Variabl
 
 fn is_disabled(object: &Value) -> bool {
     [object.label(SWITCH), object.annotation(SWITCH)].contains(&Some("disabled"))
-}
-
-struct Expansion<'a> {
-    variables: &'a Variables,
-    unknowns: &'a mut Unknowns,
-}
-
-impl Expansion<'_> {
-    fn text(&mut self, mut rest: &str, depth: usize) -> String {
-        let mut out = String::new();
-        while let Some((before, after)) = rest.split_once('$') {
-            out += before;
-            if let Some(body) = braced(after).filter(|body| name_length(body) > 0) {
-                out += &self.expression(body, depth);
-                rest = &after[body.len() + 2..];
-            } else {
-                out.push('$');
-                // `$$` is an escaped dollar sign.
-                rest = after.strip_prefix('$').unwrap_or(after);
-            }
-        }
-        out + rest
-    }
-
-    /// Evaluates the text between the braces. The result of a string function, such as `${NAME##*/}`, is unknown.
-    fn expression(&mut self, body: &str, depth: usize) -> String {
-        let (name, operation) = body.split_at(name_length(body));
-        let default = [":=", ":-", "=", "-"].iter().find_map(|operator| operation.strip_prefix(operator));
-        match (self.variables.get(name).map(Option::as_deref), default) {
-            (None | Some(Some("")), Some(default)) if depth < MAX_NESTING => self.text(default, depth + 1),
-            (Some(Some(value)), _) if operation.is_empty() || default.is_some() => value.replace('\n', ""),
-            (value, _) => {
-                self.unknowns.unset.extend(value.is_none().then(|| name.to_owned()));
-                self.unknowns.placeholder(&format!("${{{body}}}"))
-            }
-        }
-    }
-}
-
-/// Returns the text between the opening brace at the start and its closing brace, which must be on the same line.
-fn braced(text: &str) -> Option<&str> {
-    const MAX_LENGTH: usize = 4096;
-    let (inner, mut depth, mut previous) = (text.strip_prefix('{')?, 1_usize, 0);
-    let end = inner.bytes().take(MAX_LENGTH).take_while(|byte| *byte != b'\n').position(|byte| {
-        match (std::mem::replace(&mut previous, byte), byte) {
-            (b'$', b'{') => depth += 1,
-            (_, b'}') => depth -= 1,
-            _ => {}
-        }
-        depth == 0
-    })?;
-    inner.get(..end)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn expressions_are_expanded() {
-        let variables = [("A", Some("a")), ("EMPTY", Some("")), ("SECRET", None)];
-        let variables = variables.map(|(name, value)| (name.to_owned(), value.map(str::to_owned))).into();
-        for (text, expected) in [
-            ("${A}-${A:=x}", "a-a"),
-            ("${B:=5Gi} ${B-x} ${EMPTY:-y}", "5Gi x y"),
-            ("${B:=${C:=${A}}}!", "a!"),
-            ("$A $${A} $$ ${} ${1} ${A", "$A ${A} $ ${} ${1} ${A"),
-            ("${B} ${SECRET:=x} ${A##*/}", "? ? ?"),
-        ] {
-            let expanded = Expansion { variables: &variables, unknowns: &mut Unknowns::default() }.text(text, 0);
-            let words: Vec<_> =
-                expanded.split(' ').map(|w| if unknown::has_placeholder(w) { "?" } else { w }).collect();
-            assert_eq!(words.join(" "), expected, "{text}");
-        }
-    }
 }

@@ -1,5 +1,6 @@
 //! `stanchion check`: flags and terminal output.
 
+pub mod charts;
 mod cost;
 mod gates;
 mod schemas;
@@ -8,8 +9,9 @@ mod sources;
 use crate::cluster::Failure;
 use crate::terminal::{Colour, Style, escape, note, print, print_error};
 use ::check::input::{self, Input};
-use ::check::internal::{Configuration, Settings};
+use ::check::internal::{Configuration, Coverage, Network, Settings};
 use ::check::{Finding, Options, Outcome, Severity, internal, report};
+use apiserver::settings::{PortRange, ServiceCidrs};
 use application::internal::Semantics;
 use clap::{Args as ClapArgs, ValueEnum};
 use object::internal::version::Version;
@@ -47,6 +49,18 @@ pub struct Args {
     /// Also fail on warnings, objects without a CRD, and empty input
     #[arg(long)]
     strict: bool,
+
+    /// Also fail on each release, path or object that could not be validated
+    #[arg(long)]
+    require_coverage: bool,
+
+    /// The cluster's ranges for Services, which decide its IP families [default: dual-stack]
+    #[arg(long, value_name = "CIDR[,CIDR]", value_parser = validated::<ServiceCidrs>)]
+    service_cluster_ip_range: Option<String>,
+
+    /// The cluster's range of node ports [default: 30000-32767]
+    #[arg(long, value_name = "FIRST-LAST", value_parser = validated::<PortRange>)]
+    service_node_port_range: Option<String>,
 
     /// Allow objects whose CRD is not among the files
     #[arg(long)]
@@ -86,6 +100,10 @@ enum Output {
     Github,
 }
 
+fn validated<T: std::str::FromStr>(text: &str) -> Result<String, T::Err> {
+    text.parse::<T>().map(|_| text.to_owned())
+}
+
 impl Args {
     /// Combines the flags with the configuration file.
     fn settings(&self, file: &Configuration) -> Settings {
@@ -102,6 +120,15 @@ impl Args {
             schemas: [&file.schemas[..], &self.schemas.schemas].concat(),
             validation: self.schemas.validate.or(file.validate).unwrap_or_default(),
             versions: versions.into_iter().collect(),
+            require_coverage: !self.cost && (self.require_coverage || file.require_coverage),
+            reports_releases: true,
+            network: Network {
+                service_cluster_ip_range: self
+                    .service_cluster_ip_range
+                    .clone()
+                    .or(file.service_cluster_ip_range.clone()),
+                service_node_port_range: self.service_node_port_range.clone().or(file.service_node_port_range.clone()),
+            },
         }
     }
 }
@@ -131,20 +158,22 @@ pub fn run(args: Args) -> Result<ExitCode, Failure> {
     }
     if args.cost {
         sources.build = false;
-        return print_costs(internal::read_repository(&sources), &settings, args.output);
+        return print_costs(internal::read_repository(&sources).0, &settings, args.output);
     }
-    let input = internal::read_repository(&sources);
+    let (input, coverage) = internal::read_repository(&sources);
     let previous = (!args.previous.is_empty()).then(|| internal::read_previous(&sources, &args.previous));
-    let (outcome, json) = validate(&input, previous.as_ref(), &settings, &switches, args.output)?;
+    let (outcome, json) =
+        validate(&input, previous.as_ref(), &settings, &switches, (args.output == Output::Json).then_some(&coverage))?;
     match args.output {
         Output::Text => print(&text(&internal::summarize(&outcome.findings), std::io::stdout().is_terminal())),
-        Output::Json => print(&json.unwrap_or_else(|| report::json(&outcome))),
+        Output::Json => print(&json.unwrap_or_else(|| coverage.json(&outcome))),
         Output::Junit => print(&report::junit(&input, &outcome)),
         Output::Sarif => print(&report::sarif(&outcome)),
         Output::Github => print(&report::github(&outcome)),
     }
     if args.output != Output::Json {
         internal::advice(&outcome).iter().for_each(|advice| note!("{advice}"));
+        coverage.lines(&outcome).iter().for_each(|line| note!("{line}"));
         note!("{}", summary(&outcome));
     }
     // The process is about to exit; freeing every object would only delay it.
@@ -164,7 +193,7 @@ fn validate(
     previous: Option<&Input>,
     settings: &Settings,
     switches: &[gates::Switch],
-    output: Output,
+    for_json: Option<&Coverage>,
 ) -> Result<(Outcome, Option<String>), Failure> {
     if settings.versions.len() <= 1 {
         return Ok((internal::run(input, previous, settings)?, None));
@@ -178,7 +207,7 @@ fn validate(
         command
     };
     let comparison = internal::compare(input, previous, settings, worker)?;
-    let json = (output == Output::Json).then(|| comparison.json());
+    let json = for_json.map(|coverage| comparison.json(coverage));
     Ok((comparison.into_outcome(), json))
 }
 

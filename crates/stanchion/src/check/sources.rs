@@ -50,6 +50,19 @@ pub struct SourceArgs {
     /// Time limit for building one kustomization or chart [default: 120]
     #[arg(long, value_name = "SECONDS")]
     build_timeout: Option<NonZeroU32>,
+
+    /// Directory for remote charts and the output of builds [default: $XDG_CACHE_HOME/stanchion or ~/.cache/stanchion]
+    #[arg(long, value_name = "DIR", env = "STANCHION_CACHE_DIR")]
+    cache_dir: Option<PathBuf>,
+
+    /// Neither reuse nor store the output of kustomize and helm
+    #[arg(long)]
+    no_build_cache: bool,
+}
+
+fn default_cache() -> Option<PathBuf> {
+    let directory = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    Some(directory("XDG_CACHE_HOME").or_else(|| Some(directory("HOME")?.join(".cache")))?.join("stanchion"))
 }
 
 fn variable(text: &str) -> Result<(String, String), &'static str> {
@@ -94,6 +107,9 @@ impl SourceArgs {
             versions: settings.versions.clone(),
             build: !(self.no_build || file.no_build),
             remote_bases: self.remote_bases || file.remote_bases,
+            cache: self.cache_dir.or_else(default_cache).and_then(|path| std::path::absolute(path).ok()),
+            caches_builds: !self.no_build_cache,
+            require_coverage: settings.require_coverage,
             timeout: Duration::from_secs(seconds.into()),
         }
     }

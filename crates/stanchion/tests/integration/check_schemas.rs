@@ -39,8 +39,8 @@ impl Workspace {
     #[track_caller]
     fn expect(&self, words: &str, code: i32, expected: &[&str]) {
         let (found, output) = self.run(words);
-        let lines: Vec<&str> =
-            output.lines().filter(|line| !line.contains(" definition") || line.contains(".yaml")).collect();
+        let findings = output.lines().take_while(|line| !line.starts_with("validated: "));
+        let lines: Vec<_> = findings.filter(|line| !line.contains(" definition") || line.contains(".yaml")).collect();
         let matches = lines.len() == expected.len() && lines.iter().zip(expected).all(|(line, it)| line.contains(it));
         assert!(found == code && matches, "{words}: exit code {found}\n{output}");
     }

@@ -1,5 +1,7 @@
 //! `stanchion check` on repositories: builds, GitOps files, other tools' files and the configuration file.
 
+mod deployments;
+
 use crate::cli::PROGRAM;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -29,13 +31,15 @@ const ENCRYPTED: &str = "ENC[AES256_GCM,data:AAAA,iv:AAAA,tag:AAAA,type:str]";
 
 struct Repository {
     root: tempfile::TempDir,
+    cache: tempfile::TempDir,
     /// Whether `PATH` has only the repository's `bin` directory.
     is_isolated: bool,
 }
 
 impl Repository {
     fn new(files: &[(&str, &str)]) -> Self {
-        let repository = Repository { root: tempfile::tempdir().unwrap(), is_isolated: false };
+        let repository =
+            Repository { root: tempfile::tempdir().unwrap(), cache: tempfile::tempdir().unwrap(), is_isolated: false };
         files.iter().for_each(|(name, text)| repository.write(name, text));
         repository
     }
@@ -53,7 +57,8 @@ impl Repository {
 
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(self.root.path());
+        command.current_dir(self.root.path()).env("STANCHION_CACHE_DIR", self.cache.path());
+        command.envs(["HELM_CACHE_HOME", "HELM_CONFIG_HOME"].map(|name| (name, self.cache.path())));
         if self.is_isolated {
             command.env("PATH", self.root.path().join("bin"));
         }
@@ -78,13 +83,13 @@ fn expect(command: &mut Command, code: i32, expected: &[&str]) -> String {
 }
 
 fn config_map(name: &str) -> String {
-    format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}'}}\n")
+    format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: '{name}', namespace: a}}\n")
 }
 
 fn flux(name: &str, path: &str, spec: &str) -> String {
     let head = "apiVersion: kustomize.toolkit.fluxcd.io/v1\nkind: Kustomization";
     format!(
-        "{head}\nmetadata: {{name: {name}}}\nspec:\n  path: {path}\n  sourceRef: {{kind: GitRepository, name: flux-system}}\n{spec}"
+        "{head}\nmetadata: {{name: {name}, namespace: a}}\nspec:\n  path: {path}\n  sourceRef: {{kind: GitRepository, name: flux-system}}\n{spec}"
     )
 }
 
@@ -216,14 +221,14 @@ fn flux_kustomizations_are_followed_from_the_top() {
     repository.write("cluster/settings.yaml", &settings("-2"));
     repository.expect(args, 1, &[skipped, "./apps/web/web.yaml:5: error: Deployment shop: spec.replicas"]);
     repository.write("cluster/settings.yaml", &config_map("settings"));
-    repository.expect(args, 1, &[skipped, "postBuild does not set APP, so Flux substitutes an empty string"]);
+    repository.expect(args, 1, &["variable not set: APP", skipped, "postBuild does not set APP"]);
     repository.write("cluster/settings.yaml", &config_map("other"));
     repository.expect(args, 0, &[skipped, "note: Deployment ${APP}: metadata.name: not checked"]);
     repository.expect(&format!("{args} --variable APP=Bad"), 1, &[skipped, "Deployment Bad: metadata.name"]);
     repository.write("cluster/root.yaml", &flux("root", "./cluster", ""));
     repository.expect(args, 1, &[skipped, "warning: Deployment ${APP}: metadata.name, spec.replicas: not checked"]);
     repository.write("cluster/web.yaml", &flux("web", "./apps/wbe", ""));
-    repository.expect("cluster", 0, &["cluster/web.yaml:5: warning: Kustomization web: not checked: the path", "note"]);
+    repository.expect("cluster", 1, &["cluster/web.yaml:5: error: Kustomization web: the path", "note"]);
 }
 
 #[test]
@@ -476,7 +481,11 @@ fn each_directory_has_its_own_crds() {
 #[ignore = "needs kubectl"]
 fn each_cluster_has_its_own_variables() {
     let repository = Repository::new(&[("apps/web.yaml", &with_replicas("${COUNT}"))]);
-    let apps = flux("apps", "./apps", "  postBuild: {substituteFrom: [{kind: ConfigMap, name: settings}]}");
+    let apps = flux(
+        "apps",
+        "./apps",
+        "  targetNamespace: a\n  postBuild: {substituteFrom: [{kind: ConfigMap, name: settings}]}",
+    );
     for (cluster, count) in [("a", 1), ("b", -1)] {
         repository.write(&format!("{cluster}/apps.yaml"), &apps);
         let settings = config_map("settings") + &format!("data: {{COUNT: '{count}'}}");

@@ -1,0 +1,206 @@
+//! The generators of an ApplicationSet whose parameters follow from the repository.
+
+use super::set::{Syntax, cluster_name};
+use crate::field;
+use crate::input::files;
+use crate::repository::fields::{entries, given, is_true, list, merge, scalar, text};
+use crate::repository::paths::{self, Names};
+use crate::repository::wildcard;
+use crate::unknown::Unknowns;
+use object::selector::Labels;
+use object::{Map, Value, map, yaml};
+use std::collections::{BTreeSet, HashSet};
+use std::path::{Path, PathBuf};
+use template::MissingKey;
+
+const MAX_APPLICATIONS: usize = 10_000;
+
+/// Why the parameters are unknown.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unavailable {
+    #[error("the {0} generator needs more than the repository")]
+    External(String),
+    #[error("the git generator matches nothing in this repository")]
+    NoMatch,
+    #[error("{0} is malformed")]
+    Malformed(String),
+    #[error("it generates more than {MAX_APPLICATIONS} Applications")]
+    TooMany,
+    #[error(transparent)]
+    Template(#[from] template::Error),
+}
+
+/// One set of parameters for each Application.
+type Parameters = Result<Vec<Value>, Unavailable>;
+
+/// Evaluates a generator and those within it.
+pub(super) struct Generators<'a> {
+    pub syntax: Syntax,
+    pub names: &'a Names,
+    /// The file of the ApplicationSet.
+    pub file: &'a str,
+    /// Whether one cluster of unknown name stands for those that Argo CD has.
+    pub assumes_cluster: bool,
+    /// Receives the parameter files that are not manifests.
+    pub inputs: &'a mut HashSet<PathBuf>,
+}
+
+impl Generators<'_> {
+    pub fn evaluate(&mut self, generator: &Value) -> Parameters {
+        let malformed = |name: &str| Unavailable::Malformed(name.to_owned());
+        let (kind, options) =
+            entries(generator, &[]).find(|(key, _)| *key != "selector").ok_or_else(|| malformed("a generator"))?;
+        let mut all = match (kind, list(options, &["generators"])) {
+            ("list", _) => {
+                let more =
+                    yaml::parse(text(options, &["elementsYaml"]).as_bytes()).map_err(|_| malformed("elementsYaml"))?;
+                list(options, &["elements"]).iter().chain(list(&more, &[])).map(|it| self.shape(it.clone())).collect()
+            }
+            ("git", _) => self.git(options)?,
+            ("clusters", _) => vec![self.cluster()],
+            ("matrix", [first, second]) => self.matrix(first, second)?,
+            ("merge", [first, others @ ..]) => self.merge(first, others, list(options, &["mergeKeys"]))?,
+            ("matrix" | "merge", _) => return Err(malformed(kind)),
+            _ => return Err(Unavailable::External(kind.to_owned())),
+        };
+        if let Some(values) = options.get("values") {
+            for parameters in &mut all {
+                let values = self.shape(map! { "values" => self.syntax.render_tree(values, parameters)? }.into());
+                merge(parameters, &values);
+            }
+        }
+        if let Some(selector) = generator.get("selector") {
+            let selector = Labels::from_object(selector).map_err(|_| malformed("the selector"))?;
+            all.retain(|parameters| selector.matches(Some(&flatten(parameters))));
+        }
+        Ok(all)
+    }
+
+    fn shape(&self, parameters: Value) -> Value {
+        if matches!(self.syntax, Syntax::Plain) { flatten(&parameters).into() } else { parameters }
+    }
+
+    fn cluster(&mut self) -> Value {
+        self.assumes_cluster = true;
+        // A template must not proceed without the cluster's labels and annotations.
+        if let Syntax::Go(missing_key) = &mut self.syntax {
+            *missing_key = MissingKey::Error;
+        }
+        let name = cluster_name(&mut Unknowns::default());
+        Value::Object(
+            ["name", "nameNormalized", "server", "project"].into_iter().map(|key| (key, name.as_str())).collect(),
+        )
+    }
+
+    fn matrix(&mut self, first: &Value, second: &Value) -> Parameters {
+        let mut all = Vec::new();
+        for outer in self.evaluate(first)? {
+            // The second generator's `values` can refer to its own parameters.
+            let (mut second, kinds) = (second.clone(), ["git", "clusters"]);
+            let values = kinds.iter().find_map(|kind| second.remove_at(&[kind, "values"]));
+            for mut inner in self.evaluate(&self.syntax.render_tree(&second, &outer)?)? {
+                merge(&mut inner, &outer);
+                if let Some(values) = &values {
+                    let values = self.shape(map! { "values" => self.syntax.render_tree(values, &inner)? }.into());
+                    merge(&mut inner, &values);
+                }
+                all.push(inner);
+            }
+            if all.len() > MAX_APPLICATIONS {
+                return Err(Unavailable::TooMany);
+            }
+        }
+        Ok(all)
+    }
+
+    fn merge(&mut self, first: &Value, others: &[Value], keys: &[Value]) -> Parameters {
+        let key = |parameters: &Value| {
+            let flat = flatten(parameters);
+            keys.iter().map(|key| flat.get(key.as_str()?).cloned()).collect::<Vec<_>>()
+        };
+        let mut all = self.evaluate(first)?;
+        for generator in others {
+            let overlays = match self.evaluate(generator) {
+                Err(Unavailable::NoMatch) => Vec::new(),
+                result => result?,
+            };
+            for overlay in overlays {
+                all.iter_mut().filter(|base| key(base) == key(&overlay)).for_each(|base| merge(base, &overlay));
+            }
+        }
+        Ok(all)
+    }
+
+    fn git(&mut self, options: &Value) -> Parameters {
+        let (top, mut all) = (self.names.top(self.file).ok_or(Unavailable::NoMatch)?, Vec::new());
+        let is_visible = |path: &PathBuf| !path.iter().any(|name| name.as_encoded_bytes().starts_with(b"."));
+        let directories =
+            select(&top, list(options, &["directories"]), |pattern| paths::expand(&top, &pattern.replace("**", "*")));
+        for directory in directories.iter().filter(|it| top.join(it).is_dir() && is_visible(it)) {
+            all.push(self.path_parameters(options, directory, None));
+        }
+        for file in select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
+            let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
+            let content = content.ok_or_else(|| Unavailable::Malformed(file.display().to_string()))?;
+            self.inputs.extend(content.get("kind").is_none().then(|| top.join(&file)));
+            for entry in content.as_array().unwrap_or(std::slice::from_ref(&content)) {
+                let mut parameters = self.shape(entry.clone());
+                merge(
+                    &mut parameters,
+                    &self.path_parameters(options, file.parent().unwrap_or(&file), Some(files::name(&file))),
+                );
+                all.push(parameters);
+            }
+        }
+        if all.is_empty() { Err(Unavailable::NoMatch) } else { Ok(all) }
+    }
+
+    fn path_parameters(&self, options: &Value, directory: &Path, file: Option<&str>) -> Value {
+        let (path, mut fields) = (directory.display().to_string(), Map::new());
+        for (key, name) in [("basename", files::name(directory))].into_iter().chain(file.map(|name| ("filename", name)))
+        {
+            let normalized = name.to_lowercase().replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+            fields.insert(key, name);
+            fields.insert(format!("{key}Normalized"), normalized.trim_matches(['-', '.']));
+        }
+        let steps: Vec<_> = given(options, &["pathParamPrefix"]).into_iter().chain(["path"]).collect();
+        if matches!(self.syntax, Syntax::Plain) {
+            let prefix = steps.join(".");
+            let named = fields.into_iter().map(|(key, name)| (format!("{prefix}.{key}"), name));
+            let segments =
+                path.split('/').enumerate().map(|(index, it)| (format!("{prefix}[{index}]"), Value::from(it)));
+            return Value::Object(named.chain(segments).chain([(prefix.clone(), path.as_str().into())]).collect());
+        }
+        fields.insert("segments", path.split('/').collect::<Vec<_>>());
+        fields.insert("path", path);
+        steps.iter().rev().fold(fields, |inner, step| Map::from_iter([(*step, inner)])).into()
+    }
+}
+
+/// Returns the paths, relative to `top`, that some rule includes and none excludes.
+fn select(top: &Path, rules: &[Value], expand: impl Fn(&str) -> Vec<PathBuf>) -> Vec<PathBuf> {
+    let [included, excluded] = [false, true].map(|excludes| {
+        let rules = rules.iter().filter(|rule| is_true(rule, &["exclude"]) == excludes);
+        rules.flat_map(|rule| expand(text(rule, &["path"]))).collect::<BTreeSet<_>>()
+    });
+    included.difference(&excluded).filter_map(|path| Some(path.strip_prefix(top).ok()?.to_owned())).collect()
+}
+
+/// By default, Argo CD lists files with Git, whose `*` also matches a slash. That applies here only if the pattern
+/// matches nothing otherwise, because many installations disable it.
+fn matching_files(top: &Path, pattern: &str) -> Vec<PathBuf> {
+    let mut files = paths::expand(top, pattern);
+    if files.is_empty()
+        && let Some((start, _)) = pattern.split_once('*')
+    {
+        files = paths::expand(top, &format!("{}/**/*", start.rsplit_once('/').map_or("", |(directory, _)| directory)));
+        files.retain(|file| wildcard::matches(pattern, &paths::relative(top, file).to_string_lossy()));
+    }
+    files.retain(|file| file.is_file());
+    files
+}
+
+fn flatten(parameters: &Value) -> Map {
+    let leaves = field::leaves("", parameters).into_iter();
+    leaves.map(|(path, value)| (field::dotted(&path).trim_start_matches('.').to_owned(), scalar(value, &[]))).collect()
+}

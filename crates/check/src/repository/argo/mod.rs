@@ -1,0 +1,197 @@
+//! Argo CD's Applications and ApplicationSets: the directories and the charts that they deploy.
+
+mod generators;
+mod release;
+mod set;
+
+use super::fields::{entries, given, is_true, list, scalar, text};
+use super::helm::{Location, Owner, Release, RemoteChart};
+use super::plan::kustomization_file;
+use super::source_paths::GitSource;
+use super::{Build, Context, paths, wildcard};
+use crate::coverage::Gap;
+use crate::finding::Severity;
+use crate::input::Manifest;
+use crate::input::place::Fragment;
+use object::{Map, Value, json};
+use std::path::{Path, PathBuf};
+
+/// The options in `kustomize` that have the same name and form in a kustomization.
+const OPTIONS: [&str; 8] =
+    ["commonAnnotations", "commonLabels", "components", "namePrefix", "nameSuffix", "namespace", "patches", "replicas"];
+
+/// What a source deploys.
+pub(super) enum Target {
+    Release(Box<Release>),
+    Directory(Box<Directory>),
+}
+
+/// A kustomization or a directory of plain files.
+pub(super) struct Directory {
+    /// The canonical path.
+    pub path: PathBuf,
+    pub owner: Owner,
+    source: Value,
+}
+
+/// An Application, as it is written or generated.
+struct Application {
+    value: Value,
+    /// Whether some parameters of its ApplicationSet are unknown.
+    is_open: bool,
+}
+
+/// One source of an Application.
+struct Source<'a> {
+    context: &'a Context<'a>,
+    application: &'a Application,
+    value: &'a Value,
+    owner: Owner,
+}
+
+/// Returns what an Application or an ApplicationSet deploys, and records the sources that cannot be followed.
+pub(super) fn targets(context: &Context<'_>, manifest: &Manifest, build: &mut Build) -> Vec<Target> {
+    let is_set = manifest.kind() == "ApplicationSet";
+    let (applications, spec) = match is_set {
+        true => (set::generate(context, manifest, build), "spec.template.spec"),
+        false => (vec![Application { value: manifest.value.clone(), is_open: false }], "spec"),
+    };
+    let mut targets = Vec::new();
+    for application in &applications {
+        for (field, value) in application.sources() {
+            let mut owner = Owner::new(manifest, &format!("{spec}.{field}"));
+            if is_set {
+                set::cluster_name(&mut owner.manifest.unknowns);
+                owner.title = format!(
+                    "Application {} of {}",
+                    owner.manifest.unknowns.restore(application.value.name()),
+                    owner.title
+                );
+            }
+            targets.extend(Source { context, application, value, owner }.target(build));
+        }
+    }
+    targets
+}
+
+impl Application {
+    /// Returns each source with its field in the spec.
+    fn sources(&self) -> Vec<(String, &Value)> {
+        let single = [&["spec", "source"][..], &["spec", "sourceHydrator", "drySource"]];
+        match list(&self.value, &["spec", "sources"]) {
+            [] => single.iter().filter_map(|path| Some((path[1..].join("."), self.value.at(path)?))).collect(),
+            several => several.iter().enumerate().map(|(index, it)| (format!("sources[{index}]"), it)).collect(),
+        }
+    }
+}
+
+impl Source<'_> {
+    fn target(&self, build: &mut Build) -> Option<Target> {
+        let (url, written) = (text(self.value, &["repoURL"]), text(self.value, &["path"]));
+        let skip = |gap, field, reason: &str, build: &mut Build| {
+            build.gap(gap, self.owner.finding(Severity::Note, field, format!("not checked: {reason}")));
+        };
+        let has_plugin = self.value.get("plugin").is_some_and(|plugin| !plugin.is_null());
+        if has_plugin {
+            skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
+        }
+        if has_plugin || self.has_parameters() {
+            build.configured_charts.extend(self.possible_directories(written));
+            return None;
+        }
+        if given(self.value, &["chart"]).is_some()
+            || url.starts_with("oci://") && paths::within(written) == Path::new("")
+        {
+            let name = if url.starts_with("oci://") && url.ends_with(text(self.value, &["chart"])) {
+                ""
+            } else {
+                text(self.value, &["chart"])
+            };
+            let url = if url.contains("://") { url.to_owned() } else { format!("oci://{url}") };
+            let chart = RemoteChart::new(&url, name, &scalar(self.value, &["targetRevision"]));
+            return self.release(Location::Remote(chart), Path::new(""), build);
+        }
+        if written.is_empty() && self.value.get("ref").is_some() {
+            return None;
+        }
+        let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
+        let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
+        if path.join("Chart.yaml").is_file() && !has_kustomization {
+            return self.release(Location::Local(path), &root, build);
+        }
+        if !self.context.names.is_checked(&path) {
+            skip(Gap::OutsidePaths, "path", &format!("the path {written:?} is outside the checked directories"), build);
+        }
+        let mut files = std::fs::read_dir(&path).into_iter().flatten().flatten();
+        if !has_kustomization && files.any(|file| file.path().extension().is_some_and(|it| it == "jsonnet")) {
+            skip(Gap::OtherTool, "path", &format!("the Jsonnet files in {written:?}"), build);
+        }
+        Some(Target::Directory(Box::new(Directory { path, owner: self.owner.clone(), source: self.value.clone() })))
+    }
+
+    /// Returns whether the source depends on a parameter that is unknown.
+    fn has_parameters(&self) -> bool {
+        let is_templated = |key: &&str| self.value.get(key).is_some_and(|field| json::to_string(field).contains("{{"));
+        let keys: &[&str] = if self.value.get("chart").is_some() {
+            &["chart", "helm", "repoURL", "targetRevision"]
+        } else {
+            &["helm", "kustomize", "path"]
+        };
+        self.application.is_open && keys.iter().any(is_templated)
+    }
+
+    /// Returns the directories that a path with `{{parameters}}` may stand for.
+    fn possible_directories(&self, written: &str) -> Vec<PathBuf> {
+        let pattern = template::fast::render(written, &|_: &str| Some("*".to_owned()));
+        let top = self.context.names.top(self.owner.manifest.file());
+        top.iter().flat_map(|top| paths::expand(top, &pattern)).collect()
+    }
+
+    /// Returns the root of a source and a path in it, and records whether the path was found.
+    fn find(
+        &self,
+        source: &Value,
+        written: &str,
+        field: &str,
+        is_wanted: fn(&Path) -> bool,
+        build: &mut Build,
+    ) -> Option<(PathBuf, PathBuf)> {
+        let (file, names, path) = (self.owner.manifest.file(), &self.context.names, paths::within(written));
+        let git = GitSource::new(text(source, &["repoURL"]), &scalar(source, &["targetRevision"]), file, names);
+        // Every repository has a root.
+        let is_plausible = git.is_own || path != Path::new("");
+        let found = names.find(file, &[path], |path| is_plausible && is_wanted(path));
+        build.source_paths.push(match found {
+            Some(_) => git.found(written),
+            None => git.missing(written, &self.owner, field, Severity::Error),
+        });
+        found
+    }
+}
+
+impl Directory {
+    /// Returns the fields that Argo CD adds to the directory's kustomization, if there are any.
+    pub fn additions(&self) -> Option<Fragment> {
+        let options = entries(&self.source, &["kustomize"]).filter(|(key, _)| OPTIONS.contains(key));
+        let mut value = Value::Object(options.map(|(key, option)| (key, option.clone())).collect::<Map>());
+        // Argo CD also accepts a count as a string.
+        for entry in value.get_mut("replicas").and_then(Value::as_array_mut).into_iter().flatten() {
+            if let Some(count) = entry.str_at(&["count"]).and_then(|text| text.parse().ok()) {
+                entry.set_at(&["count"], Value::Int(count));
+            }
+        }
+        (!value.as_object()?.is_empty()).then(|| Fragment { value, place: self.owner.place("kustomize") })
+    }
+
+    /// Returns whether Argo CD applies a file as it is written, given that the directory has no kustomization.
+    pub fn applies(&self, file: &Path) -> bool {
+        let Some(name) = file.strip_prefix(&self.path).ok().and_then(Path::to_str) else { return false };
+        let matches = |key| {
+            let patterns = given(&self.source, &["directory", key])?.trim_matches(['{', '}']);
+            Some(patterns.split(',').any(|pattern| wildcard::matches(pattern.trim(), name)))
+        };
+        (!name.contains('/') || is_true(&self.source, &["directory", "recurse"]))
+            && matches("include") != Some(false)
+            && matches("exclude") != Some(true)
+    }
+}

@@ -1,0 +1,118 @@
+//! Generates the Applications of an ApplicationSet.
+
+use super::Application;
+use super::generators::{Generators, Unavailable};
+use crate::coverage::Gap;
+use crate::finding::Severity;
+use crate::input::Manifest;
+use crate::repository::fields::{given, is_true, list, merge, scalar};
+use crate::repository::helm::Owner;
+use crate::repository::{Build, Context};
+use crate::unknown::Unknowns;
+use object::{Map, Value, yaml};
+use template::{Data, Functions, MissingKey, Settings, Template};
+
+/// The template language of an ApplicationSet.
+#[derive(Clone, Copy)]
+pub(super) enum Syntax {
+    /// `{{name}}`, with flat parameters.
+    Plain,
+    Go(MissingKey),
+}
+
+/// Returns the placeholder for the name of a cluster.
+pub(super) fn cluster_name(unknowns: &mut Unknowns) -> String {
+    unknowns.placeholder("<cluster>")
+}
+
+/// Returns the Applications. A generator that needs more than the repository yields the template as it is written.
+pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut Build) -> Vec<Application> {
+    let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec").unwrap_or(&Value::Null));
+    let is_strict = list(spec, &["goTemplateOptions"]).contains(&"missingkey=error".into());
+    let syntax = match is_true(spec, &["goTemplate"]) {
+        true => Syntax::Go(if is_strict { MissingKey::Error } else { MissingKey::Invalid }),
+        false => Syntax::Plain,
+    };
+    let (mut applications, mut obstacle) = (Vec::new(), None);
+    let listed = Some(list(spec, &["generators"])).filter(|all| !all.is_empty()).unwrap_or(&[Value::Null]);
+    for generator in listed {
+        let mut template = spec.get("template").cloned().unwrap_or_default();
+        let overrides = generator.as_object().into_iter().flat_map(Map::values).filter_map(|it| it.get("template"));
+        overrides.for_each(|own| merge(&mut template, &without_blanks(own)));
+        let mut generators = Generators {
+            syntax,
+            names: &context.names,
+            file: manifest.file(),
+            assumes_cluster: false,
+            inputs: &mut build.covered,
+        };
+        let parameters = generators.evaluate(generator);
+        let (syntax, is_open) = (generators.syntax, generators.assumes_cluster);
+        let instantiate = |it: &Value| Ok(Application { value: instantiate(spec, &template, it, syntax)?, is_open });
+        match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
+            Ok(generated) => applications.extend(generated),
+            // Argo CD has a few functions that Sprig lacks.
+            Err(Unavailable::Template(error)) if !is_open && !error.to_string().ends_with("not defined") => {
+                owner.fail("template", &format!("failed to generate Applications: {error}"), build);
+            }
+            Err(cause) => {
+                obstacle = Some(cause);
+                applications.push(Application { value: template.clone(), is_open: true });
+            }
+        }
+        if is_open {
+            obstacle = Some(Unavailable::External("clusters".to_owned()));
+        }
+    }
+    if let Some(cause) = obstacle {
+        build.gap(
+            Gap::Generator,
+            owner.finding(Severity::Note, "generators", format!("not checked with its parameters: {cause}")),
+        );
+    }
+    applications
+}
+
+fn instantiate(spec: &Value, template: &Value, parameters: &Value, syntax: Syntax) -> Result<Value, Unavailable> {
+    let mut application = syntax.render_tree(template, parameters)?;
+    if let Some(patch) = given(spec, &["templatePatch"]) {
+        let patch = yaml::parse(syntax.render(patch, parameters)?.as_bytes())
+            .map_err(|_| Unavailable::Malformed("templatePatch".to_owned()))?;
+        merge(&mut application, &without_blanks(&patch));
+    }
+    Ok(application)
+}
+
+/// Returns the fields of a partial Application that are neither null nor empty strings.
+fn without_blanks(value: &Value) -> Value {
+    let fields =
+        value.as_object().into_iter().flat_map(Map::iter).filter(|(_, it)| !it.is_null() && it.as_str() != Some(""));
+    Value::Object(
+        fields.map(|(key, it)| (key, if it.as_object().is_some() { without_blanks(it) } else { it.clone() })).collect(),
+    )
+}
+
+impl Syntax {
+    /// Renders each key and string.
+    pub fn render_tree(self, value: &Value, parameters: &Value) -> Result<Value, template::Error> {
+        let field = |(key, value)| Ok((self.render(key, parameters)?, self.render_tree(value, parameters)?));
+        Ok(match value {
+            Value::String(text) => self.render(text, parameters)?.into(),
+            Value::Array(items) => {
+                Value::Array(items.iter().map(|it| self.render_tree(it, parameters)).collect::<Result<_, _>>()?)
+            }
+            Value::Object(fields) => Value::Object(fields.iter().map(field).collect::<Result<_, template::Error>>()?),
+            other => other.clone(),
+        })
+    }
+
+    fn render(self, text: &str, parameters: &Value) -> Result<String, template::Error> {
+        let lookup =
+            |name: &str| Some(parameters.get(name).map_or_else(|| format!("{{{{{name}}}}}"), |it| scalar(it, &[])));
+        match self {
+            Syntax::Go(missing_key) if text.contains("{{") => Template::parse("", text, Functions::Sprig)?
+                .render(&Data::from(parameters), &Settings { missing_key, ..Settings::default() }),
+            _ => Ok(template::fast::render(text, &lookup)),
+        }
+    }
+}

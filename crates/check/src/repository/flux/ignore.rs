@@ -1,0 +1,88 @@
+//! The files that Flux leaves out of a source: `.sourceignore`, `spec.ignore` and its built-in list.
+//!
+//! Unlike in Git, a later rule can include a file whose directory is excluded.
+
+use crate::repository::wildcard;
+use std::path::{Path, PathBuf};
+
+/// The built-in rules that can match YAML files.
+const BUILT_IN: &str =
+    ".git/\n.github/\n.circleci/\n.travis.yml\n.gitlab-ci.yml\nappveyor.yml\n.drone.yml\ncloudbuild.yaml
+codeship-services.yml\ncodeship-steps.yml\n.goreleaser.yml\n.sops.yaml\n.flux.yaml";
+
+/// The rules of one source.
+pub(in crate::repository) struct Ignore {
+    /// The canonical root of the source.
+    pub root: PathBuf,
+    /// The source's `spec.ignore`, which has the highest precedence.
+    pub rules: String,
+}
+
+impl Ignore {
+    /// Returns whether a file is left out.
+    pub fn excludes(&self, file: &Path) -> bool {
+        let decide = |directory: &Path, rules: &str| {
+            let path: Vec<_> = file.strip_prefix(directory).ok()?.iter().filter_map(|name| name.to_str()).collect();
+            rules.lines().rev().find_map(|rule| verdict(rule, &path))
+        };
+        let in_file = |directory: &Path| {
+            decide(directory, &String::from_utf8_lossy(&std::fs::read(directory.join(".sourceignore")).ok()?))
+        };
+        let mut directories = file.ancestors().skip(1).take_while(|directory| directory.starts_with(&self.root));
+        decide(&self.root, &self.rules)
+            .or_else(|| directories.find_map(in_file))
+            .or_else(|| decide(&self.root, BUILT_IN))
+            == Some(true)
+    }
+}
+
+/// Returns whether a rule excludes or includes a file, if it matches.
+fn verdict(rule: &str, path: &[&str]) -> Option<bool> {
+    if rule.starts_with('#') || rule.trim().is_empty() {
+        return None;
+    }
+    let pattern = rule.strip_prefix('!').unwrap_or(rule);
+    let pattern = if pattern.ends_with("\\ ") { pattern } else { pattern.trim_end_matches(' ') };
+    let (pattern, path) = match pattern.strip_suffix('/') {
+        Some(directory) => (directory, path.split_last()?.1),
+        None => (pattern, path),
+    };
+    let (mut names, mut may_skip, mut has_matched) = (path.iter(), !pattern.contains('/'), false);
+    for step in pattern.split('/').filter(|step| !step.is_empty()) {
+        let is_match = |name: &&str| wildcard::matches(step, name);
+        match step {
+            "**" if pattern.contains('/') => may_skip = true,
+            _ if step.contains("**") && pattern.contains('/') => return None,
+            _ => {
+                has_matched = if std::mem::take(&mut may_skip) {
+                    names.any(is_match)
+                } else {
+                    names.next().is_some_and(is_match)
+                };
+                has_matched.then_some(())?;
+            }
+        }
+    }
+    has_matched.then_some(!rule.starts_with('!'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_matching_rule_decides() {
+        for (rules, file, expected) in [
+            ("/*\n!/apps/web", "apps/web/a.yaml", false),
+            ("/*\n!/apps/web", "apps/db/a.yaml", true),
+            ("old/ \r\n", "apps/old/a.yaml", true),
+            ("a.yaml/\n#a.yaml", "a.yaml", false),
+            ("web/*.yaml", "apps/web/a.yaml", false),
+            ("apps/**/values*", "apps/web/values.yaml", true),
+            ("", "apps/.sops.yaml", true),
+        ] {
+            let ignore = Ignore { root: "/source".into(), rules: rules.to_owned() };
+            assert_eq!(ignore.excludes(&ignore.root.join(file)), expected, "{rules} {file}");
+        }
+    }
+}

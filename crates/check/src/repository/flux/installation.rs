@@ -1,0 +1,111 @@
+//! What a repository reveals about its Flux installation, which decides how certain a failure is.
+
+use super::{Kustomization, is_flux};
+use crate::finding::Severity;
+use crate::input::{Manifest, file, files};
+use crate::parallel;
+use crate::repository::fields::text;
+use crate::repository::{Context, paths};
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+
+/// The first version in which a variable that is not set fails the build.
+const STRICT_SINCE: (u32, u32) = (2, 9);
+
+/// The Flux installation of a repository.
+#[derive(Default)]
+pub(in crate::repository) struct Installation {
+    /// The Flux objects of the Git work tree that are outside the checked paths.
+    pub outside: Vec<Manifest>,
+    /// Whether the objects of the whole repository are known.
+    pub is_whole: bool,
+    has_kustomizations: bool,
+    /// Whether a Kustomization completes others with patches.
+    has_defaults: bool,
+    /// The directories of the Kustomizations that apply others.
+    parents: HashSet<PathBuf>,
+    /// Whether each installation that was found rejects variables that are not set.
+    strictness: HashSet<bool>,
+}
+
+impl Installation {
+    pub fn new(context: &Context<'_>, manifests: &[&Manifest]) -> Self {
+        let Some(first) = manifests.iter().find(|manifest| is_flux(manifest)) else { return Installation::default() };
+        let top = context.names.top(first.file());
+        let is_checked = |path: &PathBuf| context.names.is_checked(path) && !context.excludes(path);
+        let is_all_checked = top.as_ref().is_some_and(is_checked) && context.sources.exclude.is_empty();
+        let top = top.filter(|top| !is_all_checked && (top.join(".git").exists() || is_checked(top)));
+        let is_whole = is_all_checked || top.is_some();
+        let mut others = files::select(top.as_slice(), &[]).files;
+        others.retain(|file| !file.is_fragment && !is_checked(&file.path));
+        let read = |file| file::manifests(file).into_iter().flatten().filter(is_flux).collect::<Vec<_>>();
+        let outside: Vec<_> = parallel::map(&others, read).into_iter().flatten().collect();
+        let all: Vec<_> = manifests.iter().copied().chain(&outside).filter_map(Kustomization::of).collect();
+        let parents: HashSet<_> =
+            all.iter().filter(|it| it.patches_children()).map(|it| directory(&it.manifest)).collect();
+        let strictness = manifests.iter().copied().filter_map(is_strict).collect();
+        Installation {
+            outside,
+            is_whole,
+            has_kustomizations: !all.is_empty(),
+            has_defaults: !parents.is_empty(),
+            parents,
+            strictness,
+        }
+    }
+
+    /// Records a Kustomization that applies others.
+    pub fn add_parent(&mut self, parent: &Kustomization) {
+        if !self.has_defaults || parent.manifest.name() == super::OWN_SOURCE {
+            self.parents.insert(directory(&parent.manifest));
+        }
+    }
+
+    /// Takes the controller's feature gate from the JSON of an object. It overrides the default of the version.
+    pub fn read_gate(&mut self, text: &str) {
+        if let Some((_, value)) = text.split_once("StrictPostBuildSubstitutions=") {
+            self.strictness = [value.starts_with("true")].into();
+        }
+    }
+
+    /// Returns the severity of a reason for which Flux rejects an object. It is lower if nothing applies the object.
+    pub fn severity(&self, manifest: &Manifest) -> Severity {
+        let is_top = match manifest.kind() {
+            "Kustomization" => self.parents.is_empty() || self.parents.contains(&directory(manifest)),
+            _ => !self.has_kustomizations,
+        };
+        match () {
+            () if manifest.delivery.lacks_values => Severity::Note,
+            () if is_top || manifest.delivery.is_applied => Severity::Error,
+            () if self.has_defaults || !self.outside.is_empty() => Severity::Note,
+            () => Severity::Warning,
+        }
+    }
+
+    /// Returns the severity and the consequence of a variable that is not set.
+    pub fn unset_variable(&self) -> (Severity, &'static str) {
+        match [true, false].map(|is_strict| self.strictness.contains(&is_strict)) {
+            [true, false] => (Severity::Error, "Flux fails in strict mode"),
+            [false, true] => {
+                (Severity::Note, "this repository's Flux substitutes an empty string, but 2.9 fails by default")
+            }
+            _ => (Severity::Warning, "Flux 2.9 and later fail, and earlier versions substitute an empty string"),
+        }
+    }
+}
+
+fn directory(manifest: &Manifest) -> PathBuf {
+    paths::canonical(manifest.file()).parent().map(Path::to_owned).unwrap_or_default()
+}
+
+/// Returns the default of the Flux version that an object installs.
+fn is_strict(manifest: &Manifest) -> Option<bool> {
+    let version = match (manifest.kind(), manifest.name()) {
+        ("Deployment", "kustomize-controller") => manifest.value.label("app.kubernetes.io/version")?,
+        ("FluxInstance", _) => text(&manifest.value, &["spec", "distribution", "version"]),
+        ("HelmRelease", _) => text(&manifest.value, &["spec", "values", "instance", "distribution", "version"]),
+        _ => return None,
+    };
+    let mut numbers = version.trim_start_matches('v').split('.').map(|number| number.parse::<u32>().ok());
+    Some((numbers.next()??, numbers.next()??) >= STRICT_SINCE)
+}

@@ -1,0 +1,169 @@
+//! Flux's Kustomization objects: the directory that each one builds, and what it changes.
+
+mod apply;
+mod dependencies;
+mod ignore;
+mod installation;
+mod release;
+mod scan;
+
+pub(super) use apply::{Unset, finish};
+pub(super) use dependencies::check_references;
+pub(super) use ignore::Ignore;
+pub(super) use installation::Installation;
+pub(super) use release::release;
+pub(super) use scan::Scan;
+
+use super::envsubst::Variables;
+use super::fields::{entries, is_true, list, text};
+use super::paths::{self, Names};
+use super::references::{self, References, reference};
+use super::source_paths::{GitSource, normalize};
+use super::variables::PostBuild;
+use crate::input::place::Fragment;
+use crate::input::{Manifest, type_of};
+use crate::unknown;
+use object::{Map, Value};
+use std::path::{Path, PathBuf};
+
+/// The name of the source that Flux's bootstrap and its operator create for the cluster's own repository.
+const OWN_SOURCE: &str = "flux-system";
+
+/// A Flux Kustomization.
+#[derive(Clone)]
+pub(super) struct Kustomization {
+    pub manifest: Manifest,
+}
+
+/// Returns whether an object belongs to one of Flux's controllers.
+pub(super) fn is_flux(manifest: &Manifest) -> bool {
+    type_of(&manifest.value).0.ends_with(".toolkit.fluxcd.io")
+}
+
+/// Identifies the source that `user` refers to.
+fn git_source(source_ref: &Value, user: &Manifest, references: &References, names: &Names) -> GitSource {
+    let wanted @ [_, _, name] = reference(source_ref, user.value.namespace());
+    let source = references.closest(wanted, user).pop().map_or(&Value::Null, |source| &source.value);
+    let revision = entries(source, &["spec", "ref"]).find_map(|(_, it)| it.as_str()).unwrap_or_default();
+    let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
+    GitSource { name: name.to_owned(), revision: git.revision, is_own: git.is_own || name == OWN_SOURCE }
+}
+
+/// Returns the variables in the copies of a ConfigMap or Secret. Conflicting values are unknown.
+fn common_variables(copies: &[&Manifest]) -> Variables {
+    let mut variables = Variables::new();
+    for (name, value) in copies.iter().flat_map(|copy| references::data(&copy.value)) {
+        let value = value.filter(|text| !unknown::has_placeholder(text) && !text.contains("${"));
+        let known = variables.entry(name.to_owned()).or_insert(value.clone());
+        *known = value.filter(|value| known.as_ref() == Some(value));
+    }
+    variables
+}
+
+impl Kustomization {
+    pub fn of(manifest: &Manifest) -> Option<Self> {
+        (is_flux(manifest) && manifest.kind() == "Kustomization").then(|| Kustomization { manifest: manifest.clone() })
+    }
+
+    pub fn path(&self) -> &str {
+        text(&self.manifest.value, &["spec", "path"])
+    }
+
+    fn source_ref(&self) -> &Value {
+        self.manifest.value.at(&["spec", "sourceRef"]).unwrap_or(&Value::Null)
+    }
+
+    /// Returns the spec of its source, or null.
+    fn source_spec<'r>(&self, references: &'r References) -> &'r Value {
+        let source =
+            references.closest(reference(self.source_ref(), self.manifest.value.namespace()), &self.manifest).pop();
+        source.and_then(|source| source.value.get("spec")).unwrap_or(&Value::Null)
+    }
+
+    pub fn source(&self, references: &References, names: &Names) -> GitSource {
+        git_source(self.source_ref(), &self.manifest, references, names)
+    }
+
+    /// Returns whether its source has exactly the files of a Git repository, unlike an artifact that was assembled.
+    pub fn mirrors_repository(&self, references: &References) -> bool {
+        text(self.source_ref(), &["kind"]) == "GitRepository" && self.source_spec(references).get("include").is_none()
+    }
+
+    /// Returns whether its source is known to be another Git repository than the cluster's.
+    pub fn is_foreign(&self, references: &References) -> bool {
+        let name = |url: &str| normalize(url).rsplit('/').next().map(str::to_owned);
+        let own = references.closest(["GitRepository", "", OWN_SOURCE], &self.manifest).pop();
+        let urls =
+            own.and_then(|own| own.value.str_at(&["spec", "url"])).zip(self.source_spec(references).str_at(&["url"]));
+        self.mirrors_repository(references) && urls.is_some_and(|(own, other)| name(own) != name(other))
+    }
+
+    /// Returns the canonical directory of `spec.path`, and the rules of its source.
+    pub fn directory(&self, names: &Names, references: &References) -> Option<(PathBuf, Ignore)> {
+        let (path, source) = (paths::within(self.path()), self.source(references, names));
+        let candidates = match text(self.source_ref(), &["kind"]) {
+            "ExternalArtifact" => references.artifact_sources(&source.name, &path),
+            _ if !source.is_own && path.as_os_str().is_empty() => Vec::new(),
+            _ => vec![path],
+        };
+        let (root, directory) = names.find(self.manifest.file(), &candidates, Path::is_dir)?;
+        Some((directory, Ignore { root, rules: text(self.source_spec(references), &["ignore"]).to_owned() }))
+    }
+
+    /// Returns whether it patches the Flux Kustomizations that it applies, as a way to give them defaults.
+    pub fn patches_children(&self) -> bool {
+        list(&self.manifest.value, &["spec", "patches"])
+            .iter()
+            .any(|patch| text(patch, &["target", "kind"]) == "Kustomization")
+    }
+
+    /// Returns whether it lacks a required field that a parent usually sets.
+    pub fn needs_parent(&self) -> bool {
+        !self.patches_children()
+            && ["interval", "prune"].iter().any(|key| self.manifest.value.at(&["spec", key]).is_none())
+    }
+
+    /// Returns the fields that Flux adds to the kustomization of `directory`.
+    pub fn additions(&self, directory: &Path) -> Fragment {
+        let spec = self.manifest.value.get("spec").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        let added = spec.filter_map(|(key, value)| match key {
+            "targetNamespace" => Some(("namespace", value.clone())),
+            "components" | "images" | "namePrefix" | "nameSuffix" | "patches" => Some((key, value.clone())),
+            _ => None,
+        });
+        let mut value = Value::Object(added.collect());
+        if self.manifest.value.at(&["spec", "ignoreMissingComponents"]) == Some(&Value::Bool(true))
+            && let Some(components) = value.get_mut("components").and_then(Value::as_array_mut)
+        {
+            components.retain(|component| component.as_str().is_some_and(|path| directory.join(path).exists()));
+        }
+        Fragment { value, place: self.manifest.place.child("spec") }
+    }
+
+    /// Returns the variables of `spec.postBuild`, or `None` if Flux substitutes nothing.
+    pub fn variables(&self, references: &References) -> Option<PostBuild> {
+        let post_build = self.manifest.value.at(&["spec", "postBuild"])?;
+        let listed = list(post_build, &["substituteFrom"]);
+        let copies = |source| references.closest(reference(source, self.manifest.value.namespace()), &self.manifest);
+        let sources: Vec<_> = listed.iter().map(copies).collect();
+        let mut variables: Variables = sources.iter().flat_map(|copies| common_variables(copies)).collect();
+        let inline = post_build.get("substitute").and_then(Value::as_object).into_iter().flat_map(Map::iter);
+        let known = |value: &Value| value.as_str().filter(|text| !unknown::has_placeholder(text)).map(str::to_owned);
+        variables.extend(inline.map(|(name, value)| (name.to_owned(), known(value))));
+        let is_certain = !variables.is_empty()
+            || listed.iter().any(|source| !is_true(source, &["optional"]))
+            || text(post_build, &["substituteStrategy"]) == "Always";
+        let is_complete = sources.iter().all(|copies| copies.iter().any(|copy| !references::is_stub(&copy.value)));
+        (is_certain || !sources.is_empty()).then_some(PostBuild { variables, is_complete, is_certain })
+    }
+
+    /// Adds the labels and annotations of `spec.commonMetadata` to a built object.
+    pub fn add_metadata(&self, object: &mut Value) {
+        for key in ["labels", "annotations"] {
+            let entries = self.manifest.value.at(&["spec", "commonMetadata", key]).and_then(Value::as_object);
+            for (name, value) in entries.into_iter().flat_map(Map::iter) {
+                object.set_at(&["metadata", key, name], value.clone());
+            }
+        }
+    }
+}

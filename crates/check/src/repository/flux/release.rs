@@ -1,0 +1,167 @@
+//! Flux's HelmRelease objects.
+
+use super::git_source;
+use crate::coverage::Gap;
+use crate::finding::Severity;
+use crate::input::Manifest;
+use crate::repository::fields::{given, is_true, list, scalar, text};
+use crate::repository::helm::{Location, Owner, Release, RemoteChart, Values};
+use crate::repository::references::{References, ValuesSource, reference};
+use crate::repository::{Build, Context, cache, paths};
+use object::Value;
+use std::path::{Path, PathBuf};
+
+/// Helm's limit.
+const MAX_NAME: usize = 53;
+
+/// Returns the release of a HelmRelease, or records why it cannot be rendered.
+pub(in crate::repository) fn release(
+    context: &Context<'_>,
+    references: &References,
+    manifest: &Manifest,
+    build: &mut Build,
+) -> Option<Release> {
+    let (owner, spec) = (Owner::new(manifest, "spec"), manifest.value.get("spec")?);
+    build.releases.entry(owner.identity()).or_default();
+    let mut reader = Reader { context, references, owner: &owner, build };
+    let (chart, values) = reader.chart(spec)?;
+    let namespace = given(spec, &["targetNamespace"]).unwrap_or(manifest.value.namespace());
+    let declared = Release::declared(&owner, chart, &name(manifest, spec), namespace);
+    let mut release = Release { replaces_defaults: !values.is_empty(), values, ..declared };
+    for (index, entry) in list(spec, &["valuesFrom"]).iter().enumerate() {
+        reader.add_source(index, entry, &mut release);
+    }
+    release.add_values(spec.get("values"), owner.place("values"));
+    release.add_flag_if(!is_true(spec, &["test", "enable"]), "--skip-tests");
+    release.add_flag_if(is_true(spec, &["install", "disableHooks"]), "--no-hooks");
+    let skips_schema = ["install", "upgrade"].iter().any(|action| is_true(spec, &[action, "disableSchemaValidation"]));
+    release.add_flag_if(skips_schema, "--skip-schema-validation");
+    release.post_renderers =
+        list(spec, &["postRenderers"]).iter().filter_map(|it| it.get("kustomize")).cloned().collect();
+    Some(release)
+}
+
+/// Returns the name of the release, which Flux shortens with a digest.
+fn name(manifest: &Manifest, spec: &Value) -> String {
+    let name = match (given(spec, &["releaseName"]), given(spec, &["targetNamespace"])) {
+        (Some(name), _) => name.to_owned(),
+        (None, Some(namespace)) => format!("{namespace}-{}", manifest.name()),
+        (None, None) => manifest.name().to_owned(),
+    };
+    if name.len() > MAX_NAME { format!("{name:.40}-{:.12}", cache::digest(name.as_bytes())) } else { name }
+}
+
+struct Reader<'a> {
+    context: &'a Context<'a>,
+    references: &'a References,
+    owner: &'a Owner,
+    build: &'a mut Build,
+}
+
+impl<'a> Reader<'a> {
+    /// Returns the chart, and the values files that are built into it.
+    fn chart(&mut self, spec: &Value) -> Option<(Location, Vec<Values>)> {
+        let namespace = self.owner.manifest.value.namespace();
+        let Some(chart_ref) = spec.get("chartRef") else {
+            return self.template(spec.at(&["chart", "spec"]).unwrap_or(&Value::Null), namespace);
+        };
+        let source = self.source(chart_ref, namespace)?;
+        if text(chart_ref, &["kind"]) == "HelmChart" {
+            return self.template(source.get("spec").unwrap_or(&Value::Null), source.namespace());
+        }
+        let url = text(source, &["spec", "url"]);
+        let chart = match ["digest", "semver", "tag"].map(|key| scalar(source, &["spec", "ref", key])) {
+            [digest, ..] if !digest.is_empty() => RemoteChart::new(&format!("{url}@{digest}"), "", ""),
+            [_, range, _] if !range.is_empty() => RemoteChart::new(url, "", &range),
+            [.., tag] if tag.contains('@') => RemoteChart::new(&format!("{url}:{tag}"), "", ""),
+            [.., tag] => RemoteChart::new(url, "", &tag.replace("latest", "").replace('_', "+")),
+        };
+        Some((Location::Remote(chart), Vec::new()))
+    }
+
+    /// Like [`Self::chart`], for the spec of a HelmChart.
+    fn template(&mut self, spec: &Value, namespace: &str) -> Option<(Location, Vec<Values>)> {
+        let (name, source_ref) = (text(spec, &["chart"]), spec.get("sourceRef").unwrap_or(&Value::Null));
+        let files = spec.get("valuesFile").into_iter().chain(list(spec, &["valuesFiles"])).filter_map(Value::as_str);
+        let is_optional = is_true(spec, &["ignoreMissingValuesFiles"]);
+        if !["GitRepository", "Bucket"].contains(&text(source_ref, &["kind"])) {
+            let url = text(self.source(source_ref, namespace)?, &["spec", "url"]);
+            let values = files.map(|name| Values::Packed { name: name.to_owned(), is_optional }).collect();
+            return Some((Location::Remote(RemoteChart::new(url, name, &scalar(spec, &["version"]))), values));
+        }
+        let (root, directory) = self.directory(name, source_ref)?;
+        let mut values = Vec::new();
+        for (name, path) in files.map(|name| (name, root.join(paths::within(name)))) {
+            if path.is_file() {
+                values.push(Values::File(path));
+            } else if !is_optional {
+                self.owner.lacks_file("chart.spec.valuesFiles", name, self.build);
+                self.build.configured_charts.insert(directory);
+                return None;
+            }
+        }
+        Some((Location::Local(directory), values))
+    }
+
+    /// Returns the root of the source, and the directory of a chart in it.
+    fn directory(&mut self, written: &str, source_ref: &Value) -> Option<(PathBuf, PathBuf)> {
+        let (manifest, path) = (&self.owner.manifest, paths::within(written));
+        let source = git_source(source_ref, manifest, self.references, &self.context.names);
+        let is_plausible = source.is_own || path != Path::new("");
+        let found =
+            self.context.names.find(manifest.file(), &[path], |it| is_plausible && it.join("Chart.yaml").is_file());
+        if found.is_none() && written.ends_with(".tgz") {
+            self.owner.skip(
+                Gap::OtherTool,
+                "chart.spec.chart",
+                "the chart is an archive in a Git repository",
+                self.build,
+            );
+            return None;
+        }
+        self.build.source_paths.push(match found {
+            Some(_) => source.found(written),
+            None => source.missing(written, self.owner, "chart.spec.chart", Severity::Error),
+        });
+        found
+    }
+
+    fn source(&mut self, fields: &Value, namespace: &str) -> Option<&'a Value> {
+        let wanted @ [kind, _, name] = reference(fields, namespace);
+        let source = self.references.closest(wanted, &self.owner.manifest).pop();
+        if source.is_none() {
+            let reason = if name.is_empty() {
+                "it names no chart source".to_owned()
+            } else {
+                format!("{kind} {name} is not among the files")
+            };
+            self.owner.skip(Gap::ChartSource, "", &reason, self.build);
+        }
+        source.map(|source| &source.value)
+    }
+
+    /// Adds an entry of `valuesFrom`. One with a `targetPath` overrides even `spec.values`, as `--set` does.
+    fn add_source(&mut self, index: usize, entry: &Value, release: &mut Release) {
+        let source = ValuesSource {
+            object: reference(entry, self.owner.manifest.value.namespace()),
+            key: given(entry, &["valuesKey"]).unwrap_or("values.yaml"),
+            is_optional: is_true(entry, &["optional"]),
+            field: format!("valuesFrom[{index}]"),
+        };
+        let Some(path) = given(entry, &["targetPath"]) else {
+            return self.references.add_values(&source, release, self.build);
+        };
+        let lacks_values = release.lacks_values;
+        let text = self.references.read_values(&source, release, self.build).map(|(text, _)| text);
+        let is_quoted = |text: &str| ['\'', '"'].iter().any(|quote| text.starts_with(*quote) && text.ends_with(*quote));
+        // Other users can read the arguments of a process, so the value of a Secret is treated as unknown.
+        let flag = match text.filter(|_| source.object[0] != "Secret") {
+            Some(text) if is_true(entry, &["literal"]) => format!("--set-literal={path}={text}"),
+            Some(text) if is_quoted(&text) => format!("--set-string={path}={}", text.trim_matches(['\'', '"'])),
+            Some(text) => format!("--set={path}={text}"),
+            None => format!("--set={path}={}", release.unknowns.placeholder(&format!("<{}>", source.key))),
+        };
+        release.flags.push(flag);
+        release.lacks_values = lacks_values;
+    }
+}

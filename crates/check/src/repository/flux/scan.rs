@@ -1,0 +1,53 @@
+//! Lists what Flux builds in a directory that has no kustomization.
+
+use super::Ignore;
+use crate::input::files::{self, File};
+use crate::input::{file, type_of};
+use crate::repository::Context;
+use crate::repository::plan::kustomization_file;
+use object::Value;
+use std::path::{Path, PathBuf};
+
+/// The YAML files below a directory.
+#[derive(Default)]
+pub(in crate::repository) struct Scan {
+    /// Manifests, and directories with a kustomization.
+    pub resources: Vec<PathBuf>,
+    /// The files that are not part of the source.
+    pub ignored: Vec<PathBuf>,
+    /// The files on which Flux fails.
+    pub undecodable: Vec<PathBuf>,
+}
+
+impl Scan {
+    pub fn visit(&mut self, context: &Context<'_>, directory: &Path, ignore: &Ignore) {
+        let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        let mut entries: Vec<_> = entries.map(|it| (it.path(), it.file_type().is_ok_and(|t| t.is_dir()))).collect();
+        entries.sort();
+        for (path, is_directory) in entries.into_iter().filter(|(path, _)| !context.excludes(path)) {
+            match is_directory {
+                true if files::name(&path) == ".git" => {}
+                true if kustomization_file(&path).is_some_and(|file| !ignore.excludes(&file)) => {
+                    self.resources.push(path)
+                }
+                true if path.join("Chart.yaml").exists() => {
+                    self.undecodable.extend(Some(path.join("Chart.yaml")).filter(|file| !ignore.excludes(file)));
+                }
+                true => self.visit(context, &path, ignore),
+                false if !path.extension().is_some_and(|it| it == "yaml" || it == "yml") => {}
+                false if ignore.excludes(&path) => self.ignored.push(path),
+                false => self.classify(File { path, is_optional: true, is_fragment: false }),
+            }
+        }
+    }
+
+    fn classify(&mut self, file: File) {
+        let is_empty = |value: &Value| value.is_null() || value.as_object().is_some_and(|fields| fields.is_empty());
+        let decodes = |value: &Value| is_empty(value) || !type_of(value).2.is_empty() && !value.name().is_empty();
+        if file::manifests(&file).is_ok() {
+            self.resources.push(file.path);
+        } else if !file::fragments(&file.path, "").is_ok_and(|all| all.iter().all(|it| decodes(&it.value))) {
+            self.undecodable.push(file.path);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Points rendered objects at their templates and values.
+
+use super::{Release, Values, failure};
+use crate::input::files::is_excluded;
+use crate::input::origin::{Layers, Origin};
+use crate::input::place::{Fragment, Place, Source};
+use crate::input::{Manifest, file};
+use crate::repository::{Build, Context, duplicates, paths};
+use crate::{Finding, delivery};
+use object::internal::version::Version;
+use std::collections::HashMap;
+use std::path::Path;
+use std::sync::Arc;
+
+const SOURCE_COMMENT: &str = "# Source: ";
+
+/// Adds the output of a release to `build`.
+pub(super) fn add(
+    context: &Context<'_>,
+    release: &Release,
+    version: Version,
+    mut manifests: Vec<Manifest>,
+    build: &mut Build,
+) {
+    let (layers, scope) = (Arc::new(layers(context, release)), scope(context, release));
+    let lacks_values = release.lacks_values || !failure::unknown_keys(release).is_empty();
+    let mut templates = HashMap::new();
+    manifests.retain_mut(|manifest| {
+        // The first step is the chart's name. A packed chart has no file to point to.
+        let name = source_comment(manifest).and_then(|source| Some(source.split_once('/')?.1)).unwrap_or_default();
+        let template = release.directory().map(|root| root.join(name)).filter(|path| path.is_file());
+        // The files in `crds` are not templates, and are read like any others.
+        let is_plain = name.split('/').find(|step| ["crds", "templates"].contains(step)) == Some("crds")
+            && template.as_ref().is_some_and(|path| context.names.is_checked(path));
+        let path = template.or_else(|| Some(release.directory()?.join("Chart.yaml")));
+        let place = path.map(|path| {
+            templates.entry(path).or_insert_with_key(|it| template_place(it, context.names.of(it))).clone()
+        });
+        match (place, &release.owner) {
+            (Some(place), _) => manifest.relocate(place, Origin::Helm { layers: layers.clone() }),
+            (None, Some(owner)) => manifest.relocate(owner.place(""), Origin::Packed { layers: layers.clone() }),
+            (None, None) => {}
+        }
+        (manifest.builds, manifest.versions) = (vec![scope.clone()], vec![version]);
+        manifest.unknowns = release.unknowns.clone();
+        manifest.delivery.is_applied = release.owner.as_ref().is_some_and(|owner| owner.manifest.delivery.is_applied);
+        manifest.delivery.lacks_values = lacks_values;
+        manifest.delivery.is_of_release = release.owner.is_some() || release.is_inferred;
+        let needs_namespace = manifest.value.metadata().is_some() && manifest.value.namespace().is_empty();
+        if needs_namespace && release.sets_namespace && delivery::is_namespaced(&manifest.value) != Some(false) {
+            manifest.value.metadata_mut().insert("namespace", release.namespace.as_str());
+        }
+        !is_plain
+    });
+    manifests.retain(|manifest| !is_excluded(Path::new(manifest.file()), &context.sources.exclude));
+    let repeated = duplicates::in_release(&manifests).into_iter();
+    build.findings.extend(repeated.map(|finding| Finding { severity: release.gap_severity(), ..finding }));
+    build.manifests = manifests;
+}
+
+/// Names the objects that the release is applied with. A Flux cluster is one scope, but Argo CD deploys to many.
+fn scope(context: &Context<'_>, release: &Release) -> String {
+    let Some(owner) = &release.owner else {
+        return release.chart_name(context) + &release.label().map(|label| format!(" {label}")).unwrap_or_default();
+    };
+    let parent: String = owner.manifest.scopes().take(1).collect();
+    if owner.manifest.kind() == "HelmRelease" { parent } else { format!("{parent}/{}", owner.title) }
+}
+
+fn layers(context: &Context<'_>, release: &Release) -> Layers {
+    let read = |path: &Path| match paths::canonical(path) {
+        path if path.is_file() => file::fragments(&path, &context.names.of(&path)).unwrap_or_default(),
+        _ => Vec::new(),
+    };
+    let mut settings: Vec<Fragment> = Vec::new();
+    // The values in a generated or patched owner are written elsewhere.
+    match release.owner.as_ref().map(|owner| (&owner.manifest, &owner.manifest.origin)) {
+        Some((_, Origin::Helm { layers } | Origin::Packed { layers })) => settings.extend_from_slice(&layers.settings),
+        Some((owner, Origin::Kustomize { base, layers })) => {
+            let patches = layers.patches.iter().filter(|patch| patch.may_select(&owner.value, base));
+            settings.extend(patches.map(|patch| patch.content.clone()));
+        }
+        _ => {}
+    }
+    for layer in release.values.iter().rev() {
+        match layer {
+            Values::File(path) => settings.extend(read(path)),
+            Values::Inline(fragment) => settings.push(fragment.clone()),
+            Values::Packed { .. } => {}
+        }
+    }
+    let defaults = release.directory().map(|root| root.join("values.yaml"));
+    settings.extend(defaults.iter().flat_map(|file| read(file)));
+    Layers {
+        label: release.label(),
+        patches: Vec::new(),
+        settings,
+        defaults: defaults.map(|file| context.names.of(&file)),
+    }
+}
+
+/// Returns the template that Helm names in the closest comment before an object.
+fn source_comment(manifest: &Manifest) -> Option<&str> {
+    let before = manifest.place.source().lines(1..manifest.place.start());
+    // Helm repeats the comment for each document of a template.
+    before
+        .lines()
+        .rev()
+        .take_while(|line| !line.starts_with("---"))
+        .find_map(|line| line.strip_prefix(SOURCE_COMMENT))
+        .map(str::trim)
+}
+
+fn template_place(path: &Path, name: String) -> Place {
+    Place::document(&Source::new(name, std::fs::read_to_string(path).unwrap_or_default()), 1..1)
+}
+
+/// Points the objects of piped `helm template` output at their templates. If the chart is not in a usual place, lines
+/// count from the start of the rendered object.
+pub(in crate::repository) fn locate_piped(manifests: &mut [Manifest]) {
+    let is_rendered = manifests.first().is_some_and(|first| first.place.source().text.contains(SOURCE_COMMENT));
+    for manifest in manifests.iter_mut().filter(|_| is_rendered) {
+        let Some(source) = source_comment(manifest).map(str::to_owned) else { continue };
+        let inner = source.split_once('/').map_or("", |(_, inner)| inner);
+        let usual = [source.clone(), format!("charts/{source}"), format!("chart/{inner}"), inner.to_owned()];
+        let place = match usual.into_iter().find(|path| Path::new(path).is_file()) {
+            Some(path) => template_place(Path::new(&path), path.clone()),
+            None => {
+                let rest = manifest.place.source().lines(manifest.place.start()..usize::MAX);
+                Place::document(&Source::new(source, rest.split("\n---").next().unwrap_or_default().to_owned()), 1..1)
+            }
+        };
+        manifest.relocate(place, Origin::Helm { layers: Arc::default() });
+    }
+}

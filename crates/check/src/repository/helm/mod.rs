@@ -1,0 +1,257 @@
+//! Helm releases: a chart with the values that deploy it, rendered by the user's `helm`.
+
+mod capabilities;
+mod failure;
+mod locate;
+mod remote;
+mod render;
+mod stage;
+
+pub(super) use capabilities::custom_types;
+pub(super) use locate::locate_piped;
+pub use remote::RemoteChart;
+pub(super) use remote::is_intact;
+pub(super) use render::{render, render_all};
+pub(super) use stage::{has_dependencies, read};
+
+use super::{Build, Chart, Context, fields};
+use crate::coverage::Gap;
+use crate::finding::{Diagnostic, Finding, Severity};
+use crate::input::Manifest;
+use crate::input::place::{Fragment, Place};
+use crate::unknown::Unknowns;
+use object::{Value, json, yaml};
+use std::path::PathBuf;
+
+/// Where a chart is.
+pub(super) enum Location {
+    /// A canonical directory.
+    Local(PathBuf),
+    Remote(RemoteChart),
+}
+
+/// One layer of values.
+pub(super) enum Values {
+    File(PathBuf),
+    /// A file in the archive of a remote chart.
+    Packed {
+        name: String,
+        is_optional: bool,
+    },
+    Inline(Fragment),
+}
+
+/// The object that declares a release.
+#[derive(Clone)]
+pub(super) struct Owner {
+    pub manifest: Manifest,
+    /// The field with the declaration.
+    pub field: String,
+    /// Names the release in messages, such as `Application web`.
+    pub title: String,
+}
+
+/// A chart and everything that it is rendered with.
+pub(super) struct Release {
+    pub chart: Location,
+    pub name: String,
+    /// Empty for the default namespace of the check.
+    pub namespace: String,
+    /// Whether objects without a namespace get that of the release.
+    pub sets_namespace: bool,
+    /// The last layer has the highest precedence.
+    pub values: Vec<Values>,
+    /// Whether the layers replace the chart's `values.yaml`.
+    pub replaces_defaults: bool,
+    /// Further flags of `helm template`.
+    pub flags: Vec<String>,
+    /// Kustomizations that are applied to the output in turn.
+    pub post_renderers: Vec<Value>,
+    /// `None` if no object deploys the chart.
+    pub owner: Option<Owner>,
+    /// Whether the deployed release may have further values.
+    pub lacks_values: bool,
+    /// Whether only the name of a values file suggests this release.
+    pub is_inferred: bool,
+    pub unknowns: Unknowns,
+}
+
+impl Owner {
+    pub fn new(manifest: &Manifest, field: &str) -> Self {
+        let title = format!("{} {}", manifest.kind(), manifest.unknowns.restore(manifest.name()));
+        Owner { manifest: manifest.clone(), field: field.to_owned(), title }
+    }
+
+    /// Returns the position of a field below the declaration.
+    pub fn place(&self, below: &str) -> Place {
+        let steps = crate::input::path::parse(&format!("{}.{below}", self.field), false);
+        steps.iter().fold(self.manifest.place.clone(), |place, step| place.child(step))
+    }
+
+    /// Returns a finding about a field below the declaration.
+    pub fn finding(&self, severity: Severity, below: &str, message: impl Into<String>) -> Finding {
+        let field = format!("{}.{below}", self.field);
+        self.manifest.finding(Diagnostic::new(severity, field.trim_matches('.'), message))
+    }
+
+    /// Distinguishes the release from all others.
+    pub fn identity(&self) -> String {
+        let object = super::cache::digest(&json::to_vec(&self.manifest.value));
+        format!("{} {} {:?} {object}", self.title, self.field, self.manifest.scopes().next())
+    }
+
+    /// Reports a mistake in the declaration, unless that was generated without some of its values.
+    pub fn fail(&self, below: &str, message: &str, build: &mut Build) {
+        match self.manifest.delivery.lacks_values {
+            true => self.skip(Gap::UnknownValues, below, message, build),
+            false => build.findings.push(self.finding(Severity::Error, below, message)),
+        }
+    }
+
+    /// Returns the severity of a missing path, which a variable or an absent value may explain.
+    pub fn severity_of_missing(&self, path: &str) -> Severity {
+        let has_hole = path.ends_with(['/', '-'])
+            || ["//", "-.", "_.", "/.y", "..y", "/-", "-/", "<"].iter().any(|it| path.contains(it))
+            || path.starts_with(".y");
+        match self.manifest.delivery.lacks_values {
+            _ if crate::unknown::has_placeholder(path) || path.contains('$') => Severity::Note,
+            true if has_hole || super::flux::is_flux(&self.manifest) => Severity::Note,
+            true => Severity::Warning,
+            false => Severity::Error,
+        }
+    }
+
+    /// Reports a values file that cannot be read.
+    pub fn lacks_file(&self, below: &str, name: &str, build: &mut Build) {
+        if name.contains("://") || crate::unknown::has_placeholder(name) {
+            let message = "not checked: a values file that is remote, or whose name is unknown";
+            return build.gap(Gap::PartialValues, self.finding(Severity::Note, below, message));
+        }
+        match self.finding(self.severity_of_missing(name), below, format!("the values file {name} does not exist")) {
+            finding if finding.severity == Severity::Error => build.findings.push(finding),
+            finding => build.gap(Gap::UnknownValues, finding),
+        }
+    }
+
+    /// Records that the release cannot be rendered.
+    pub fn skip(&self, gap: Gap, below: &str, reason: &str, build: &mut Build) {
+        build.gap(gap, self.finding(Severity::Note, below, format!("not rendered: {reason}")));
+    }
+}
+
+impl Release {
+    fn new(chart: Location, name: &str, namespace: &str) -> Self {
+        Release {
+            chart,
+            name: name.to_owned(),
+            namespace: namespace.to_owned(),
+            sets_namespace: false,
+            values: Vec::new(),
+            replaces_defaults: false,
+            flags: Vec::new(),
+            post_renderers: Vec::new(),
+            owner: None,
+            lacks_values: false,
+            is_inferred: false,
+            unknowns: Unknowns::default(),
+        }
+    }
+
+    /// Returns a release without values.
+    pub fn declared(owner: &Owner, chart: Location, name: &str, namespace: &str) -> Self {
+        let (lacks_values, mut unknowns) = (owner.manifest.delivery.lacks_values, Unknowns::default());
+        unknowns.inherit(&owner.manifest.unknowns);
+        Release {
+            owner: Some(owner.clone()),
+            sets_namespace: !namespace.is_empty(),
+            lacks_values,
+            unknowns,
+            ..Release::new(chart, name, namespace)
+        }
+    }
+
+    /// Returns the release of a chart that no object deploys.
+    pub fn standalone(Chart { path, values, release, namespace }: &Chart) -> Self {
+        let (name, namespace) = (release.as_deref().unwrap_or("release"), namespace.as_deref().unwrap_or_default());
+        let values = values.iter().cloned().map(Values::File).collect();
+        Release { values, ..Release::new(Location::Local(super::paths::canonical(path)), name, namespace) }
+    }
+
+    /// Adds a layer, if there is a value.
+    pub fn add_values(&mut self, value: Option<&Value>, place: Place) {
+        let value = value.filter(|value| !value.is_null()).cloned();
+        self.values.extend(value.map(|value| Values::Inline(Fragment { value, place })));
+    }
+
+    /// Adds the layer that a string at `place` contains. Returns whether it is a valid YAML mapping.
+    pub fn add_text(&mut self, text: &str, place: &Place) -> bool {
+        let Ok(documents) = yaml::documents(text.as_bytes()) else { return false };
+        documents.into_iter().all(|yaml::Document { mut value, .. }| {
+            self.unknowns.hide_encrypted(&mut value);
+            self.add_values(Some(&value), place.embedded(text));
+            matches!(value, Value::Object(_) | Value::Null)
+        })
+    }
+
+    pub fn add_flag_if(&mut self, condition: bool, flag: &str) {
+        self.flags.extend(condition.then(|| flag.to_owned()));
+    }
+
+    /// Adds the API versions in the field `apiVersions` of `options`.
+    pub fn add_api_versions(&mut self, options: &Value) {
+        let entries = fields::list(options, &["apiVersions"]).iter().filter_map(Value::as_str);
+        self.flags.extend(entries.map(|entry| format!("--api-versions={entry}")));
+    }
+
+    pub fn directory(&self) -> Option<&PathBuf> {
+        match &self.chart {
+            Location::Local(directory) => Some(directory),
+            Location::Remote(_) => None,
+        }
+    }
+
+    fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        self.values.iter().filter_map(|layer| if let Values::File(path) = layer { Some(path) } else { None })
+    }
+
+    /// Identifies the release in the messages about its objects.
+    fn label(&self) -> Option<String> {
+        let Some(Owner { title, manifest, .. }) = &self.owner else {
+            let files: Vec<_> = self.files().map(|file| file.display().to_string()).collect();
+            return (!files.is_empty()).then(|| format!("rendered with {}", files.join(", ")));
+        };
+        Some(match manifest.origin.label() {
+            Some(parent) => format!("rendered for {title}, {parent}"),
+            None => format!("rendered for {title} in {}", manifest.file()),
+        })
+    }
+
+    fn chart_name(&self, context: &Context<'_>) -> String {
+        match &self.chart {
+            Location::Local(directory) => context.names.of(directory),
+            Location::Remote(chart) => chart.to_string(),
+        }
+    }
+
+    /// Returns a finding about the whole release.
+    fn finding(&self, context: &Context<'_>, severity: Severity, message: &str) -> Finding {
+        let message = self.unknowns.restore(message);
+        match &self.owner {
+            Some(owner) => owner.finding(
+                severity,
+                "",
+                format!("{message} (release {} of {})", self.name, self.chart_name(context)),
+            ),
+            None => {
+                let file = self.directory().map(|it| context.names.of(&it.join("Chart.yaml"))).unwrap_or_default();
+                let label = self.label().map(|label| format!(" ({label})")).unwrap_or_default();
+                Finding::in_file(severity, &file, 0, message + &label)
+            }
+        }
+    }
+
+    /// Returns the severity of missing coverage. `--strict` requires it only for a chart that is checked alone.
+    fn gap_severity(&self) -> Severity {
+        if self.owner.is_some() || self.is_inferred { Severity::Note } else { Severity::Warning }
+    }
+}

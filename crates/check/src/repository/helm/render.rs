@@ -1,0 +1,209 @@
+//! Runs `helm template` for a release.
+
+use super::stage::{self, Stager};
+use super::{Location, Release, Values, capabilities, failure, locate, remote};
+use crate::coverage::Gap;
+use crate::finding::{Finding, Severity};
+use crate::input::{Manifest, file, files};
+use crate::parallel;
+use crate::repository::process::{self, RunError};
+use crate::repository::{Build, Context, kustomize};
+use application::internal::helm::loses_last_line;
+use object::internal::version::{self, Version};
+use object::yaml;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Renders each release for every Kubernetes version of the check, in parallel.
+pub(in crate::repository) fn render_all(context: &Context<'_>, releases: &[Release]) -> Vec<Build> {
+    let versions = match &context.sources.versions[..] {
+        [] => vec![version::selected()],
+        named => named.to_vec(),
+    };
+    parallel::map(releases, |release| {
+        let mut all = Build::default();
+        let wanted = |version: &&Version| release.owner.as_ref().is_none_or(|it| it.manifest.exists_in(**version));
+        versions.iter().filter(wanted).for_each(|version| all.append(render(context, release, *version)));
+        all
+    })
+}
+
+/// Renders a release for one Kubernetes version.
+pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, version: Version) -> Build {
+    let mut rendering = Rendering { context, release, version, missing: Vec::new(), build: Build::default() };
+    let manifests = rendering.run();
+    let Rendering { mut build, missing, .. } = rendering;
+    build.covered.extend(release.files().filter_map(|file| file.canonicalize().ok()));
+    if let Some(owner) = &release.owner {
+        build.releases.insert(owner.identity(), manifests.is_some() && missing.is_empty());
+        let charts = if manifests.is_some() || build.gaps.is_empty() {
+            &mut build.deployed_charts
+        } else {
+            &mut build.configured_charts
+        };
+        charts.extend(release.directory().cloned());
+    }
+    if let Some(manifests) = manifests {
+        locate::add(context, release, version, manifests, &mut build);
+    }
+    build
+}
+
+struct Rendering<'a> {
+    context: &'a Context<'a>,
+    release: &'a Release,
+    version: Version,
+    /// The dependencies that were left out.
+    missing: Vec<String>,
+    build: Build,
+}
+
+impl Rendering<'_> {
+    /// Returns the objects, or records why there are none.
+    fn run(&mut self) -> Option<Vec<Manifest>> {
+        let chart = self.chart()?;
+        let Some(helm) = process::find("helm") else {
+            self.gap(Gap::NotBuilt, "helm is not on PATH");
+            return None;
+        };
+        let output = self.template(&helm, &chart);
+        if !self.missing.is_empty() {
+            let names = self.missing.join(", ");
+            let remedy = "run `helm dependency build` or `stanchion charts pull`";
+            self.gap(Gap::ChartNotCached, &format!("dependencies that are not in charts/ ({names}); {remedy}"));
+        }
+        match output.map(|output| file::output("the output", &output)) {
+            Ok(Ok(manifests)) => return self.post_render(manifests),
+            Ok(Err(finding)) => self.report(Severity::Unreadable, &format!("helm failed: {}", finding.message)),
+            Err(RunError::Failed(cause)) if !self.missing.is_empty() && !failure::is_syntax_error(&cause) => {
+                self.report(
+                    self.release.gap_severity(),
+                    &format!("not checked: helm failed without the dependencies: {cause}"),
+                );
+            }
+            Err(RunError::Failed(cause)) => match failure::excuse(self.context, self.release, &chart, &cause) {
+                Some((gap, reason)) => self.gap(gap, &format!("{reason}: {cause}")),
+                None => self.report(Severity::Error, &format!("helm failed: {cause}")),
+            },
+            Err(error) => self.report(Severity::Unreadable, &format!("helm failed: {error}")),
+        }
+        None
+    }
+
+    /// Returns the chart's directory or archive.
+    fn chart(&mut self) -> Option<PathBuf> {
+        match &self.release.chart {
+            Location::Local(path) if stage::read(&path.join("Chart.yaml")).str_at(&["type"]) == Some("library") => {
+                self.report(Severity::Note, "skipped: a library chart renders no objects");
+            }
+            Location::Local(path) => return Some(path.clone()),
+            Location::Remote(chart) => match self.context.archive(chart, &mut self.build) {
+                Some(archive) => return Some(archive),
+                None if chart.is_known() => self.gap(Gap::ChartNotCached, "the chart is not in the cache"),
+                None => self.gap(Gap::ChartSource, "the chart's address or version is unknown"),
+            },
+        }
+        None
+    }
+
+    fn template(&mut self, helm: &Path, chart: &Path) -> Result<Vec<u8>, RunError> {
+        let Rendering { context, release, .. } = *self;
+        let temporary = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
+        let (root, mut command) = (temporary.path(), Command::new(helm));
+        command.args(["template", "--include-crds", "--kube-version", self.version.release()]);
+        command.arg(self.stage(chart, root)?);
+        let namespace = if release.namespace.is_empty() { &context.sources.namespace } else { &release.namespace };
+        // As a flag's value, the name cannot be taken for another flag.
+        command.arg(format!("--namespace={namespace}")).arg(format!("--name-template={}", release.name));
+        let (built_in, [defined, used]) = (capabilities::built_in(self.version), &context.custom_types);
+        let types = built_in.iter().chain(defined).chain(used.iter().filter(|_| release.owner.is_some()));
+        command.args(types.map(|entry| format!("--api-versions={entry}"))).args(&release.flags);
+        let mut copies = Vec::new();
+        for (index, layer) in release.values.iter().enumerate() {
+            let (path, (name, text)) =
+                (root.join(format!("{index}.yaml")).display().to_string(), self.values(layer, chart)?);
+            std::fs::write(&path, text)?;
+            // Helm splits the flag at commas.
+            command.arg(format!("--values=\"{}\"", path.replace('"', "\"\"")));
+            copies.push((path, name));
+        }
+        let mut result = context.cache.run(&mut command, root);
+        if result.as_ref().is_err_and(RunError::needs_network) {
+            self.report(release.gap_severity(), "not checked: values.schema.json refers to a remote schema");
+            result = context.cache.run(command.arg("--skip-schema-validation"), root);
+        }
+        result.map_err(|error| copies.iter().fold(error, |error, (copy, name)| error.replace(copy, name)))
+    }
+
+    /// Links the chart into `root`, and returns its path there.
+    fn stage(&mut self, chart: &Path, root: &Path) -> std::io::Result<PathBuf> {
+        if chart.is_file() {
+            return std::os::unix::fs::symlink(chart, root.join("chart.tgz")).map(|()| root.join("chart.tgz"));
+        }
+        let (staged, defaults) = (root.join("chart"), chart.join("values.yaml"));
+        Stager { context: self.context, build: &mut self.build, missing: &mut self.missing }.stage(
+            chart,
+            &staged,
+            &[],
+        )?;
+        if defaults.is_file() {
+            // The staged file is a link to the user's.
+            std::fs::remove_file(staged.join("values.yaml"))?;
+            if !self.release.replaces_defaults {
+                std::fs::write(staged.join("values.yaml"), self.read_values(&defaults)?)?;
+            }
+        }
+        Ok(staged)
+    }
+
+    /// Returns the name and the text of a layer.
+    fn values(&mut self, layer: &Values, chart: &Path) -> Result<(String, Vec<u8>), RunError> {
+        Ok(match layer {
+            Values::File(path) => (files::name(path).to_owned(), self.read_values(path)?),
+            Values::Inline(fragment) => ("the values".to_owned(), yaml::to_string_unfolded(&fragment.value).into()),
+            Values::Packed { name, is_optional } => match remote::packed_file(chart, name) {
+                None if !is_optional => return Err(RunError::Failed(format!("the chart has no values file {name}"))),
+                text => (name.clone(), [&text.unwrap_or_default()[..], b"\n"].concat()),
+            },
+        })
+    }
+
+    /// Reads a values file. If Helm 4 would lose its last line, this adds a warning and a line break.
+    fn read_values(&mut self, file: &Path) -> std::io::Result<Vec<u8>> {
+        let mut text = std::fs::read(file)?;
+        if loses_last_line(&text) {
+            let line = text.split(|byte| *byte == b'\n').count();
+            let message = "Helm 4 ignores this line, because its length is a multiple of 4,096 bytes and it has no line break; add one";
+            self.build.findings.push(Finding::in_file(Severity::Warning, &self.context.names.of(file), line, message));
+            text.push(b'\n');
+        }
+        Ok(text)
+    }
+
+    fn post_render(&mut self, mut manifests: Vec<Manifest>) -> Option<Vec<Manifest>> {
+        let Rendering { context, release, .. } = *self;
+        for kustomization in &release.post_renderers {
+            let Some(program) = kustomize::program() else {
+                self.gap(Gap::NotBuilt, "the post-renderer needs kustomize or kubectl on PATH");
+                return None;
+            };
+            let is_partial = self.release.lacks_values || !self.missing.is_empty();
+            let report = |error| match format!("the post-renderer failed: {error}") {
+                message if is_partial => self.gap(Gap::UnknownValues, &message),
+                message => self.report(Severity::Error, &message),
+            };
+            manifests = kustomize::transform(context, &program, manifests, kustomization).map_err(report).ok()?;
+        }
+        Some(manifests)
+    }
+
+    fn report(&mut self, severity: Severity, message: &str) {
+        self.build.findings.push(self.release.finding(self.context, severity, message));
+    }
+
+    fn gap(&mut self, gap: Gap, reason: &str) {
+        let finding =
+            self.release.finding(self.context, self.release.gap_severity(), &format!("not checked: {reason}"));
+        self.build.gap(gap, finding);
+    }
+}

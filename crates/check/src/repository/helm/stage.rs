@@ -1,0 +1,101 @@
+//! Links a local chart and its dependencies into a temporary directory.
+
+use super::RemoteChart;
+use crate::input::files;
+use crate::repository::fields::{list, scalar, text};
+use crate::repository::{Build, Context, paths};
+use object::{Value, yaml};
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+/// Returns the content of a YAML file, or null.
+pub(in crate::repository) fn read(file: &Path) -> Value {
+    std::fs::read(file).ok().and_then(|text| yaml::parse(&text).ok()).unwrap_or_default()
+}
+
+pub(in crate::repository) fn has_dependencies(chart: &Path) -> bool {
+    !list(&read(&chart.join("Chart.yaml")), &["dependencies"]).is_empty()
+}
+
+/// Stages one chart.
+pub(super) struct Stager<'a> {
+    pub context: &'a Context<'a>,
+    /// Receives the charts that are used.
+    pub build: &'a mut Build,
+    /// The dependencies that are not available. The copy of `Chart.yaml` omits them.
+    pub missing: &'a mut Vec<String>,
+}
+
+impl Stager<'_> {
+    /// Creates `staged`. `parents` are the charts that depend on this one.
+    pub fn stage(&mut self, chart: &Path, staged: &Path, parents: &[&Path]) -> io::Result<()> {
+        if parents.contains(&chart) {
+            return Err(io::Error::other("the chart depends on itself"));
+        }
+        let (subcharts, parents) = (staged.join("charts"), [parents, &[chart]].concat());
+        std::fs::create_dir_all(&subcharts)?;
+        for path in children(chart)? {
+            if !["charts", "Chart.yaml", "requirements.yaml", ".git"].contains(&files::name(&path)) {
+                symlink(&path, staged.join(path.file_name().unwrap_or_default()))?;
+            }
+        }
+        let present = if chart.join("charts").is_dir() { children(&chart.join("charts"))? } else { Vec::new() };
+        for path in &present {
+            symlink(path, subcharts.join(path.file_name().unwrap_or_default()))?;
+        }
+        let (mut metadata, requirements) = (read(&chart.join("Chart.yaml")), read(&chart.join("requirements.yaml")));
+        let listed = list(if requirements.is_null() { &metadata } else { &requirements }, &["dependencies"]);
+        let mut kept = Vec::new();
+        for dependency in listed {
+            let name = text(dependency, &["name"]);
+            if present.iter().any(|path| provides(path, name)) || self.add(chart, dependency, &subcharts, &parents)? {
+                kept.push(dependency.clone());
+            } else {
+                self.missing.push(name.to_owned());
+            }
+        }
+        // Rewriting can change a version such as 1.10, so an unchanged file is copied.
+        if kept.len() == listed.len() && requirements.is_null() {
+            return std::fs::copy(chart.join("Chart.yaml"), staged.join("Chart.yaml")).map(drop);
+        }
+        metadata.set_at(&["dependencies"], kept.into());
+        std::fs::write(staged.join("Chart.yaml"), yaml::to_string_unfolded(&metadata))
+    }
+
+    /// Adds a dependency from its directory or from the cache, and returns whether it is available.
+    fn add(&mut self, chart: &Path, dependency: &Value, subcharts: &Path, parents: &[&Path]) -> io::Result<bool> {
+        let (name, repository) = (text(dependency, &["name"]), text(dependency, &["repository"]));
+        if let Some(path) = repository.strip_prefix("file://") {
+            let local = paths::canonical(chart.join(path));
+            let is_available = local.is_dir() && local.join("Chart.yaml").is_file() && !name.contains('/');
+            if is_available && !subcharts.join(name).exists() {
+                self.stage(&local, &subcharts.join(name), parents)?;
+                self.build.configured_charts.insert(local);
+            }
+            return Ok(is_available);
+        }
+        let mut remote = RemoteChart::new(repository, name, &scalar(dependency, &["version"]));
+        let lock = read(&chart.join("Chart.lock"));
+        let locked = list(&lock, &["dependencies"]).iter().filter(|it| text(it, &["name"]) == name);
+        let locked: Vec<_> = locked.map(|it| text(it, &["version"])).collect();
+        if let Some(version) = template::internal::highest_in_range(&locked, &scalar(dependency, &["version"])) {
+            version.clone_into(&mut remote.version);
+        }
+        let Some(archive) = self.context.archive(&remote, self.build) else { return Ok(false) };
+        let link = subcharts.join(files::name(&archive));
+        if link.exists() { Ok(true) } else { symlink(archive, link).map(|()| true) }
+    }
+}
+
+/// Returns whether an entry of `charts/` is the chart of this name.
+fn provides(path: &Path, name: &str) -> bool {
+    let version = files::name(path).strip_prefix(name).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
+    version.is_some_and(|version| version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()))
+        || files::name(path) == name
+        || text(&read(&path.join("Chart.yaml")), &["name"]) == name
+}
+
+fn children(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    std::fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect()
+}

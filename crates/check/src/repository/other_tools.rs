@@ -1,0 +1,49 @@
+//! Reports the deployments that other tools describe, and that `check` cannot render.
+
+use super::helm::Owner;
+use super::{Build, paths};
+use crate::coverage::Gap;
+use crate::finding::{Finding, Severity};
+use crate::input::{Manifest, type_of};
+use std::path::{Path, PathBuf};
+
+/// Returns whether a controller creates further objects from the chart or the templates in an object.
+fn is_generator(manifest: &Manifest) -> bool {
+    matches!(
+        type_of(&manifest.value),
+        ("fluxcd.controlplane.io", _, "ResourceSet")
+            | ("helm.cattle.io", _, "HelmChart")
+            | ("helm.fluxcd.io", _, "HelmRelease")
+            | ("helm.crossplane.io" | "helm.m.crossplane.io", _, "Release")
+            | ("addons.cluster.x-k8s.io", _, "HelmChartProxy")
+    )
+}
+
+pub(super) fn report_generators(manifests: &[Manifest], build: &mut Build) {
+    for manifest in manifests.iter().filter(|manifest| is_generator(manifest)) {
+        Owner::new(manifest, "").skip(Gap::OtherTool, "", "the objects that this kind deploys", build);
+    }
+}
+
+/// Reports each helmfile, and records the local charts that it gives values to.
+pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
+    for file in helmfiles {
+        let message = "not checked: a helmfile; run `helmfile template | stanchion check -`";
+        build.gap(Gap::OtherTool, Finding::in_file(Severity::Note, &file.display().to_string(), 0, message));
+        build.covered.insert(paths::canonical(file));
+        let text = std::fs::read_to_string(file).unwrap_or_default();
+        let charts = text.lines().filter_map(|line| line.trim_start_matches([' ', '-']).strip_prefix("chart:"));
+        build
+            .configured_charts
+            .extend(charts.flat_map(|it| file.with_file_name(it.trim().trim_matches(['"', '\''])).canonicalize()));
+    }
+}
+
+/// Returns whether a file lists releases as a helmfile does.
+pub(super) fn is_helmfile(path: &Path) -> bool {
+    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let has_charts = text.contains(" chart:") || path.to_string_lossy().contains("helmfile");
+    text.lines().any(|line| line.starts_with("releases:"))
+        && has_charts
+        && !text.lines().any(|line| line.starts_with("kind:"))
+}

@@ -1,0 +1,126 @@
+//! Fills the cache with the remote charts of a repository, using `helm pull`.
+
+use super::fields::{list, text};
+use super::process::{self, RunError};
+use super::{RemoteChart, Sources, cache};
+use crate::{Finding, Severity, parallel};
+use object::{Value, json};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// How charts are downloaded.
+#[derive(Debug, Default)]
+pub struct PullOptions {
+    /// Prefixes of URLs and their replacements. The longest matching prefix applies.
+    pub mirrors: Vec<(String, String)>,
+    /// Whether to reach OCI registries without TLS.
+    pub plain_http: bool,
+    /// Whether to download nothing.
+    pub dry_run: bool,
+}
+
+/// The result for one chart.
+#[derive(Debug)]
+pub enum Pulled {
+    /// The cache already had it.
+    Cached,
+    /// It was downloaded.
+    Downloaded,
+    /// A dry run found that it is not in the cache.
+    Missing,
+    /// Helm failed with this message.
+    Failed(String),
+}
+
+/// Why no chart can be downloaded.
+#[derive(Debug, thiserror::Error)]
+pub enum PullError {
+    /// Helm is missing.
+    #[error("helm is not on PATH")]
+    NoHelm,
+    /// The user has no home directory.
+    #[error("there is no cache directory; pass --cache-dir")]
+    NoCache,
+}
+
+/// Downloads the charts that the repository deploys, including those that other remote charts declare. Returns the
+/// errors in the repository, which can hide further charts.
+pub fn pull(
+    sources: &Sources,
+    options: &PullOptions,
+    report: impl Fn(&RemoteChart, Pulled) + Sync,
+) -> Result<Vec<Finding>, PullError> {
+    let cache = sources.cache.as_deref().ok_or(PullError::NoCache)?;
+    let helm = process::find("helm").ok_or(PullError::NoHelm)?;
+    let listed = process::run(Command::new(&helm).args(["repo", "list", "--output=json"]), sources.timeout);
+    let repositories = listed.ok().and_then(|output| json::parse(&output).ok()).unwrap_or_default();
+    let (puller, mut seen) = (Puller { sources, options, helm, repositories }, BTreeSet::new());
+    loop {
+        let (mut input, coverage) = super::read(sources);
+        let charts: Vec<_> = coverage.charts.into_iter().filter(|chart| seen.insert(chart.clone())).collect();
+        let is_new = parallel::map(&charts, |chart| {
+            let result = puller.pull(chart, &chart.archive(cache));
+            let is_new = matches!(result, Pulled::Downloaded);
+            report(chart, result);
+            is_new
+        });
+        if !is_new.contains(&true) {
+            input.findings.retain(|finding| matches!(finding.severity, Severity::Unreadable | Severity::Error));
+            return Ok(input.findings);
+        }
+    }
+}
+
+struct Puller<'a> {
+    sources: &'a Sources,
+    options: &'a PullOptions,
+    helm: PathBuf,
+    /// The output of `helm repo list`.
+    repositories: Value,
+}
+
+impl Puller<'_> {
+    fn pull(&self, chart: &RemoteChart, archive: &Path) -> Pulled {
+        if super::helm::is_intact(archive) && (chart.is_pinned() || self.options.dry_run) {
+            return Pulled::Cached;
+        }
+        if self.options.dry_run {
+            return Pulled::Missing;
+        }
+        let mirrors =
+            self.options.mirrors.iter().filter_map(|(from, to)| Some((to, chart.url.strip_prefix(from.as_str())?)));
+        let url =
+            mirrors.min_by_key(|(_, rest)| rest.len()).map_or(chart.url.clone(), |(to, rest)| format!("{to}{rest}"));
+        let mirrored = RemoteChart::new(&url, &chart.name, &chart.version);
+        match self.download(&mirrored, archive) {
+            Ok(()) => Pulled::Downloaded,
+            Err(error) => Pulled::Failed(mirrored.redact(&error.to_string())),
+        }
+    }
+
+    fn download(&self, RemoteChart { url, name, version }: &RemoteChart, archive: &Path) -> Result<(), RunError> {
+        let directory = tempfile::Builder::new().prefix("stanchion-").tempdir()?;
+        let (destination, indexes) = (directory.path().join("chart"), directory.path().join("indexes"));
+        std::fs::create_dir(&destination)?;
+        let mut command = Command::new(&self.helm);
+        command.arg("pull").arg("--destination").arg(&destination).arg(format!("--version={version}"));
+        command.args(self.options.plain_http.then_some("--plain-http"));
+        match list(&self.repositories, &[]).iter().find(|it| text(it, &["url"]).trim_end_matches('/') == url) {
+            _ if name.is_empty() => command.args(["--", url]),
+            // Helm uses the credentials of a repository only under its name.
+            Some(repository) => {
+                let (alias, mut update) = (text(repository, &["name"]), Command::new(&self.helm));
+                update.env("HELM_REPOSITORY_CACHE", &indexes).args(["repo", "update", "--", alias]);
+                process::run(&mut update, self.sources.timeout)?;
+                command.env("HELM_REPOSITORY_CACHE", &indexes).args(["--", &format!("{alias}/{name}")])
+            }
+            None => command.arg(format!("--repo={url}")).args(["--", name]),
+        };
+        process::run(&mut command, self.sources.timeout)?;
+        let file =
+            std::fs::read_dir(destination)?.flatten().map(|entry| entry.path()).find(|it| super::helm::is_intact(it));
+        let file = file.ok_or_else(|| RunError::Failed("the download is not a chart archive".to_owned()))?;
+        Ok(cache::write(archive, &std::fs::read(file)?)?)
+    }
+}

@@ -1,0 +1,153 @@
+//! An index of the objects that GitOps objects refer to: ConfigMaps, Secrets and Flux's sources.
+
+use super::fields::{entries, list, text};
+use super::helm::Release;
+use super::{Build, paths};
+use crate::coverage::Gap;
+use crate::finding::Severity;
+use crate::input::place::Place;
+use crate::input::{Manifest, type_of};
+use crate::unknown;
+use base64::Engine;
+use object::Value;
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+/// The objects by kind and name, with their canonical files. Several clusters can each have their own.
+#[derive(Default)]
+pub(super) struct References(HashMap<(String, String), Vec<(Manifest, PathBuf)>>);
+
+/// The kind, the namespace and the name of an object. An empty namespace matches any.
+pub(super) type Reference<'a> = [&'a str; 3];
+
+/// A key of a ConfigMap or Secret with Helm values.
+pub(super) struct ValuesSource<'a> {
+    pub object: Reference<'a>,
+    pub key: &'a str,
+    pub is_optional: bool,
+    /// Its field in the declaration of the release.
+    pub field: String,
+}
+
+/// Reads a reference with the fields `kind`, `name` and `namespace`.
+pub(super) fn reference<'a>(fields: &'a Value, default_namespace: &'a str) -> Reference<'a> {
+    [text(fields, &["kind"]), fields.str_at(&["namespace"]).unwrap_or(default_namespace), text(fields, &["name"])]
+}
+
+impl References {
+    pub fn add<'a>(&mut self, manifests: impl IntoIterator<Item = &'a Manifest>) {
+        for manifest in manifests {
+            let name = match type_of(&manifest.value) {
+                ("", _, "ConfigMap" | "Secret") | ("source.toolkit.fluxcd.io", ..) => manifest.name(),
+                ("source.extensions.fluxcd.io", _, "ArtifactGenerator") => "",
+                _ => continue,
+            };
+            let copies = self.0.entry((manifest.kind().to_owned(), name.to_owned())).or_default();
+            copies.push((manifest.clone(), paths::canonical(manifest.file())));
+        }
+    }
+
+    fn get(&self, kind: &str, name: &str) -> impl Iterator<Item = &(Manifest, PathBuf)> {
+        self.0.get(&(kind.to_owned(), name.to_owned())).into_iter().flatten()
+    }
+
+    /// Returns the copies of an object that are closest to its user: those that the same cluster applies, and then
+    /// those nearest to its file.
+    pub fn closest(&self, [kind, namespace, name]: Reference<'_>, user: &Manifest) -> Vec<&Manifest> {
+        let (file, cluster) = (paths::canonical(user.file()), user.scopes().next());
+        let is_in_namespace =
+            |copy: &Manifest| namespace.is_empty() || [namespace, ""].contains(&copy.value.namespace());
+        let ranked = self.get(kind, name).filter(|(copy, _)| is_in_namespace(copy)).map(|(copy, path)| {
+            (copy, (copy.builds.first().map(String::as_str) == cluster, paths::shared_depth(path, &file)))
+        });
+        let ranked: Vec<_> = ranked.collect();
+        let best = ranked.iter().map(|(_, rank)| *rank).max();
+        ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
+    }
+
+    /// Translates a path in a generated artifact into the paths that may have been copied there.
+    pub fn artifact_sources(&self, name: &str, path: &Path) -> Vec<PathBuf> {
+        let artifacts = self.get("ArtifactGenerator", "").flat_map(|(it, _)| list(&it.value, &["spec", "artifacts"]));
+        let rules = artifacts.filter(|it| text(it, &["name"]) == name).flat_map(|artifact| list(artifact, &["copy"]));
+        let source = |rule: &Value| {
+            // Both start with the alias of a source, such as `@artifact/`.
+            let [from, to] = ["from", "to"].map(|key| text(rule, &[key]).split_once('/').map_or("", |(_, rest)| rest));
+            Some(Path::new(from.trim_end_matches('*')).join(path.strip_prefix(to).ok()?))
+        };
+        rules.filter_map(source).collect()
+    }
+
+    /// Returns the text of a source and its position, or records why the release lacks it.
+    pub fn read_values(
+        &self,
+        source: &ValuesSource<'_>,
+        release: &mut Release,
+        build: &mut Build,
+    ) -> Option<(String, Place)> {
+        let (owner, [kind, _, name], key) = (release.owner.as_ref()?, source.object, source.key);
+        let copies = self.closest(source.object, &owner.manifest);
+        let texts: Vec<_> = copies.iter().map(|copy| data(&copy.value).filter(|it| it.0 == key).last()).collect();
+        match copies.first().zip(texts.first()).filter(|_| texts.windows(2).all(|pair| pair[0] == pair[1])) {
+            Some((copy, Some((_, Some(text))))) => {
+                release.unknowns.inherit(&copy.unknowns);
+                // A finding quotes its line, so it must not point into a Secret.
+                let place =
+                    if kind == "Secret" { owner.place(&source.field) } else { copy.place.child("data").child(key) };
+                return Some((text.clone(), place));
+            }
+            Some((_, None)) if source.is_optional => return None,
+            Some((copy, None)) if !is_stub(&copy.value) && !release.lacks_values => {
+                build.findings.push(owner.finding(
+                    Severity::Error,
+                    &source.field,
+                    format!("{kind} {name} has no key {key}"),
+                ));
+            }
+            _ => {
+                let message =
+                    format!("not checked: the key {key} of {kind} {name} is encrypted or not among the files");
+                build.gap(Gap::PartialValues, owner.finding(Severity::Note, &source.field, message));
+            }
+        }
+        release.lacks_values = true;
+        None
+    }
+
+    /// Adds the YAML in a source to the values of a release.
+    pub fn add_values(&self, source: &ValuesSource<'_>, release: &mut Release, build: &mut Build) {
+        if self.read_values(source, release, build).is_some_and(|(text, place)| !release.add_text(&text, &place)) {
+            let ([kind, _, name], key) = (source.object, source.key);
+            let message = format!("the key {key} of {kind} {name} is not a valid YAML mapping");
+            build.findings.extend(release.owner.as_ref().map(|it| it.finding(Severity::Error, &source.field, message)));
+            release.lacks_values = true;
+        }
+    }
+}
+
+/// Returns whether a controller probably fills a ConfigMap or Secret, as replicators and generators do.
+pub(super) fn is_stub(object: &Value) -> bool {
+    let mut annotations = entries(object, &["metadata", "annotations"]);
+    let is_empty = data(object).next().is_none();
+    annotations.any(|(key, _)| {
+        is_empty || ["generat", "replicate-from", "/reflects", "/ssa"].iter().any(|it| key.contains(it))
+    })
+}
+
+/// Returns the entries of a ConfigMap or Secret, without the values that are encrypted.
+pub(super) fn data(object: &Value) -> impl Iterator<Item = (&str, Option<String>)> {
+    let section = move |key: &'static str| {
+        let is_encoded = key == "data" && type_of(object).2 == "Secret";
+        entries(object, &[key]).map(move |(name, value)| {
+            let is_known = |text: &str| !unknown::is_encrypted(text) && !unknown::is_placeholder(text);
+            let decode = |text: &str| match is_encoded {
+                true => {
+                    String::from_utf8(base64::engine::general_purpose::STANDARD.decode(text.replace('\n', "")).ok()?)
+                        .ok()
+                }
+                false => Some(text.to_owned()),
+            };
+            (name, value.as_str().filter(|text| is_known(text)).and_then(decode).filter(|text| is_known(text)))
+        })
+    };
+    section("data").chain(section("stringData"))
+}

@@ -1,0 +1,114 @@
+//! Decides whether a path that was not found is a mistake, or belongs to another repository.
+//!
+//! A checkout often has no remote, or that of a fork. So a source also counts as this repository if most of the paths
+//! that it is used with exist.
+
+use super::Build;
+use super::helm::Owner;
+use super::paths::{self, Names};
+use crate::coverage::Gap;
+use crate::finding::{Finding, Severity};
+use crate::input::files;
+use object::internal::spelling::nearest;
+use std::collections::HashSet;
+use std::path::Path;
+
+/// A repository at a revision.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct GitSource {
+    /// The normalized URL, or the name of a Flux source.
+    pub name: String,
+    /// Empty for the default branch.
+    pub revision: String,
+    /// Whether it is this repository by its name or by a remote of the checkout.
+    pub is_own: bool,
+}
+
+/// A path that an object expects in a source.
+pub(super) struct SourcePath {
+    source: GitSource,
+    path: String,
+    /// If it was not found: a finding without a message, with the highest severity that it can have.
+    pub missing: Option<Finding>,
+}
+
+impl GitSource {
+    /// `file` is any file of the checkout.
+    pub fn new(url: &str, revision: &str, file: &str, names: &Names) -> Self {
+        let name = normalize(url);
+        let configuration = names.top(file).and_then(|top| std::fs::read_to_string(top.join(".git/config")).ok());
+        let mut remotes =
+            configuration.iter().flat_map(|text| text.lines()).filter_map(|it| it.trim().strip_prefix("url = "));
+        let is_default = ["", "HEAD", "main", "master"].contains(&revision.trim_start_matches("refs/heads/"));
+        let is_own = is_default && remotes.any(|remote| normalize(remote) == name);
+        GitSource { name, revision: if is_default { "" } else { revision }.to_owned(), is_own }
+    }
+
+    pub fn found(&self, path: &str) -> SourcePath {
+        SourcePath { source: self.clone(), path: path.to_owned(), missing: None }
+    }
+
+    /// Returns the record of a path in a field of `owner` that was not found.
+    pub fn missing(&self, path: &str, owner: &Owner, field: &str, severity: Severity) -> SourcePath {
+        let missing = Some(owner.finding(severity.at_most(owner.severity_of_missing(path)), field, ""));
+        SourcePath { source: self.clone(), path: owner.manifest.unknowns.restore(path), missing }
+    }
+}
+
+/// Returns the host and the path of a Git URL, without credentials.
+pub(super) fn normalize(url: &str) -> String {
+    let address = url.rsplit("://").next().unwrap_or(url).rsplit('@').next().unwrap_or(url);
+    address.trim_end_matches('/').trim_end_matches(".git").replace(':', "/").to_lowercase()
+}
+
+/// Adds a finding for each path of a build that was not found.
+pub(super) fn report(build: &mut Build, names: &Names) {
+    let all = std::mem::take(&mut build.source_paths);
+    for SourcePath { source, path, missing } in &all {
+        let Some(finding) = missing else { continue };
+        let [found, absent] = [false, true].map(|is_missing| {
+            let same = all.iter().filter(|it| it.source == *source && it.missing.is_some() == is_missing);
+            same.map(|it| &it.path).collect::<HashSet<_>>().len()
+        });
+        let is_proven = found > absent || found == absent && source.revision.is_empty();
+        let (is_external, similar) = names.top(&finding.file).map_or((true, None), |top| inspect(&top, path));
+        let severity = match finding.severity {
+            _ if is_external => Severity::Note,
+            limit if is_proven || limit == Severity::Note => limit,
+            _ if source.is_own || similar.is_some() && source.revision.is_empty() => Severity::Warning,
+            _ => Severity::Note,
+        };
+        let hint = similar.map(|name| format!("; did you mean {name}?")).unwrap_or_default();
+        let with = |text: String| Finding { severity, message: text + &hint + &finding.message, ..finding.clone() };
+        match severity {
+            Severity::Error => build.findings.push(with(format!("the path {path:?} does not exist"))),
+            Severity::Warning => {
+                build.gap(Gap::OtherRepository, with(format!("not checked: the path {path:?} does not exist")))
+            }
+            _ => {
+                let message =
+                    format!("not checked: the path {path:?} of the source {} is not in this repository", source.name);
+                build.gap(Gap::OtherRepository, with(message));
+            }
+        }
+    }
+}
+
+/// Returns whether a path is a source's root or in a submodule, and an existing path that differs in one similar name.
+fn inspect(top: &Path, written: &str) -> (bool, Option<String>) {
+    let path = paths::clean(Path::new(written.trim_start_matches('/')));
+    let modules = std::fs::read_to_string(top.join(".gitmodules")).unwrap_or_default();
+    let is_external = path.as_os_str().is_empty()
+        || modules
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix("path = "))
+            .any(|module| path.starts_with(module));
+    let similar = path.ancestors().filter(|part| !top.join(part).exists()).last().and_then(|absent| {
+        let siblings = std::fs::read_dir(top.join(absent.parent()?)).ok()?.flatten();
+        let siblings: Vec<String> = siblings.filter_map(|entry| entry.file_name().into_string().ok()).collect();
+        let name = nearest(files::name(absent), siblings.iter().map(String::as_str))?;
+        let corrected = paths::clean(&absent.with_file_name(name).join(path.strip_prefix(absent).ok()?));
+        top.join(&corrected).exists().then(|| corrected.display().to_string())
+    });
+    (is_external, similar)
+}

@@ -1,0 +1,65 @@
+//! The charts that no object of the repository deploys.
+
+use super::helm::{self, Release};
+use super::{Build, Chart, Context, paths};
+use crate::coverage::Gap;
+use crate::field;
+use crate::finding::{Finding, Severity};
+use crate::input::files;
+use std::path::{Path, PathBuf};
+
+/// Returns whether a chart's templates declare Applications or other releases.
+pub(super) fn is_generator(chart: &Path) -> bool {
+    let declares = |line: &str| {
+        let kind = line.strip_prefix("kind:").unwrap_or_default().trim().trim_matches(['"', '\'']);
+        ["Application", "ApplicationSet", "HelmRelease"].contains(&kind)
+    };
+    templates(chart).any(|text| text.lines().any(declares))
+}
+
+/// Returns the release of a chart with its defaults and `--values`.
+pub(super) fn with_defaults(context: &Context<'_>, chart: &Path, build: &Build) -> Release {
+    let values = context.sources.values.clone();
+    let lacks_values = values.is_empty() && build.configured_charts.contains(chart);
+    Release { lacks_values, ..Release::standalone(&Chart { path: chart.to_owned(), values, ..Chart::default() }) }
+}
+
+/// Returns a release for each environment's values file in a chart. Whatever installs it may add other values.
+pub(super) fn for_environments(context: &Context<'_>, chart: &Path) -> Vec<Release> {
+    let release = |file: PathBuf| {
+        let chart = Chart { path: chart.to_owned(), values: vec![context.names.of(&file).into()], ..Chart::default() };
+        Release { lacks_values: true, is_inferred: true, ..Release::standalone(&chart) }
+    };
+    environments(chart).into_iter().filter(|_| context.sources.values.is_empty()).map(release).collect()
+}
+
+/// Returns whether the defaults of a chart leave values to be filled in.
+pub(super) fn is_incomplete(chart: &Path) -> bool {
+    let defaults = helm::read(&chart.join("values.yaml"));
+    let is_blank = |value: &object::Value| value.is_null() || value.as_str() == Some("");
+    let leaves = field::leaves("", &defaults);
+    (leaves.is_empty() || leaves.iter().any(|(_, value)| is_blank(value)) || !environments(chart).is_empty())
+        && templates(chart).any(|text| text.contains(".Values"))
+}
+
+fn templates(chart: &Path) -> impl Iterator<Item = String> {
+    paths::expand(chart, "templates/**/*").into_iter().flat_map(std::fs::read_to_string)
+}
+
+/// Reports the values files of a chart that no release has used.
+pub(super) fn report_unused_values(context: &Context<'_>, chart: &Path, build: &mut Build) {
+    for file in environments(chart) {
+        if !context.excludes(&file) && build.covered.insert(paths::canonical(&file)) {
+            let message = "not checked: no release in the repository uses this values file";
+            build.gap(Gap::UnusedValues, Finding::in_file(Severity::Note, &context.names.of(&file), 0, message));
+        }
+    }
+    // A chart's own settings are not manifests, even if it fails to render.
+    build.covered.extend(["values.yaml", "values.schema.json"].iter().flat_map(|name| chart.join(name).canonicalize()));
+}
+
+fn environments(chart: &Path) -> Vec<PathBuf> {
+    let mut found = paths::expand(chart, "*values*.y*ml");
+    found.retain(|file| files::name(file) != "values.yaml" && !files::name(file).contains("schema"));
+    [found, paths::expand(chart, "values/*.y*ml")].concat()
+}

@@ -1,0 +1,78 @@
+//! Patterns in the syntax of Go's `path.Match`, except that a wildcard also matches a slash.
+
+use std::iter::Peekable;
+use std::ops::RangeInclusive;
+use std::str::Chars;
+
+/// A well-formed pattern.
+pub(super) struct Wildcard(Vec<Token>);
+
+enum Token {
+    Star,
+    /// One character.
+    Class {
+        ranges: Vec<RangeInclusive<char>>,
+        is_negated: bool,
+    },
+}
+
+/// Returns whether a pattern is well-formed and matches all of `text`.
+pub(super) fn matches(pattern: &str, text: &str) -> bool {
+    Wildcard::parse(pattern).is_some_and(|pattern| pattern.matches(text.as_bytes()))
+}
+
+impl Wildcard {
+    pub fn parse(pattern: &str) -> Option<Self> {
+        let (mut rest, mut tokens) = (pattern.chars().peekable(), Vec::new());
+        let literal = |character| Token::Class { ranges: vec![character..=character], is_negated: false };
+        while let Some(character) = rest.next() {
+            tokens.push(match character {
+                '*' => Token::Star,
+                '?' => Token::Class { ranges: Vec::new(), is_negated: true },
+                '[' => class(&mut rest)?,
+                '\\' => literal(rest.next()?),
+                other => literal(other),
+            });
+        }
+        Some(Wildcard(tokens))
+    }
+
+    /// Returns whether it matches all of `text`. As in Go, a byte of a broken character counts as one character.
+    pub fn matches(&self, mut text: &[u8]) -> bool {
+        let (mut tokens, mut last_star) = (&self.0[..], None);
+        loop {
+            match (tokens, first_character(text)) {
+                ([], None) => return true,
+                ([Token::Star, rest @ ..], _) => (tokens, last_star) = (rest, Some((rest, text))),
+                ([Token::Class { ranges, is_negated }, rest @ ..], Some((character, length)))
+                    if ranges.iter().any(|range| range.contains(&character)) != *is_negated =>
+                {
+                    (tokens, text) = (rest, &text[length..]);
+                }
+                _ => {
+                    let Some((rest, [_, shorter @ ..])) = last_star else { return false };
+                    (tokens, text, last_star) = (rest, shorter, Some((rest, shorter)));
+                }
+            }
+        }
+    }
+}
+
+fn first_character(text: &[u8]) -> Option<(char, usize)> {
+    let valid = text[..text.len().min(4)].utf8_chunks().next()?.valid().chars().next();
+    Some(valid.map_or((char::REPLACEMENT_CHARACTER, 1), |character| (character, character.len_utf8())))
+}
+
+fn class(rest: &mut Peekable<Chars<'_>>) -> Option<Token> {
+    let bound = |rest: &mut Peekable<Chars<'_>>| match rest.next()? {
+        '-' | ']' => None,
+        '\\' => rest.next(),
+        other => Some(other),
+    };
+    let (is_negated, mut ranges) = (rest.next_if_eq(&'^').is_some(), Vec::new());
+    while ranges.is_empty() || rest.next_if_eq(&']').is_none() {
+        let low = bound(rest)?;
+        ranges.push(low..=if rest.next_if_eq(&'-').is_some() { bound(rest)? } else { low });
+    }
+    Some(Token::Class { ranges, is_negated })
+}
