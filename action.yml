@@ -8,6 +8,9 @@ inputs:
     default: .
   args:
     description: Further flags of `stanchion check`, separated by white space.
+  pull-charts:
+    description: Whether to download the remote Helm charts first, so that their releases are validated.
+    default: "false"
   working-directory:
     description: The directory to run in. Annotations are attached to files only if it is the root of the repository.
     default: .
@@ -20,23 +23,38 @@ runs:
     shell: bash
     run: |
       if ! command -v stanchion >/dev/null; then
-        digest=$(cd "$GITHUB_ACTION_PATH" && find Cargo.* crates -type f -print0 | sort -z | xargs -0 cat | git hash-object --stdin)
+        digest=$(cd "$GITHUB_ACTION_PATH" && find Cargo.* rust-toolchain.toml crates -type f -print0 | sort -z | xargs -0 cat | { sha256sum 2>/dev/null || shasum -a 256; } | cut -c1-40)
         echo "digest=$digest" >>"$GITHUB_OUTPUT"
+        echo "rust=$(sed -n 's/^channel = "\(.*\)"/\1/p' "$GITHUB_ACTION_PATH/rust-toolchain.toml")" >>"$GITHUB_OUTPUT"
+        echo "rustup=$(command -v rustup)" >>"$GITHUB_OUTPUT"
         echo "$RUNNER_TEMP/stanchion/bin" >>"$GITHUB_PATH"
       fi
   - id: cache
     if: steps.source.outputs.digest
-    uses: actions/cache/restore@v4
+    uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
     with:
       path: ${{ runner.temp }}/stanchion
       key: stanchion-${{ runner.os }}-${{ runner.arch }}-${{ steps.source.outputs.digest }}
+  # This changes the default toolchain, so it runs only where there is none.
+  - if: steps.source.outputs.digest && steps.cache.outputs.cache-hit != 'true' && !steps.source.outputs.rustup
+    uses: dtolnay/rust-toolchain@3c5f7ea28cd621ae0bf5283f0e981fb97b8a7af9 # master, 2026-03-27
+    with:
+      toolchain: ${{ steps.source.outputs.rust }}
   - name: Build stanchion
     if: steps.source.outputs.digest && steps.cache.outputs.cache-hit != 'true'
     shell: bash
-    run: cd "$GITHUB_ACTION_PATH" && cargo install --locked --path crates/stanchion --root "$RUNNER_TEMP/stanchion"
+    env:
+      RUST: ${{ steps.source.outputs.rust }}
+    run: |
+      for program in cc make; do
+        command -v "$program" >/dev/null || { echo "::error::building stanchion needs $program on the runner"; exit 1; }
+      done
+      rustup toolchain install "$RUST" --profile minimal --no-self-update
+      cd "$GITHUB_ACTION_PATH"
+      rustup run "$RUST" cargo install --locked --path crates/stanchion --root "$RUNNER_TEMP/stanchion"
   # Saved before the check, so that a failing check does not lose the build.
   - if: steps.source.outputs.digest && steps.cache.outputs.cache-hit != 'true'
-    uses: actions/cache/save@v4
+    uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
     with:
       path: ${{ runner.temp }}/stanchion
       key: ${{ steps.cache.outputs.cache-primary-key }}
@@ -46,10 +64,12 @@ runs:
     env:
       CHECK_PATHS: ${{ inputs.paths }}
       CHECK_ARGS: ${{ inputs.args }}
+      CHECK_PULL: ${{ inputs.pull-charts }}
     run: |
       paths=()
       while IFS= read -r path; do
         if [ -n "$path" ]; then paths+=("$path"); fi
       done <<<"$CHECK_PATHS"
       read -r -d '' -a flags <<<"$CHECK_ARGS" || true
+      if [ "$CHECK_PULL" = true ]; then stanchion charts pull -- "${paths[@]}"; fi
       exec stanchion check --output github "${flags[@]}" -- "${paths[@]}"
