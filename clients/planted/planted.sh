@@ -36,7 +36,8 @@ items:
 YAML
 }
 deployed() { k wait -n "$1" site/blog --for "jsonpath={.status.image}=$2" --timeout 120s >/dev/null; }
-upgrade() { deployed "$1" web:1 && k patch -n "$1" site/blog --type merge -p '{"spec": {"image": "web:2"}}' >/dev/null; }
+edit() { k patch -n "$1" site/blog --type merge -p '{"spec": {"image": "web:2"}}' >/dev/null; }
+upgrade() { deployed "$1" web:1 && edit "$1"; }
 delete() { deployed "$1" web:1 && k delete -n "$1" site/blog --wait=false >/dev/null; }
 
 # reports PATTERN...: one paragraph of the report matches all patterns.
@@ -55,10 +56,10 @@ deployed correct web:2
 k delete -n correct site/blog --timeout 120s >/dev/null
 expect "a correct operator" ': 0 findings$'
 
-# This comes first, because the retries of the other bugs would slow it to the pace of a timer. The upgrade ends it.
+# This comes first, because the retries of the other bugs would slow it to the pace of a timer. The edit ends it.
 create hot-loop
 explains hot-loop 'update-loop: .*status.checked'
-upgrade hot-loop
+edit hot-loop
 
 create forgotten-finalizer
 delete forgotten-finalizer
