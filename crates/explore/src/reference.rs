@@ -4,7 +4,7 @@ use crate::Error;
 use crate::perturbation::Perturbation;
 use crate::run::{Guide, Recording, Runner};
 use crate::scenario::{Action, Sequence, Step};
-use crate::state::{Baseline, Symptom, text};
+use crate::state::{Baseline, Id, Symptom, text};
 use parking_lot::{Mutex, RwLock};
 use std::collections::BTreeSet;
 
@@ -77,4 +77,19 @@ pub(crate) fn stuck_deletions(run: &Recording) -> Vec<Symptom> {
         Some(Symptom::Stuck { object: object.id.clone(), finalizers })
     });
     stuck.collect()
+}
+
+/// Returns the custom resources that report their readiness, but were not ready after any step.
+pub(crate) fn never_ready(run: &Recording) -> BTreeSet<&Id> {
+    const READINESS: [&str; 4] =
+        [".status.conditions.Ready", ".status.conditions.Available", ".status.ready", ".status.phase"];
+    const WAITING: [&str; 8] =
+        ["false", "unknown", "pending", "wait", "creating", "starting", "initializing", "provisioning"];
+    let (mut waiting, mut ready) = (BTreeSet::new(), BTreeSet::new());
+    for object in run.checkpoints.iter().flat_map(|it| &it.objects).filter(|it| it.id.builtin_kind().is_empty()) {
+        let Some(value) = READINESS.iter().find_map(|path| object.fields.get(*path)) else { continue };
+        let value = value.to_string().to_lowercase();
+        if WAITING.iter().any(|word| value.contains(word)) { &mut waiting } else { &mut ready }.insert(&object.id);
+    }
+    &waiting - &ready
 }

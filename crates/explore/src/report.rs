@@ -1,8 +1,8 @@
 //! The result of an exploration.
 
-use crate::rig::{Line, last_lines};
+use crate::rig::{Line, Topic, last_lines};
 use crate::run::Recording;
-use crate::state::Symptom;
+use crate::state::{Id, Symptom};
 use crate::{Error, Replay};
 use serde::Serialize;
 use std::collections::BTreeSet;
@@ -60,7 +60,8 @@ impl Finding {
             Some(perturbation) => format!("{symptom} if {perturbation}."),
             None => format!("{symptom} without any fault."),
         };
-        Finding { summary, symptoms: run.symptoms.clone(), history: excerpt(&run), also_if: Vec::new(), replay, run }
+        let history = excerpt(&run, replay.perturbation.iter().any(|it| it.fault.trigger().is_some()));
+        Finding { summary, symptoms: run.symptoms.clone(), history, also_if: Vec::new(), replay, run }
     }
 
     /// Returns the directory of the run's trace, which exists as long as the finding.
@@ -75,21 +76,25 @@ impl Finding {
 }
 
 /// Selects the steps and faults, the request that met the fault, and the requests for the worst-affected object.
-fn excerpt(run: &Recording) -> Vec<String> {
+fn excerpt(run: &Recording, has_trigger: bool) -> Vec<String> {
     let affected = run.symptoms.first().and_then(Symptom::object);
     let name = affected.and_then(|id| glob::Pattern::new(&id.name).ok());
-    let is_relevant = |line: &Line| match (&line.object, affected) {
-        (Some(id), Some(affected)) => {
-            id.kind == affected.kind && name.iter().all(|it| id.name.is_empty() || it.matches(&id.name))
-        }
-        _ => true,
+    let is_affected = |id: &Id| {
+        affected.iter().all(|it| it.kind == id.kind) && name.iter().all(|it| id.name.is_empty() || it.matches(&id.name))
     };
+    let fault = run.history.iter().position(|line| line.topic == Topic::Fault).unwrap_or_default();
+    let relevant = run.history.iter().enumerate().filter(|(index, line)| match &line.topic {
+        Topic::Step | Topic::Fault => true,
+        _ if has_trigger && index + 1 == fault => true,
+        Topic::Change(id) => is_affected(id),
+        Topic::Failure(id) => *index > fault && (is_affected(id) || id.builtin_kind().is_empty()),
+    });
+    let relevant: Vec<&Line> = relevant.map(|(_, line)| line).collect();
+    let is_heading = |line: &Line| matches!(line.topic, Topic::Step | Topic::Fault);
     let mut lines = Vec::new();
-    for section in run.history.chunk_by(|_, next| next.object.is_some()).filter(|it| it[0].object.is_none()) {
+    for section in relevant.chunk_by(|_, next| !is_heading(next)).filter(|it| is_heading(it[0])) {
         lines.push(section[0].text.clone());
-        let shown =
-            section.iter().enumerate().skip(1).filter(|(index, line)| is_relevant(line) || index + 1 == section.len());
-        let mut shown: Vec<String> = shown.map(|(_, line)| format!("  {}", line.text)).collect();
+        let mut shown: Vec<String> = section[1..].iter().map(|line| format!("  {}", line.text)).collect();
         shown.dedup();
         if shown.len() > MAX_REQUESTS + 1 {
             let omitted = format!("  ({} more)", shown.len() - MAX_REQUESTS);

@@ -4,7 +4,7 @@
 //! so a loaded machine makes a run slower without changing its result.
 
 use crate::perturbation::{Fault, Perturbation};
-use crate::rig::{self, Activity, Cluster, Environment, Line, Process, StepError, User, Watches};
+use crate::rig::{self, Activity, Cluster, Environment, Line, Process, StepError, Topic, User, Watches};
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Symptom};
 use crate::{Error, Timing};
@@ -223,7 +223,7 @@ impl Run<'_> {
                 interceptor.state().armed = Some(fault.clone());
                 interceptor.is_paused.send_replace(early_step);
                 self.begin(step).await?;
-                let is_over = |run: &Self| run.user.current().is_none() && run.clock.quiet >= run.reaction() * 3;
+                let is_over = |run: &Self| run.user.current().is_none() && run.clock.quiet >= run.timing().settle;
                 self.wait(|run| interceptor.state().is_injected || is_over(run)).await?;
                 if !interceptor.state().is_injected {
                     return Err(Stop::Inapplicable);
@@ -312,6 +312,9 @@ impl Run<'_> {
         self.activities.push(std::mem::replace(&mut state.activity, next));
         self.checkpoints.push(state.journal.take_checkpoint());
         state.awaited.clear();
+        if verdict.iter().flatten().next().is_some_and(|worst| !worst.is_final()) {
+            state.journal.remark(Topic::Step, format!("nothing changes for {}s", self.clock.quiet.as_secs()));
+        }
         verdict.filter(|it| self.trial.is_some() && !it.is_empty()).map_or(Ok(()), |it| Err(Stop::Diverged(it)))
     }
 
@@ -404,6 +407,6 @@ impl Run<'_> {
     }
 
     fn remark(&self, text: &str) {
-        self.cluster.interceptor.state().journal.remark(None, text.to_owned());
+        self.cluster.interceptor.state().journal.remark(Topic::Fault, text.to_owned());
     }
 }

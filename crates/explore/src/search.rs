@@ -237,6 +237,9 @@ impl Search<'_> {
             }
         }
         let objects = || runs[0].checkpoints.iter().flat_map(|checkpoint| checkpoint.mentioned());
+        for id in reference::never_ready(&runs[0]) {
+            self.warn(format!("{id} never became ready; raise --settle, unless the operator has to talk to its Pods, which are simulated"));
+        }
         for kind in self.runner.scenario.data_kinds.iter().filter(|_| reference.sequence.first_new == 0) {
             if !objects().any(|object| object.id.kind.eq_ignore_ascii_case(kind)) {
                 self.warn(format!("--data-kind {kind} matches no object"));

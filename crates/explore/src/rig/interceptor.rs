@@ -2,7 +2,7 @@
 //!
 //! Errors and expired watches are the server's own faults, whose rules are attached to single requests.
 
-use super::journal::{Activity, Effect, Journal, Write};
+use super::journal::{Activity, Effect, Journal, Topic, Write};
 use crate::perturbation::{Fault, Point};
 use crate::state::Id;
 use apiserver::Server;
@@ -134,7 +134,7 @@ impl Interceptor {
         let request = format!("{}: {verb} {resource}", if is_user { "user" } else { "operator" });
         let State { journal, activity, .. } = &mut *self.state();
         if !code.is_success() && code != 504 {
-            journal.remark(Some(target.clone()), format!("{request} {}: {code}", target.path()));
+            journal.remark(Topic::Failure(target.clone()), format!("{request} {}: {code}", target.path()));
             return (response, false);
         }
         let commit = journal.commits[start..].iter_mut().filter(|it| it.request.is_none()).find(|it| {
@@ -171,7 +171,7 @@ impl Interceptor {
     /// Records a fault, and waits until the run lets its request continue.
     async fn inject(&self, remark: &str) {
         self.state().is_injected = true;
-        self.state().journal.remark(None, remark.to_owned());
+        self.state().journal.remark(Topic::Fault, remark.to_owned());
         let _ = self.is_paused.subscribe().wait_for(|is_paused| !is_paused).await;
     }
 
@@ -269,7 +269,7 @@ impl State {
     fn crashes(&mut self) -> bool {
         if matches!(&self.armed, Some(Fault::Crash { write }) if self.count(write) >= write.nth) {
             (self.armed, self.is_injected, self.is_cut_off) = (None, true, true);
-            self.journal.remark(None, "the operator is killed".to_owned());
+            self.journal.remark(Topic::Fault, "the operator is killed".to_owned());
         }
         self.is_cut_off
     }

@@ -46,11 +46,19 @@ pub(crate) enum Effect {
     Deleted,
 }
 
-/// A line in the history of a run. One without an object announces a step or a fault.
+/// A line in the history of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
-    pub object: Option<Id>,
+    pub topic: Topic,
     pub text: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Topic {
+    Step,
+    Fault,
+    Change(Id),
+    Failure(Id),
 }
 
 /// A request that changed a compared field.
@@ -123,8 +131,8 @@ impl Journal {
         Checkpoint { objects: self.objects().cloned().collect(), ..std::mem::take(&mut self.recent) }
     }
 
-    pub fn remark(&mut self, object: Option<Id>, text: String) {
-        self.remarks.push((self.revision(), Line { object, text }));
+    pub fn remark(&mut self, topic: Topic, text: String) {
+        self.remarks.push((self.revision(), Line { topic, text }));
     }
 
     /// Returns the remarks, the clients' changes and the deletions, in order.
@@ -136,7 +144,7 @@ impl Journal {
                 (None, Effect::Deleted) if !commit.is_derived => format!("the cluster removes {}", commit.id),
                 (None, _) => return None,
             };
-            Some((commit.revision, Line { object: Some(commit.id.clone()), text }))
+            Some((commit.revision, Line { topic: Topic::Change(commit.id.clone()), text }))
         });
         let mut lines: Vec<_> = changes.chain(self.remarks.iter().cloned()).collect();
         lines.sort_by_key(|(revision, _)| *revision);
@@ -158,6 +166,9 @@ impl Journal {
         if is_lock(&value) && value["metadata"]["namespace"] != "kube-node-lease" {
             self.locks.insert(event.key.clone());
         }
+        if event.value.is_none() {
+            self.gone.insert(text(&value["metadata"]["uid"]).to_owned());
+        }
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
         let Some(object) = self.rules.reduce(value).map(Arc::new) else { return };
@@ -175,10 +186,8 @@ impl Journal {
                 Effect::Updated(paths.take(3).collect::<Vec<_>>().join(", "))
             }
         };
-        match effect {
-            Effect::Created if is_ownerless => _ = self.stillborn.insert(object.uid.clone()),
-            Effect::Deleted => _ = self.gone.insert(object.uid.clone()),
-            _ => {}
+        if effect == Effect::Created && is_ownerless {
+            self.stillborn.insert(object.uid.clone());
         }
         if !object.is_derived && !self.stillborn.contains(&object.uid) {
             match previous {

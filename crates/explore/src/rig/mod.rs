@@ -9,6 +9,6 @@ mod user;
 pub(crate) use cluster::Cluster;
 pub use cluster::Environment;
 pub(crate) use interceptor::Watches;
-pub(crate) use journal::{Activity, Line, Write};
+pub(crate) use journal::{Activity, Line, Topic, Write};
 pub(crate) use process::{Load, Process, last_lines};
 pub(crate) use user::{StepError, User, perform};

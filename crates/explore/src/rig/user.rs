@@ -1,6 +1,6 @@
 //! The user, who takes steps in order while the run goes on.
 
-use super::{Cluster, Load, Process, last_lines};
+use super::{Cluster, Load, Process, Topic, last_lines};
 use crate::scenario::{Action, Manifest, Step};
 use crate::state::Id;
 use client::{Client, DeleteParams, Patch, PatchParams};
@@ -91,7 +91,7 @@ impl User {
             return Ok(None);
         }
         if self.error.is_none() {
-            state.journal.remark(None, format!("step {number}: {}", action.step));
+            state.journal.remark(Topic::Step, format!("step {number}: {}", action.step));
         }
         if let Step::Run(command) = &action.step {
             std::fs::write(&self.log, "")?;

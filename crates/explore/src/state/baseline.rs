@@ -27,6 +27,8 @@ pub(crate) struct Baseline {
     names: Names,
     /// For each reference, a view for each step.
     runs: Vec<Vec<View>>,
+    /// The references that have other objects than the majority. They may have met the very race that is sought.
+    outvoted: Vec<Vec<View>>,
 }
 
 /// A checkpoint without generated names. Objects whose names are then equal are merged.
@@ -45,8 +47,15 @@ impl Baseline {
     pub fn new(references: &[&[Checkpoint]], alternative: Option<&[Checkpoint]>) -> Baseline {
         let objects = references.iter().map(|run| run.iter().flat_map(Checkpoint::mentioned).collect());
         let names = Names::learn(&objects.collect::<Vec<_>>());
-        let runs = references.iter().copied().chain(alternative);
-        Baseline { runs: runs.map(|run| run.iter().map(|it| View::new(it, &names)).collect()).collect(), names }
+        let views = |run: &[Checkpoint]| run.iter().map(|it| View::new(it, &names)).collect::<Vec<_>>();
+        let counts = |run: &Vec<View>| run.iter().map(|view| view.counts.clone()).collect::<Vec<_>>();
+        let runs: Vec<_> = references.iter().copied().map(views).collect();
+        let votes: Vec<_> = runs.iter().map(counts).collect();
+        let majority = votes.iter().find(|vote| votes.iter().filter(|it| it == vote).count() * 2 > votes.len());
+        let (mut runs, outvoted): (Vec<_>, _) =
+            runs.into_iter().partition(|run| majority.is_none_or(|it| *it == counts(run)));
+        runs.extend(alternative.map(views));
+        Baseline { names, runs, outvoted }
     }
 
     /// Returns the symptoms of a run that went from `before` to `after` while it took `steps`, the worst first.
@@ -74,7 +83,8 @@ impl Baseline {
 
     /// Compares whole runs, each of which is one checkpoint. Any other number of creations is a difference.
     pub fn compare(&self, run: &Checkpoint) -> Vec<Symptom> {
-        let (actual, expected) = (View::new(run, &self.names), self.runs.iter().flatten().collect::<Vec<_>>());
+        let (actual, expected) =
+            (View::new(run, &self.names), self.runs.iter().chain(&self.outvoted).flatten().collect::<Vec<_>>());
         let mut symptoms = compare_objects(&actual, &expected);
         for (object, actual, expected) in outliers(&actual, &expected, |view| &view.created) {
             if !symptoms.contains(&Symptom::Count { object: object.clone(), actual, expected }) {
@@ -88,7 +98,7 @@ impl Baseline {
     /// Returns the objects, and the fields of other objects, on which the references disagree.
     pub fn masked(&self) -> BTreeSet<(Id, Option<String>)> {
         let mut masked = BTreeSet::new();
-        for (one, other) in self.runs.windows(2).flat_map(|pair| pair[0].iter().zip(&pair[1])) {
+        for (one, other) in self.runs.iter().chain(&self.outvoted).flat_map(|run| self.runs[0].iter().zip(run)) {
             for (id, first, second) in differing(&one.fields, &other.fields) {
                 match first.zip(second).filter(|_| one.counts.get(id) == other.counts.get(id)) {
                     Some((a, b)) => masked.extend(differing(a, b).map(|(path, ..)| (id.clone(), Some(shown(path))))),
@@ -278,6 +288,14 @@ mod tests {
         ] {
             assert_eq!(judge(reference, None, actual), expected, "{actual}");
         }
+    }
+
+    #[test]
+    fn a_race_in_one_reference_does_not_hide_its_symptom() {
+        let [good, bad] = ["Secret/a", "Secret/a Secret/b"].map(|words| [checkpoint(words)]);
+        let baseline = Baseline::new(&[&bad, &good, &good], None);
+        assert_eq!(baseline.judge(0..1, &good[0], &bad[0])[0].to_string(), "Secret b is left behind");
+        assert_eq!(baseline.masked().len(), 1);
     }
 
     #[test]
