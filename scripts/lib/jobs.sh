@@ -53,6 +53,7 @@ run_job() {
     if [ "$failed" = 0 ]; then
         printf 'ok      %-44s %4d tests %4d s\n' "$name" "$passed" $((SECONDS - start))
     else
+        { echo "failed  $name" && grep -m 3 -A 12 -E '^ *not ok|panicked at' "$log" | cut -c 1-200; } >"$log.failed" || true
         printf 'FAILED  %s\n%s\n' "$name" "$(grep -vE '^ok - |^test .* \.\.\. ok$' "$log" | sed 's/^/    /')"
     fi
 }
@@ -64,6 +65,8 @@ finish_jobs() {
     [ "$job_count" != 0 ] || { echo "no job matches: ${job_filters[*]}" >&2 && return 2; }
     cat "$job_logs"/*.log | sed -n 's/^# skipped /skipped /p' | tee "$job_logs/skipped"
     skipped=$(($(wc -l <"$job_logs/skipped")))
+    # A long log is often cut to its end, so the failures are repeated here.
+    find "$job_logs" -name '*.failed' -exec cat {} +
     echo 0 0 >"$job_logs/none.count"
     read -r passed failed < <(awk '{ passed += $1; failed += $2 } END { print passed, failed }' "$job_logs"/*.count)
     if [ "$skipped" != 0 ] && [ "${STANCHION_STRICT:-}" = 1 ]; then
