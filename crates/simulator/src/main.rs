@@ -5,7 +5,6 @@
 //! the [`oracle`] judges each commit.
 
 mod child;
-mod entropy;
 mod generate;
 mod id;
 mod known;

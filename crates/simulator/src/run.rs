@@ -1,19 +1,17 @@
 //! Runs one scenario in this process, which must not have run another: Tokio and some caches keep process-wide state.
 
+use crate::Error;
 use crate::id::{Id, text};
 use crate::oracle::convergence::compare;
 use crate::outcome::{Outcome, Report};
 use crate::scenario::{Choice, Operation, Scenario, Topology, User, Wait};
 use crate::session::{IDLE, Session};
 use crate::world::World;
-use crate::{Error, entropy};
 use apiserver::internal::Tracer;
 use std::hash::{DefaultHasher, Hasher};
 use std::path::Path;
 use trace::record::Run;
 
-/// The wall time at which every run begins, in seconds since the Unix epoch.
-const START: i64 = 1_900_000_000;
 const STACK: usize = 64 << 20;
 const TRACE_BYTES: u64 = 256 << 20;
 
@@ -23,15 +21,12 @@ pub fn run(scenario: Scenario, trace: &Path) -> Result<Outcome, Error> {
     let panics = report.clone();
     // The server contains the panic of a request, which would otherwise go unnoticed.
     std::panic::set_hook(Box::new(move |panic| panics.violate("panic", panic)));
-    entropy::seed(scenario.seed);
     let (shared, directory) = (report.clone(), trace.to_owned());
     let simulation = std::thread::Builder::new().stack_size(STACK).spawn(move || -> Result<(), Error> {
+        test_kit::entropy::seed(scenario.seed);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
         let tasks = tokio::task::LocalSet::new();
-        let result = tasks.block_on(&runtime, async {
-            clock::follow_tokio(jiff::Timestamp::from_second(START)?);
-            simulate(&scenario, &directory, &shared).await
-        });
+        let result = tasks.block_on(&runtime, simulate(&scenario, &directory, &shared));
         // Nothing needs to be freed, because the process ends.
         std::mem::forget((tasks, runtime));
         result

@@ -6,6 +6,7 @@
 //! written as what stands for them, so that two runs compare equal. Every scenario has a namespace of its own, so that
 //! all run side by side.
 
+mod endpoint;
 mod field;
 mod names;
 mod play;
@@ -13,15 +14,19 @@ mod player;
 mod steps;
 mod view;
 
-use crate::client::{Client, Target};
+#[doc(hidden)]
+pub use endpoint::Endpoint;
+
+use crate::client::Target;
 use crate::run::{Outcome, difference};
 use object::{Value, json, map};
 use player::Player;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// A scenario that waits at least so long by its own account runs beside the others, whatever their number.
 const LONG: f64 = 60.0;
@@ -29,8 +34,6 @@ const LONG: f64 = 60.0;
 const PATIENCE: Duration = Duration::from_secs(600);
 /// How long a new namespace may lack its default ServiceAccount. One worker creates those of all scenarios.
 const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(60);
-/// How many more quiet periods a state has to become as recorded. Together they are shorter than a Job's first backoff.
-const EXTRA_SETTLES: usize = 3;
 
 /// A file of scenarios.
 #[derive(Clone, Debug)]
@@ -72,6 +75,12 @@ impl Group {
 
 /// Replays scenarios, `jobs` at a time (and beside them those that take minutes), and gives their outcomes in order.
 pub async fn replay(target: &Target, scenarios: Vec<Scenario>, jobs: usize) -> Vec<Outcome> {
+    replay_on(&Endpoint::Network(target.clone()), scenarios, jobs).await
+}
+
+/// Like [`replay`], on any endpoint.
+#[doc(hidden)]
+pub async fn replay_on(target: &Endpoint, scenarios: Vec<Scenario>, jobs: usize) -> Vec<Outcome> {
     let places = Arc::new(Semaphore::new(jobs.max(1)));
     let tasks: Vec<_> = scenarios
         .into_iter()
@@ -99,7 +108,13 @@ pub async fn replay(target: &Target, scenarios: Vec<Scenario>, jobs: usize) -> V
 
 /// Makes the objects of a file's set-up and waits until definitions are served; gives their paths.
 pub async fn set_up(target: &Target, objects: &[Value]) -> Result<Vec<String>, String> {
-    let mut player = Player::new(Client::new(target.clone()), String::new());
+    set_up_on(&Endpoint::Network(target.clone()), objects).await
+}
+
+/// Like [`set_up`], on any endpoint.
+#[doc(hidden)]
+pub async fn set_up_on(target: &Endpoint, objects: &[Value]) -> Result<Vec<String>, String> {
+    let mut player = Player::new(target.connect(), String::new());
     let mut made = Vec::new();
     for object in objects {
         let version = object.str_at(&["apiVersion"]).unwrap_or_default();
@@ -131,7 +146,7 @@ pub async fn set_up(target: &Target, objects: &[Value]) -> Result<Vec<String>, S
 
 /// Deletes what [`set_up`] made.
 pub async fn tear_down(target: &Target, made: &[String]) -> Result<(), String> {
-    let mut player = Player::new(Client::new(target.clone()), String::new());
+    let mut player = Player::new(Endpoint::Network(target.clone()).connect(), String::new());
     for path in made {
         player.send("DELETE", path, None).await?;
     }
@@ -158,8 +173,8 @@ fn namespace(id: &str) -> String {
     format!("{}-{end}", id.chars().take(40).collect::<String>())
 }
 
-async fn run(target: &Target, scenario: &Scenario) -> Result<Vec<String>, String> {
-    let mut player = Player::new(Client::new(target.clone()), namespace(&scenario.id));
+async fn run(target: &Endpoint, scenario: &Scenario) -> Result<Vec<String>, String> {
+    let mut player = Player::new(target.connect(), namespace(&scenario.id));
     let body = map! {
         "apiVersion" => "v1",
         "kind" => "Namespace",
@@ -181,19 +196,8 @@ async fn run(target: &Target, scenario: &Scenario) -> Result<Vec<String>, String
 
 async fn replay_steps(player: &mut Player, scenario: &Scenario) -> Result<Vec<String>, String> {
     let mut differences = Vec::new();
-    // The last `settle`, if only snapshots and Events have been read since.
-    let mut settle = None;
     for (number, step) in scenario.steps.iter().enumerate() {
         let mut lines = compare(player, step).await?;
-        if step.get("snapshot").is_none() && step.get("events").is_none() {
-            settle = step.get("settle").map(|_| step);
-        }
-        // A controller that has not been scheduled is as quiet as one that has finished.
-        for _ in 0..EXTRA_SETTLES {
-            let Some(settle) = settle.filter(|_| !lines.is_empty()) else { break };
-            steps::run(player, settle).await?;
-            lines = compare(player, step).await?;
-        }
         if !lines.is_empty() {
             lines.truncate(12);
             differences.push(format!("step {number}: {}\n    {}", head(step), lines.join("\n    ")));

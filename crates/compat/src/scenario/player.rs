@@ -1,8 +1,9 @@
 //! The client's side of one scenario: paths in short forms, references to saved fields, requests.
 
+use super::endpoint::Connection;
 use super::field::select;
 use super::names::{Names, items};
-use crate::client::{Client, Request};
+use crate::client::Request;
 use object::{Map, Value, json};
 
 /// The short forms of paths: where a resource is served, and whether it lies in the scenario's namespace.
@@ -31,7 +32,7 @@ const SHORT: [(&str, bool, &str); 15] = [
 
 /// One scenario's client, with what it knows.
 pub(crate) struct Player {
-    client: Client,
+    client: Connection,
     /// The identities met so far.
     pub(crate) names: Names,
     /// Remembered revisions.
@@ -42,7 +43,7 @@ pub(crate) struct Player {
 
 /// The present moment as objects have it.
 pub(crate) fn now() -> String {
-    jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    clock::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
 /// The path with everything escaped that may not stand in a request line.
@@ -59,7 +60,7 @@ fn escape(path: &str) -> String {
 }
 
 impl Player {
-    pub(crate) fn new(client: Client, namespace: String) -> Self {
+    pub(crate) fn new(client: Connection, namespace: String) -> Self {
         Player { client, names: Names::new(namespace), marks: Vec::new(), made: Vec::new() }
     }
 

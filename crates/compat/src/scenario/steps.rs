@@ -8,7 +8,8 @@ use super::view::{flag, is_everywhere, snapshot, texts, view};
 use crate::case::body_text;
 use object::{Map, Value, map};
 use std::collections::{BTreeSet, HashMap};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Seconds between two looks of a `wait`, unless the step says otherwise.
 const LOOK: f64 = 0.15;

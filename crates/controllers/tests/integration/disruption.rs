@@ -1,9 +1,8 @@
 //! The status of PodDisruptionBudgets after failed requests.
 
 use apiserver::{Options, Server};
-use bytes::Bytes;
+use client::Transport;
 use client::resources::POD_DISRUPTION_BUDGETS;
-use client::{BoxFuture, Response, Transport};
 use controllers::{Context, Settings, start};
 use object::json;
 use std::sync::Arc;
@@ -11,22 +10,21 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// Fails the first and the third update. The second and the fourth report that failure.
-struct Flaky(Arc<dyn Transport>, AtomicU32);
-
-impl Transport for Flaky {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, client::Result<Response>> {
-        if request.method() == http::Method::PUT && matches!(self.1.fetch_add(1, Ordering::Relaxed), 0 | 2) {
-            return Box::pin(async { Err(client::Error::Transport("unreachable".to_owned())) });
+fn flaky(inner: Arc<dyn Transport>) -> Arc<dyn Transport> {
+    let updates = AtomicU32::default();
+    test_kit::intercepted(inner, move |inner, request| {
+        let fails = request.method() == "PUT" && matches!(updates.fetch_add(1, Ordering::Relaxed), 0 | 2);
+        async move {
+            if fails { Err(client::Error::Transport("unreachable".to_owned())) } else { inner.send(request).await }
         }
-        self.0.send(request)
-    }
+    })
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_budget_recovers_from_a_repeated_error() {
-    let store = Arc::new(store::Embedded::in_memory_on_runtime(store::Options::default()));
+    let store = test_kit::store();
     let context = Context::new(Server::new(store, Options::default()).await.unwrap(), Settings::default());
-    let context = context.wrap_transport(|inner| Arc::new(Flaky(inner, AtomicU32::default())));
+    let context = context.wrap_transport(flaky);
     let _running = start(&context, |name| name == "disruption-controller");
     let api = context.api(&POD_DISRUPTION_BUDGETS);
     let budget = br#"{"metadata":{"name":"db"},"spec":{"minAvailable":1,"selector":{}}}"#;

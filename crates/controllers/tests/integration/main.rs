@@ -4,6 +4,8 @@
 
 mod disruption;
 mod policy_status;
+mod recorded;
 mod rules;
+mod seeded;
 mod service_cidrs;
 mod simulated;

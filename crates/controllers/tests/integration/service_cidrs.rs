@@ -7,7 +7,6 @@ use controllers::{Context, Settings, start};
 use object::{Value, json};
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::time::Duration;
 
 fn object(text: &str) -> Value {
     json::parse(text.as_bytes()).unwrap()
@@ -15,13 +14,8 @@ fn object(text: &str) -> Value {
 
 /// Waits until a range is such; it may be gone.
 async fn until(api: &Api, name: &str, is_such: impl Fn(Option<&Value>) -> bool) {
-    for _ in 0..3000 {
-        if is_such(api.find("", name).await.unwrap().as_ref()) {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-    panic!("{name} does not become what it should be");
+    let is_done = async || is_such(api.find("", name).await.unwrap().as_ref());
+    test_kit::until(&format!("{name} is as expected"), is_done).await;
 }
 
 fn ready(range: Option<&Value>) -> (&str, &str) {
@@ -30,12 +24,12 @@ fn ready(range: Option<&Value>) -> (&str, &str) {
     (text("status"), text("reason"))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_range_stays_as_long_as_services_have_addresses_from_it() {
-    let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+    let store = test_kit::store();
     let offset = Arc::new(Mutex::new(jiff::SignedDuration::ZERO));
     let told = offset.clone();
-    let clock: apiserver::Clock = Arc::new(move || jiff::Timestamp::now() + *told.lock());
+    let clock: apiserver::Clock = Arc::new(move || clock::now() + *told.lock());
     let server = Server::new(store, Options::default()).await.unwrap();
     let context = Context::new(server, Settings { clock, ..Settings::default() });
     let _running = start(&context, |name| name == "service-cidr-controller");

@@ -6,7 +6,6 @@ use client::{Client, DeleteParams, ListParams, Resource};
 use controllers::{Context, Running, Settings, Simulated, start};
 use kinds::read::Read;
 use object::{Value, json};
-use std::sync::Arc;
 use std::time::Duration;
 
 const NAMESPACE: &str = "default";
@@ -18,7 +17,7 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Cluster {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let store = test_kit::store();
         let server = Server::new(store, Options::default()).await.unwrap();
         let moment = Duration::from_millis(50);
         let simulated = Simulated { nodes: 2, pod_start: moment, pod_run: moment };
@@ -34,15 +33,11 @@ impl Cluster {
     /// Waits until an object is as it should be.
     async fn until(&self, resource: &Resource, name: &str, holds: impl Fn(&Value) -> bool) -> Value {
         let api = self.client.api(resource);
-        for _ in 0..600 {
-            if let Some(object) = api.find(NAMESPACE, name).await.unwrap()
-                && holds(&object)
-            {
-                return object;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+        let find = async || api.find(NAMESPACE, name).await.unwrap();
+        match test_kit::read_until(find, |found| found.as_ref().is_some_and(&holds)).await {
+            Some(object) if holds(&object) => object,
+            other => panic!("{} {name} stays as it is: {other:?}", resource.kind),
         }
-        panic!("{} {name} stays as it is: {:?}", resource.kind, api.find(NAMESPACE, name).await)
     }
 
     async fn list(&self, resource: &Resource) -> Vec<Value> {
@@ -55,7 +50,7 @@ fn is(object: &Value, condition: &str) -> bool {
     conditions.iter().any(|c| c.text("type") == condition && c.text("status") == "True")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn jobs_end_as_their_pods_are_told_to() {
     let cluster = Cluster::start().await;
     let job = |name: &str, annotations: &str| {
@@ -75,7 +70,7 @@ async fn jobs_end_as_their_pods_are_told_to() {
     assert!(pods.iter().all(|pod| pod.meta_list("finalizers").is_empty()), "{pods:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_pod_gets_its_volume_runs_is_found_and_stops() {
     let cluster = Cluster::start().await;
     cluster
@@ -104,23 +99,12 @@ async fn a_pod_gets_its_volume_runs_is_found_and_stops() {
     let balanced = |service: &Value| !service.sub("status").sub("loadBalancer").list("ingress").is_empty();
     cluster.until(&SERVICES, "web", balanced).await;
     let address = pod.sub("status").text("podIP").to_owned();
-    let mut found = false;
-    for _ in 0..600 {
+    test_kit::until("a slice has the address", async || {
         let slices = cluster.list(&ENDPOINT_SLICES).await;
-        found = slices.iter().flat_map(|s| s.list("endpoints")).any(|e| e.strings("addresses").contains(&&*address));
-        if found {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    assert!(found, "no slice has {address}");
+        slices.iter().flat_map(|s| s.list("endpoints")).any(|e| e.strings("addresses").contains(&&*address))
+    })
+    .await;
     let api = cluster.client.api(&PODS);
     api.delete(NAMESPACE, "web", &DeleteParams::default()).await.unwrap();
-    for _ in 0..600 {
-        if api.find(NAMESPACE, "web").await.unwrap().is_none() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    panic!("the pod does not stop");
+    test_kit::until("the Pod is gone", async || api.find(NAMESPACE, "web").await.unwrap().is_none()).await;
 }

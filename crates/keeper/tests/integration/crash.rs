@@ -143,7 +143,7 @@ async fn prepared() -> Fixture {
     f
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whatever_request_is_the_last_the_next_program_comes_to_the_same_end() {
     // What an undisturbed program comes to.
     let mut expected = Vec::new();
@@ -195,7 +195,7 @@ async fn whatever_request_is_the_last_the_next_program_comes_to_the_same_end() {
     assert!(crashes > 40, "{crashes}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_crash_left_behind_is_cleaned_up_even_if_nothing_is_declared_any_more() {
     let nothing = {
         let f = prepared().await;
@@ -220,7 +220,7 @@ async fn what_a_crash_left_behind_is_cleaned_up_even_if_nothing_is_declared_any_
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_orphan_survives_its_withdrawal_once_a_write_was_sent() {
     // The object is new, with or without a condition, or its policy changes.
     let always: keeper::Condition = std::sync::Arc::new(|_| Ok(true));
@@ -246,7 +246,7 @@ async fn an_orphan_survives_its_withdrawal_once_a_write_was_sent() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_item_that_an_earlier_release_recorded_without_its_policy_is_not_deleted() {
     let (f, recorded) = (Fixture::new().await, Recorded::default());
     converge(&f, &recorded, &[map("a", r#"{"k":"1"}"#, ORPHAN)]).await;
@@ -283,7 +283,7 @@ fn started(parties: [&Party; 2]) -> Keeper {
     keeper
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
     for (heir, knows, deletion) in [
         (parent("heir"), true, Deletion::Remove),
@@ -339,7 +339,7 @@ async fn what_is_handed_over_is_the_heirs_whatever_request_is_the_last() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_last_parent_deletes_a_shared_object_whose_creation_was_never_recorded() {
     for heir in [parent("heir"), permit("heir")] {
         let f = Fixture::new().await;

@@ -1,7 +1,8 @@
 //! What others change or delete comes back, told by the watches.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use crate::common::{Fixture, Recorded, config_map, map, parent, run};
 use jiff::{SignedDuration, Timestamp};
@@ -65,7 +66,7 @@ fn declared() -> Vec<Desired> {
     vec![map("a", r#"{"k":"1"}"#, OPEN), map("b", r#"{"k":"1"}"#, OPEN)]
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_change_and_a_deletion_are_repaired_at_once() {
     let healing = Healing::new(declared()).await;
     let mut times = Vec::new();
@@ -80,10 +81,10 @@ async fn a_change_and_a_deletion_are_repaired_at_once() {
     healing.f.delete("b").await;
     healing.repair(declared()).await;
     assert_eq!(healing.f.data("b").await, r#"{"k":"1"}"#);
-    assert!(times.iter().all(|time| *time < Duration::from_secs(20)), "{times:?}");
+    assert!(times.iter().all(|time| *time < Duration::from_secs(2)), "{times:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn own_writes_and_others_objects_wake_nobody() {
     let healing = Healing::new(declared()).await;
     healing.f.foreign("other", r#"{"k":"1"}"#).await;
@@ -96,7 +97,7 @@ async fn own_writes_and_others_objects_wake_nobody() {
     assert_eq!(outcome.writes, 0);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_fight_is_reported_and_slowed_down() {
     // With somebody who edits, and with one who deletes, as the garbage collector does whose owner is not there.
     for deletes in [false, true] {
@@ -133,7 +134,7 @@ async fn a_fight_is_reported_and_slowed_down() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kind_is_watched_from_its_first_object_to_its_last() {
     let healing = Healing::new(declared()).await;
     let mut secret = map("s", "{}", OPEN);
@@ -149,7 +150,7 @@ async fn a_kind_is_watched_from_its_first_object_to_its_last() {
     healing.until_watched(0).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_several_have_in_an_object_comes_back_by_each_of_them_however_fast_the_first_is() {
     let merge = Policy { creation: keeper::Creation::Merge, ..OPEN };
     let of_first = || vec![map("a", r#"{"x":"1"}"#, OPEN)];

@@ -70,7 +70,7 @@ fn wanted(data: &str, policy: Policy, condition: Option<Condition>) -> Vec<Desir
     vec![Desired { condition, ..map("a", data, policy) }]
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_others_make_meanwhile_is_theirs() {
     let made = |f: &Fixture| {
         let client = f.client.clone();
@@ -122,7 +122,7 @@ async fn what_others_make_meanwhile_is_theirs() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_a_condition_judged_is_written_only_as_it_was_judged() {
     for (condition, policy, why) in [
         (Some(always(true)), OWNER, "applying object failed: "),
@@ -146,7 +146,7 @@ async fn what_a_condition_judged_is_written_only_as_it_was_judged() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_was_rendered_from_an_older_object_is_not_applied() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -163,7 +163,7 @@ async fn what_was_rendered_from_an_older_object_is_not_applied() {
     assert_eq!(f.data("a").await, r#"{"e":"1","k":"1"}"#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_policy_change_that_meets_a_concurrent_write_is_retried() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());

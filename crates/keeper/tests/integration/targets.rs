@@ -9,7 +9,7 @@ const OWNER: Policy = Policy { creation: Creation::Owner, protect: false, force:
 const MERGE: Policy = Policy { creation: Creation::Merge, ..OWNER };
 const ORPHAN: Policy = Policy { deletion: Deletion::Orphan, ..OWNER };
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_declared_is_made_changed_and_deleted() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -34,7 +34,7 @@ async fn what_is_declared_is_made_changed_and_deleted() {
     assert_eq!((f.data("a").await.as_str(), gone.items.len(), f.keeper.objects()), ("", 0, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_foreign_object_is_adopted_only_by_merge_and_survives() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -59,7 +59,7 @@ async fn a_foreign_object_is_adopted_only_by_merge_and_survives() {
     assert_eq!(f.live("a").await.unwrap().at(&["metadata", "labels"]), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_orphan_keeps_its_fields_and_loses_its_marks() {
     let f = Fixture::new().await;
     for (name, foreign) in [("made", false), ("adopted", true)] {
@@ -77,7 +77,7 @@ async fn an_orphan_keeps_its_fields_and_loses_its_marks() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deletion_follows_the_policy_that_was_carried_out_last() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -87,7 +87,7 @@ async fn deletion_follows_the_policy_that_was_carried_out_last() {
     assert_eq!(f.data("a").await, r#"{"k":"1"}"#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replacement_made_by_others_is_left_alone() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -98,7 +98,7 @@ async fn a_replacement_made_by_others_is_left_alone() {
     assert_eq!(f.data("a").await, r#"{"theirs":"1"}"#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_others_delete_or_edit_is_put_back_and_what_others_apply_is_a_conflict() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -125,7 +125,7 @@ async fn what_others_delete_or_edit_is_put_back_and_what_others_apply_is_a_confl
     assert_eq!(f.data("a").await, r#"{"k":"1","theirs":"1"}"#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn parents_share_an_object_and_the_last_one_out_takes_it_away() {
     let f = Fixture::new().await;
     let (first, second) = ((parent("first"), Recorded::default()), (parent("second"), Recorded::default()));
@@ -150,7 +150,7 @@ async fn parents_share_an_object_and_the_last_one_out_takes_it_away() {
     assert_eq!(f.data("a").await, "");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_last_of_those_who_adopted_takes_only_the_marks_away() {
     let f = Fixture::new().await;
     f.foreign("a", r#"{"theirs":"1"}"#).await;
@@ -171,7 +171,7 @@ async fn the_last_of_those_who_adopted_takes_only_the_marks_away() {
     assert_eq!((live.at(&["metadata", "labels"]), live.at(&["metadata", "annotations"])), (None, None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_that_moves_to_another_parent_is_handed_over() {
     let f = Fixture::new().await;
     let (first, second) = ((parent("first"), Recorded::default()), (parent("second"), Recorded::default()));
@@ -192,7 +192,7 @@ async fn an_object_that_moves_to_another_parent_is_handed_over() {
     assert_eq!(f.data("a").await, "");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_moves_within_its_parent_or_to_another_tenant_is_never_deleted() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -213,7 +213,7 @@ async fn what_moves_within_its_parent_or_to_another_tenant_is_never_deleted() {
     assert_eq!(managers, 1, "{}", json::to_string(&entries));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn two_items_of_one_parent_each_own_their_part() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -228,7 +228,7 @@ async fn two_items_of_one_parent_each_own_their_part() {
     assert_eq!(f.data("a").await, "");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_scoped_object_of_many_namespaces_is_one_target() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -250,7 +250,7 @@ async fn a_cluster_scoped_object_of_many_namespaces_is_one_target() {
     assert!(roles.find("", "a").await.unwrap().is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn rendered_marks_are_taken_out() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -265,7 +265,7 @@ async fn rendered_marks_are_taken_out() {
     assert_eq!((live.label(tracking::CREATED_BY), live.label("mine")), (None, Some("1")));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_condition_decides_for_each_target() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -304,7 +304,7 @@ async fn a_condition_decides_for_each_target() {
     assert_eq!((other.1.items()[0].state.policy, other.1.items()[0].state.last_apply.clone()), (None, None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dry_run_changes_nothing_and_finds_the_same_faults() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -316,7 +316,7 @@ async fn a_dry_run_changes_nothing_and_finds_the_same_faults() {
     assert!(outcome.items.iter().any(|item| item.identity.name == "b" && item.state.created));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_bad_target_stops_no_other_and_a_part_releases_nothing() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());
@@ -335,7 +335,7 @@ async fn one_bad_target_stops_no_other_and_a_part_releases_nothing() {
     assert_eq!((recorded.items().len(), f.data("a").await.as_str(), f.data("b").await.as_str()), (3, "{}", "{}"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_with_finalizers_is_kept_in_the_inventory_until_it_is_gone() {
     let f = Fixture::new().await;
     let (p, recorded) = (parent("p"), Recorded::default());

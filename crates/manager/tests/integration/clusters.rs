@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::common::kit;
 use apiserver::Server;
 use bytes::Bytes;
 use client::resources::{CONFIG_MAPS, NAMESPACES, SECRETS};
@@ -84,7 +83,7 @@ impl Connector for Lines {
 }
 
 async fn server() -> Arc<Server> {
-    kit::server(apiserver::Options::default()).await
+    test_kit::server(apiserver::Options::default()).await
 }
 
 fn parse(text: &str) -> Value {
@@ -177,7 +176,7 @@ impl Fixture {
     }
 
     async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        if let Some(value) = kit::poll(async || check(self).await).await {
+        if let Some(value) = test_kit::poll(async || check(self).await).await {
             return value;
         }
         let trackers = self.hub.api(&kinds::TRACKERS).list("", &ListParams::default()).await.unwrap();
@@ -272,7 +271,7 @@ fn spec(map: &str, value: &str, policies: &str) -> String {
 const EVERYWHERE: &str = "{name: t, type: topology, properties: {clusters: [local, eu, us]}}";
 const PROD: &str = "{name: t, type: topology, properties: {clusterLabelSelector: {tier: prod}}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_cluster_label_of_an_object_wins_over_the_topology() {
     let f = Fixture::new().await;
     let labeled = |name, cluster| {
@@ -296,7 +295,7 @@ async fn the_cluster_label_of_an_object_wins_over_the_topology() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn components_go_to_named_clusters_and_leave_those_that_are_named_no_more() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -317,7 +316,7 @@ async fn components_go_to_named_clusters_and_leave_those_that_are_named_no_more(
     assert_eq!((f.map("eu", "a").await, f.trackers().await), (None, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn selectors_follow_the_labels_of_clusters() {
     let f = Fixture::new().await;
     f.edit_secret("us", "{metadata: {labels: {tier: test}}}").await;
@@ -341,7 +340,7 @@ async fn selectors_follow_the_labels_of_clusters() {
     f.app_is("only us is left", |app| services(app) == ["us: "]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_topologies_cannot_mean_is_told() {
     let f = Fixture::new().await;
     for (policy, message) in [
@@ -358,7 +357,7 @@ async fn what_topologies_cannot_mean_is_told() {
     f.is("us", "a", r#"{"k":"1"}"#).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_selector_that_may_be_empty_brings_nothing_until_a_cluster_matches() {
     let f = Fixture::new().await;
     let policy = "{name: t, type: topology, properties: {clusterLabelSelector: {tier: late}, allowEmpty: true}}";
@@ -376,7 +375,7 @@ async fn a_selector_that_may_be_empty_brings_nothing_until_a_cluster_matches() {
     assert_eq!(f.map("eu", "a").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_kind_that_the_hub_lacks_is_brought_to_a_cluster_that_has_it() {
     const DEFINITIONS: Resource =
         Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
@@ -402,7 +401,7 @@ async fn a_kind_that_the_hub_lacks_is_brought_to_a_cluster_that_has_it() {
     assert_eq!(widgets.find("default", "w").await.unwrap(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_with_a_wrong_endpoint_holds_up_no_other_and_can_be_let_go() {
     let f = Fixture::new().await;
     f.join("lost", "nowhere", "test").await;
@@ -419,7 +418,7 @@ async fn a_cluster_with_a_wrong_endpoint_holds_up_no_other_and_can_be_let_go() {
     assert_eq!((f.map("eu", "a").await, f.trackers().await), (None, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn overrides_and_replications_differ_by_cluster() {
     let f = Fixture::new().await;
     let definition = r#"
@@ -477,7 +476,7 @@ spec:
     assert_eq!(f.map("eu", "note").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn objects_in_other_clusters_are_watched_and_come_back_and_a_steady_one_is_not_asked() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -498,7 +497,7 @@ async fn objects_in_other_clusters_are_watched_and_come_back_and_a_steady_one_is
     assert_eq!(f.line("eu").asked(), Vec::<String>::new());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_away_delays_only_itself_and_goes_on_when_it_is_back() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -534,7 +533,7 @@ async fn a_cluster_that_is_away_delays_only_itself_and_goes_on_when_it_is_back()
     f.until("one tracker is left", async |f: &Fixture| (f.trackers().await == 1).then_some(())).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_changed_while_a_cluster_was_away_is_put_right_when_it_is_back() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -547,7 +546,7 @@ async fn what_changed_while_a_cluster_was_away_is_put_right_when_it_is_back() {
     f.ready().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_that_is_silent_holds_up_no_other() {
     let f = Fixture::new().await;
     f.line("us").set(State::Silent);
@@ -563,7 +562,7 @@ async fn a_cluster_that_is_silent_holds_up_no_other() {
     f.ready().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_silent_cluster_occupies_no_worker() {
     let f = Fixture::new().await;
     f.line("us").set(State::Silent);
@@ -578,7 +577,7 @@ async fn a_silent_cluster_occupies_no_worker() {
     f.until("more Applications wait than there are workers", are_waiting).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_deletion_waits_for_a_cluster_that_is_away() {
     let mut f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -597,7 +596,7 @@ async fn a_deletion_waits_for_a_cluster_that_is_away() {
     assert_eq!((f.map("us", "a").await, f.trackers().await), (None, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lost_cluster_is_let_go_by_detaching_it() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -616,7 +615,7 @@ async fn a_lost_cluster_is_let_go_by_detaching_it() {
     assert!(f.map("us", "a").await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_renamed_cluster_keeps_what_it_has() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", "{name: t, type: topology, properties: {clusters: [eu, us]}}")).await;
@@ -647,7 +646,7 @@ async fn a_renamed_cluster_keeps_what_it_has() {
     assert_eq!(f.map("us", "a").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn another_credential_makes_another_connection() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", EVERYWHERE)).await;
@@ -662,7 +661,7 @@ async fn another_credential_makes_another_connection() {
     f.ready().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_is_copied_from_another_cluster() {
     let f = Fixture::new().await;
     f.of("eu").api(&CONFIG_MAPS).create("default", &parse("{metadata: {name: a}, data: {k: '1'}}")).await.unwrap();
@@ -675,7 +674,7 @@ async fn an_object_is_copied_from_another_cluster() {
     assert_eq!(revision.at(&["spec", "referredObjects"]).and_then(Value::as_array).map(<[Value]>::len), Some(1));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_empty_cluster_selector_matches_every_cluster() {
     let f = Fixture::new().await;
     f.apply(&spec("a", "1", "{name: t, type: topology, properties: {clusterLabelSelector: {}}}")).await;

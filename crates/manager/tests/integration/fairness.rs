@@ -1,7 +1,6 @@
 //! What one tenant declares, however much, slow or wrong, keeps nobody else waiting. The server holds back its writes until
 //! everybody else is served: what counts is the order, not the time.
 
-use crate::common;
 use crate::common::{Fixture, HELD, TR, tr};
 use object::Value;
 
@@ -21,14 +20,14 @@ async fn ask(f: &Fixture, namespace: &str, name: &str) {
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}, namespace: {namespace}}}, spec: {{template: {{kind: ResourcePermitTemplate, name: t}}}}}}"
     );
     // The template may be a moment old where admission looks.
-    common::kit::once_allowed(async || f.try_apply(&permit).await).await.unwrap();
+    test_kit::once_allowed(async || f.try_apply(&permit).await).await.unwrap();
 }
 
 fn is_active(permit: Option<&Value>) -> bool {
     permit.is_some_and(|p| p.str_at(&["status", "phase"]) == Some("Active"))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_tenant_whose_writes_hang_keeps_no_other_waiting() {
     let f = Fixture::new().await;
     template(&f, "solar-a", HELD).await;
@@ -69,7 +68,7 @@ async fn a_tenant_whose_writes_hang_keeps_no_other_waiting() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_tenant_with_nothing_but_errors_keeps_no_other_waiting() {
     let f = Fixture::new().await;
     // Each fails as soon as it is looked at, and wants to be looked at each second; so does what they wait for.

@@ -1,7 +1,6 @@
 //! A seeded model of a replication whose inventory outgrows its status and shrinks again, while the controller crashes at any
 //! request. Every managed object is in the stored inventory at every crash, and nothing outlives the parent.
 
-use crate::common::kit::{self, Crash, Request};
 use client::resources::{CONFIG_MAPS, NAMESPACES};
 use client::{Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
 use kinds::read::Read;
@@ -10,6 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tenancy::api::{GLOBAL_TENANT_RESOURCES, TENANTS};
 use tenancy::internal::InventoryLimits;
+use test_kit::{Crash, Request};
 use tokio::task::JoinHandle;
 
 const PAGES: Resource = Resource::known("tenancy.stanchion.dev", "v1", "inventorypages", "InventoryPage", false);
@@ -30,8 +30,8 @@ struct Model(Client);
 
 impl Model {
     async fn new() -> Self {
-        let server = kit::server(apiserver::Options::default()).await;
-        let model = Model(kit::superuser(&server, &manager::Options::default().user));
+        let server = test_kit::server(apiserver::Options::default()).await;
+        let model = Model(test_kit::superuser(&server, &manager::Options::default().user));
         tenancy::api::install(&model.0).await.unwrap();
         model.apply(&TENANTS, "metadata: {name: t}, spec: {}").await;
         for i in 0..NAMESPACE_COUNT {
@@ -72,7 +72,8 @@ impl Model {
         let crash = Crash::after(writes, is_delivered);
         let own = crash.clone();
         let controller =
-            Model::start(kit::intercept(&self.0, move |inner, request| crashing(own.clone(), inner, request))).await;
+            Model::start(test_kit::intercept(&self.0, move |inner, request| crashing(own.clone(), inner, request)))
+                .await;
         tokio::select! {
             () = crash.happened.notified() => {}
             () = self.until(is_done) => {}
@@ -84,7 +85,7 @@ impl Model {
     }
 
     async fn until(&self, is_done: impl AsyncFn() -> bool) {
-        let done = kit::poll(async || is_done().await.then_some(())).await;
+        let done = test_kit::poll(async || is_done().await.then_some(())).await;
         assert!(done.is_some(), "{:?} are managed by {:?}", self.managed().await, self.parent().await);
     }
 
@@ -119,7 +120,7 @@ impl Model {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn no_crash_leaks_an_object_of_a_paged_inventory() {
     let (model, mut state) = (Model::new().await, test_seed::vary(32));
     let mut below = |limit: u64| {
@@ -146,7 +147,7 @@ async fn no_crash_leaks_an_object_of_a_paged_inventory() {
     assert_eq!(model.managed().await, BTreeSet::new());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_full_inventory_is_not_ready_and_keeps_healing() {
     let model = Model::new().await;
     let expected = model.declare(0..8).await;

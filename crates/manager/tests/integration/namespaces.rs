@@ -1,6 +1,6 @@
 //! Namespaces of tenants: who may make them, whose they are, and what is in them.
 
-use crate::common::{Fixture, PATIENCE, TR, tr};
+use crate::common::{Fixture, TR, tr};
 use client::Client;
 use object::{Value, map};
 
@@ -34,7 +34,7 @@ fn owners(namespace: &Value) -> Vec<&str> {
     all.iter().map(|o| o.str_at(&["name"]).unwrap()).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn namespaces_go_to_the_tenants_of_their_makers() {
     let f = Fixture::new().await;
     let owner = f.person("solar-owner").await;
@@ -77,7 +77,7 @@ async fn namespaces_go_to_the_tenants_of_their_makers() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn owners_of_several_tenants_say_which_and_limits_hold() {
     let f = Fixture::new().await;
     for tenant in ["one", "two"] {
@@ -91,15 +91,10 @@ async fn owners_of_several_tenants_say_which_and_limits_hold() {
     }
     // What admission knows may be a moment old.
     let refused = async |name: &str, wanted: Option<&str>, why: &str| {
-        let mut said = String::new();
-        for _ in 0..PATIENCE {
-            said = try_out(&carol, name, wanted).await.map_or_else(|error| error.to_string(), |_| "made".to_owned());
-            if said.contains(why) {
-                return;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-        }
-        panic!("{name}: {said}");
+        let attempt =
+            async || try_out(&carol, name, wanted).await.map_or_else(|error| error.to_string(), |_| "made".to_owned());
+        let result = test_kit::read_until(attempt, |result| result.contains(why)).await;
+        assert!(result.contains(why), "{name}: {result}");
     };
     refused("a", None, "you own several tenants").await;
     make(&carol, "a", Some("one")).await.unwrap();
@@ -108,7 +103,7 @@ async fn owners_of_several_tenants_say_which_and_limits_hold() {
     refused("c", Some("two"), "tenant \"two\" is cordoned").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn synchronous_validation_enforces_the_namespace_quota() {
     let f = Fixture::new().await;
     let metadata = map! { "name" => "solar-c", "labels" => map! { TENANT => "solar" } };
@@ -124,7 +119,7 @@ async fn synchronous_validation_enforces_the_namespace_quota() {
         user: "solar-owner",
         groups: &["projectcapsule.dev".to_owned()],
         old: None,
-        now: jiff::Timestamp::now(),
+        now: clock::now(),
     };
     let tenant = "capsule.clastix.io/v1beta2/Tenant";
     let exceeded = "Cannot exceed Namespace quota: please, reach out to the system administrators";
@@ -136,14 +131,11 @@ async fn synchronous_validation_enforces_the_namespace_quota() {
             f.admission.validate(&request, Some(&namespace))
         };
         // Admission reads the Tenant from a cache.
-        for _ in (0..PATIENCE).take_while(|_| verdict() != expected) {
-            tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-        }
-        assert_eq!(verdict(), expected);
+        assert_eq!(test_kit::read_until(async || verdict(), |verdict| *verdict == expected).await, expected);
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn namespaced_objects_get_the_tenant_label() {
     let f = Fixture::new().await;
     f.apply("{apiVersion: v1, kind: ConfigMap, metadata: {name: own, namespace: solar-a, labels: {projectcapsule.dev/tenant: wind}}}").await;
@@ -167,7 +159,7 @@ async fn namespaced_objects_get_the_tenant_label() {
     assert_eq!(f.find(TR, "solar-a", "r").await.unwrap().get("status"), parent.get("status"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_new_namespace_gets_its_objects_and_nothing_else_is_looked_at() {
     let f = Fixture::new().await;
     f.apply(&tr("r", "resyncPeriod: 1h\nresources:\n- rawItems:\n  - {apiVersion: v1, kind: ConfigMap, metadata: {name: made}, data: {ns: '{{namespace}}'}}")).await;

@@ -1,11 +1,9 @@
 //! A seeded model of permits. Users act between the controller's requests, targets fail, and the controller crashes at any
 //! request. No target outlives an expiry or the permit's duration.
 
-use crate::common::PATIENCE;
-use crate::common::kit::{self, Crash, Request};
 use client::resources::CONFIG_MAPS;
 use client::{Client, Clock, Error, ListParams, Patch, PatchParams, Response, Transport};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use object::{Value, json, yaml};
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
@@ -13,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 use tenancy::api::{GLOBAL_PERMIT_TEMPLATES, PERMITS};
+use test_kit::{Crash, Request};
 use tokio::task::JoinHandle;
 
 const ROUNDS: u64 = 6;
@@ -64,16 +63,15 @@ impl Model {
     async fn new(seed: u64) -> Arc<Self> {
         let ahead = Arc::new(AtomicI64::new(0));
         let minutes = ahead.clone();
-        let clock: Clock =
-            Arc::new(move || Timestamp::now() + SignedDuration::from_mins(minutes.load(Ordering::SeqCst)));
+        let clock: Clock = Arc::new(move || clock::now() + SignedDuration::from_mins(minutes.load(Ordering::SeqCst)));
         let admission = manager::Admission::default();
         let options = apiserver::Options {
-            admission: Arc::new(kit::managed(&admission)),
+            admission: Arc::new(crate::common::managed(&admission)),
             clock: clock.clone(),
             ..apiserver::Options::default()
         };
-        let server = kit::server(options).await;
-        let client = |name: &str| kit::superuser(&server, name);
+        let server = test_kit::server(options).await;
+        let client = |name: &str| test_kit::superuser(&server, name);
         let options = manager::Options { admission, clock: clock.clone(), install: false, ..Default::default() };
         let (admin, manager) = (client("alice"), client(&options.user));
         manager::kinds::install(&admin).await.unwrap();
@@ -101,8 +99,9 @@ impl Model {
     async fn run_until_crash(self: &Arc<Self>) {
         let crash = Crash::after(self.below(70), self.below(2) == 0);
         let (model, own) = (self.clone(), crash.clone());
-        let client =
-            kit::intercept(&self.manager, move |inner, request| faulty(model.clone(), own.clone(), inner, request));
+        let client = test_kit::intercept(&self.manager, move |inner, request| {
+            faulty(model.clone(), own.clone(), inner, request)
+        });
         let controller = self.start(client).await;
         for _ in 0..20 {
             if tokio::time::timeout(Duration::from_millis(10), crash.happened.notified()).await.is_ok() {
@@ -158,17 +157,15 @@ impl Model {
     /// Runs a healthy controller until the permits that `must_end` selects are expired and have no targets.
     async fn check(&self, must_end: impl Fn(&str) -> bool) {
         let controller = self.start(self.manager.clone()).await;
-        let mut remaining = Vec::new();
-        for _ in 0..PATIENCE {
-            remaining = self.admin.api(&PERMITS).list("default", &ListParams::default()).await.unwrap().items;
+        let unfinished = async || {
+            let mut remaining = self.admin.api(&PERMITS).list("default", &ListParams::default()).await.unwrap().items;
             let granting = self.granting().await;
             remaining.retain(|p| must_end(p.name()) && (phase(p) != "Expired" || granting.contains(p.name())));
-            if remaining.is_empty() {
-                return stop(controller).await;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        panic!("these permits did not end: {}", json::to_string(&remaining.into()));
+            remaining
+        };
+        let remaining = test_kit::read_until(unfinished, Vec::is_empty).await;
+        assert!(remaining.is_empty(), "these permits did not end: {}", json::to_string(&remaining.into()));
+        stop(controller).await;
     }
 
     /// Returns whether a user expired a permit, or it has had a target for longer than its duration.
@@ -183,14 +180,7 @@ async fn request(admin: &Client, name: &str) {
         "{{apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermit, metadata: {{name: {name}}},
           spec: {{template: {{kind: GlobalResourcePermitTemplate, name: t}}}}}}"
     ));
-    for _ in 0..PATIENCE {
-        match admin.api(&PERMITS).create("default", &permit).await {
-            // Admission has not observed the template yet.
-            Err(error) if error.is_forbidden() => tokio::time::sleep(Duration::from_millis(10)).await,
-            created => return drop(created.unwrap()),
-        }
-    }
-    panic!("admission rejects the permit {name}");
+    test_kit::once_allowed(async || admin.api(&PERMITS).create("default", &permit).await).await.unwrap();
 }
 
 async fn stop(controller: JoinHandle<()>) {
@@ -210,7 +200,7 @@ fn history(permit: &Value) -> &[Value] {
     permit.at(&["status", "transitions"]).and_then(Value::as_array).unwrap_or_default()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn no_target_outlives_its_permit() {
     let model = Model::new(test_seed::vary(31)).await;
     for round in 0..ROUNDS {

@@ -1,6 +1,6 @@
 //! Permits from the request to the end, against the real server.
 
-use crate::common::{Fixture, PATIENCE, data};
+use crate::common::{Fixture, data};
 use object::Value;
 
 const RP: &str = "capsule.clastix.io/v1beta2/ResourcePermit";
@@ -19,7 +19,7 @@ async fn request(f: &Fixture, name: &str, more: &str) {
 
 /// What is forbidden for a moment is accepted soon.
 async fn soon(ask: impl AsyncFn() -> client::Result<Value>) {
-    crate::common::kit::once_allowed(ask).await.unwrap();
+    test_kit::once_allowed(ask).await.unwrap();
 }
 
 /// Asks as bob.
@@ -52,7 +52,7 @@ fn ready(permit: &Value) -> (&str, &str) {
     (c.str_at(&["status"]).unwrap(), c.str_at(&["message"]).unwrap())
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_permit_is_prepared_approved_active_and_over() {
     let f = Fixture::new().await;
     template(&f, &format!("{{resources: [{{targets: [{MAP}]}}], defaultDuration: 1h, maxDuration: 1h}}")).await;
@@ -88,7 +88,7 @@ async fn a_permit_is_prepared_approved_active_and_over() {
     f.until(RP, "solar-a", "p", |o| o.is_none()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_automatic_permit_needs_nobody_and_its_conditions() {
     let f = Fixture::new().await;
     template(&f, &format!("{{resources: [{{targets: [{MAP}]}}], keepFor: 1h, approvals: {{auto: true, conditions: [\"request.spec.reason == 'fire'\"]}}}}")).await;
@@ -108,20 +108,13 @@ async fn an_automatic_permit_needs_nobody_and_its_conditions() {
     assert_eq!((ready(&kept).0, kept.at(&["status", "size"])), ("True", Some(&Value::Int(0))));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_asked_for_is_refused_and_what_cannot_be_prepared_says_why() {
     let f = Fixture::new().await;
     let refused = async |name: &str, more: &str, why: &str| {
-        let mut said = String::new();
-        for _ in 0..PATIENCE {
-            let error = try_request(&f, name, more).await.unwrap_err();
-            said = error.to_string();
-            if error.is_forbidden() && said.contains(why) {
-                return;
-            }
-            tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-        }
-        panic!("{said}");
+        let is_expected = |error: &client::Error| error.is_forbidden() && error.to_string().contains(why);
+        let error = test_kit::read_until(async || try_request(&f, name, more).await.unwrap_err(), is_expected).await;
+        assert!(is_expected(&error), "{error}");
     };
     refused("early", ", params: {name: x}", "ResourcePermitTemplate \"t\" not found").await;
     template(&f, &format!("{{maxDuration: 1h, defaultDuration: 1h, resources: [{{targets: [{MAP}, {{apiVersion: v1, kind: ConfigMap, metadata: {{name: '{{{{ .other }}}}'}}}}]}}], paramSchema: {{type: object, properties: {{name: {{type: string, maxLength: 1}}}}}}}}")).await;
@@ -144,7 +137,7 @@ async fn what_cannot_be_asked_for_is_refused_and_what_cannot_be_prepared_says_wh
     phase(&f, "p", "Requested").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_stage_that_fails_can_be_tried_again() {
     let f = Fixture::new().await;
     f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
@@ -173,7 +166,7 @@ async fn a_stage_that_fails_can_be_tried_again() {
     f.until(RP, "solar-a", "p", |o| o.is_none()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn statuses_are_written_by_reviewers_only_as_the_table_allows() {
     let f = Fixture::new().await;
     template(
@@ -212,7 +205,7 @@ async fn statuses_are_written_by_reviewers_only_as_the_table_allows() {
     f.gone("solar-a", "cm-x").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn templates_say_whether_they_are_right_and_where_they_count() {
     let f = Fixture::new().await;
     let global = "capsule.clastix.io/v1beta2/GlobalResourcePermitTemplate";
@@ -244,7 +237,7 @@ async fn templates_say_whether_they_are_right_and_where_they_count() {
     f.gone("wind-a", "far").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_permit_goes_with_its_namespace_and_is_kept_as_long_as_was_said_otherwise() {
     let f = Fixture::new().await;
     let spec =
@@ -275,7 +268,7 @@ async fn a_permit_goes_with_its_namespace_and_is_kept_as_long_as_was_said_otherw
     f.gone("solar-a", "cm-y").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn people_are_told_of_each_step_once_and_of_what_is_missing() {
     let f = Fixture::new().await;
     template(&f, &format!("{{resources: [{{targets: [{MAP}]}}]}}")).await;
@@ -294,15 +287,14 @@ async fn people_are_told_of_each_step_once_and_of_what_is_missing() {
         "p ActivatedBySystem capsule-controller System: Active by capsule-controller",
         "q TemplateRenderingFailed  : parameter \"name\" is missing",
     ];
-    let mut told = Vec::new();
-    for _ in 0..PATIENCE {
+    let recorded = async || {
         let all = f.client.api(&events).list("solar-a", &client::ListParams::default()).await.unwrap().items;
         let mut found: Vec<&Value> =
             all.iter().filter(|e| e.str_at(&["involvedObject", "kind"]) == Some("ResourcePermit")).collect();
         // Each permit's own are in order.
         found.sort_by_key(|e| e.name().to_owned());
         let text = |e: &Value, path: &[&str]| e.str_at(path).unwrap_or_default().to_owned();
-        told = found
+        found
             .iter()
             .map(|e| {
                 let label = |key| e.label(key).unwrap_or_default();
@@ -312,16 +304,12 @@ async fn people_are_told_of_each_step_once_and_of_what_is_missing() {
                 let message = message.split(": resources").next().unwrap_or_default().to_owned();
                 format!("{} {} {actor} {kind}: {message}", text(e, &["involvedObject", "name"]), text(e, &["reason"]))
             })
-            .collect();
-        if told.len() >= expected.len() {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-    }
-    assert_eq!(told, expected);
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(test_kit::read_until(recorded, |events| events.len() >= expected.len()).await, expected);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_phase_in_which_users_decide_has_one_version() {
     let f = Fixture::new().await;
     template(&f, &format!("{{resources: [{{targets: [{MAP}]}}]}}")).await;

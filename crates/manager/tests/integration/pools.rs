@@ -1,7 +1,6 @@
 //! ResourcePools under a controller whose connection crashes, lags or lacks permissions. The tests play the part of the
 //! ResourceQuota controller.
 
-use crate::common::kit::{self, until};
 use bytes::Bytes;
 use client::cache::Monitor;
 use client::resources::{NAMESPACES, RESOURCE_QUOTAS};
@@ -14,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenancy::api::{GROUP, TENANTS};
+use test_kit::until;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -116,9 +116,9 @@ async fn apply(client: &Client, kind: &Resource, fields: &str) -> Result<Value, 
 impl Model {
     async fn new() -> Arc<Self> {
         let options = manager::Options::default();
-        let admission = Arc::new(kit::managed(&options.admission));
-        let server = kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
-        let client = |name: &str| kit::superuser(&server, name);
+        let admission = Arc::new(crate::common::managed(&options.admission));
+        let server = test_kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
+        let client = |name: &str| test_kit::superuser(&server, name);
         let model = Model {
             user: client("alice"),
             unguarded: client("system:kube-controller-manager"),
@@ -260,7 +260,7 @@ impl Model {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn no_edit_stale_read_or_crash_overdraws_a_pool() {
     let (model, mut state) = (Model::new().await, test_seed::vary(38));
     let mut below = |limit: i64| {
@@ -307,7 +307,7 @@ async fn no_edit_stale_read_or_crash_overdraws_a_pool() {
     controller.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_share_that_is_in_use_outlasts_its_claim() {
     let model = Model::new().await;
     let claim = async |namespace: &str| {
@@ -340,7 +340,7 @@ async fn a_share_that_is_in_use_outlasts_its_claim() {
     controller.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn capsules_grants_are_adopted_and_its_finalizer_is_released() {
     let model = Model::new().await;
     let uid = model.offer([10, 0], false).await.unwrap().meta_str("uid").to_owned();
@@ -376,7 +376,7 @@ async fn capsules_grants_are_adopted_and_its_finalizer_is_released() {
     controller.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn without_pools_only_two_watches_are_open() {
     let model = Model::new().await;
     let watches = || model.watches.lock().unwrap().iter().filter(|uri| uri.contains("pool")).count();
@@ -389,7 +389,7 @@ async fn without_pools_only_two_watches_are_open() {
     controller.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_manager_without_permissions_for_pools_runs_and_picks_them_up_later() {
     let (model, monitor) = (Model::new().await, Monitor::default());
     model.is_forbidden.store(true, Ordering::SeqCst);
@@ -404,7 +404,7 @@ async fn a_manager_without_permissions_for_pools_runs_and_picks_them_up_later() 
     manager.abort();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_deleted_pool_removes_a_resource_quota_whose_cached_copy_is_stale() {
     let model = Model::new().await;
     model.offer([10, 0], false).await.unwrap();

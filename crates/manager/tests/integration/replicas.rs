@@ -1,7 +1,6 @@
 //! Races that need control over a replica's connection. Admission alternates between the leader and a replica whose
 //! watches lag.
 
-use crate::common::kit::{self, Request, intercept};
 use apiserver::Server;
 use apiserver::admission::{Admission, Attributes, Chain, Step};
 use bytes::Bytes;
@@ -13,6 +12,7 @@ use object::{Value, yaml};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tenancy::api::{GLOBAL_QUOTAS, GLOBAL_TENANT_RESOURCES};
+use test_kit::{Request, intercept};
 use tokio::task::JoinSet;
 
 /// Sends each request to the next replica.
@@ -55,9 +55,9 @@ async fn preempted(inner: Arc<dyn Transport>, request: Request) -> Result<Respon
 /// Returns an administrator's client, and the leader's task. The tenant has the namespaces `a0` and `a1`.
 async fn start() -> (Client, JoinSet<()>) {
     let replicas = [manager::Admission::default(), manager::Admission::default()];
-    let admission = Arc::new(Balancer(replicas.each_ref().map(kit::managed), AtomicUsize::new(0)));
-    let server = kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
-    let client = |name: &str| kit::superuser(&server, name);
+    let admission = Arc::new(Balancer(replicas.each_ref().map(crate::common::managed), AtomicUsize::new(0)));
+    let server = test_kit::server(apiserver::Options { admission, ..apiserver::Options::default() }).await;
+    let client = |name: &str| test_kit::superuser(&server, name);
     let (admin, own) = (client("alice"), client(&manager::Options::default().user));
     manager::kinds::install(&own).await.unwrap();
     let [leader, follower] =
@@ -85,10 +85,10 @@ async fn create(client: &Client, text: String) -> client::Result<Value> {
 }
 
 async fn until(condition: impl AsyncFn() -> bool) {
-    kit::until("the condition holds", condition).await;
+    test_kit::until("the condition holds", condition).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_quota_holds_across_replicas() {
     let (admin, _leader) = start().await;
     let map =
@@ -103,7 +103,7 @@ async fn a_quota_holds_across_replicas() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn custom_quotas_hold_across_replicas() {
     let (admin, _leader) = start().await;
     for (kind, metadata, limit) in
@@ -124,7 +124,7 @@ async fn custom_quotas_hold_across_replicas() {
     assert!(created.iter().filter(|secret| secret.namespace() == "a0").count() <= 10);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_replica_with_a_stale_cache_finds_a_hostname_whose_reservation_was_dropped() {
     let (admin, _leader) = start().await;
     let ingress = |name: String, host: usize| {
@@ -143,7 +143,7 @@ async fn a_replica_with_a_stale_cache_finds_a_hostname_whose_reservation_was_dro
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_parent_that_is_deleted_before_it_has_a_finalizer_creates_nothing() {
     let (admin, _leader) = start().await;
     let parent = |object: &str| {
@@ -162,11 +162,11 @@ async fn a_parent_that_is_deleted_before_it_has_a_finalizer_creates_nothing() {
     assert_eq!(admin.api(&CONFIG_MAPS).find("a0", "first").await.unwrap(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_late_replica_catches_up_before_it_rejects_a_service_account() {
-    let server = kit::server(apiserver::Options::default()).await;
+    let server = test_kit::server(apiserver::Options::default()).await;
     let options = manager::Options::default();
-    let (own, admission) = (kit::superuser(&server, &options.user), options.admission.clone());
+    let (own, admission) = (test_kit::superuser(&server, &options.user), options.admission.clone());
     // The watch of replications delivers events only after a list has shown that it is behind.
     let gate = tokio::sync::watch::Sender::new(false);
     let opener = gate.clone();

@@ -1,11 +1,11 @@
 //! TenantResource and GlobalTenantResource, against the real server.
 
-use crate::common::{Fixture, GTR, PATIENCE, TR, data, gtr, tr};
+use crate::common::{Fixture, GTR, TR, data, gtr, tr};
 use object::Value;
 
 const MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: 'cm', namespace: elsewhere}, data: {tenant: '{{tenant.name}}', ns: '{{ namespace }}', none: '{{nothing}}'}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn tenants_say_which_namespaces_they_have_and_owners_get_their_roles() {
     let f = Fixture::new().await;
     let tenant = "capsule.clastix.io/v1beta2/Tenant";
@@ -17,14 +17,8 @@ async fn tenants_say_which_namespaces_they_have_and_owners_get_their_roles() {
     let bindings = f
         .resource(&object::yaml::parse(b"{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding}").unwrap())
         .await;
-    let mut all = Vec::new();
-    for _ in 0..PATIENCE {
-        all = f.client.api(&bindings).list("solar-b", &client::ListParams::default()).await.unwrap().items;
-        if all.len() == 2 {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-    }
+    let list = async || f.client.api(&bindings).list("solar-b", &client::ListParams::default()).await.unwrap().items;
+    let all = test_kit::read_until(list, |all| all.len() == 2).await;
     let mut roles: Vec<_> = all.iter().map(|b| b.str_at(&["roleRef", "name"]).unwrap()).collect();
     roles.sort_unstable();
     assert_eq!(roles, ["admin", "capsule-namespace-deleter"]);
@@ -40,7 +34,7 @@ async fn tenants_say_which_namespaces_they_have_and_owners_get_their_roles() {
     f.until(tenant, "", "solar", |t| t.is_some_and(|t| t.str_at(&["status", "state"]) == Some("Cordoned"))).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn raw_items_and_generators_reach_every_namespace_of_the_tenant_and_only_those() {
     let f = Fixture::new().await;
     f.apply(&tr("r", &format!("resources:\n- rawItems: [{MAP}]\n  additionalMetadata: {{labels: {{team: '{{{{tenant.name}}}}'}}}}\n- generators:\n  - template: |\n      apiVersion: v1\n      kind: ConfigMap\n      metadata: {{name: gen}}\n      data:\n        ns: {{{{ .namespace.metadata.name | quote }}}}\n        tenant: {{{{ .tenant.metadata.name | upper }}}}\n"))).await;
@@ -79,7 +73,7 @@ async fn raw_items_and_generators_reach_every_namespace_of_the_tenant_and_only_t
     f.until(TR, "solar-a", "r", |o| o.is_none()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_parent_that_is_left_alone_is_not_written() {
     let f = Fixture::new().await;
     f.apply(&tr("r", &format!("resyncPeriod: 1s\nresources:\n- rawItems: [{MAP}]"))).await;
@@ -93,7 +87,7 @@ async fn a_parent_that_is_left_alone_is_not_written() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn global_resources_select_tenants_and_know_three_scopes() {
     let f = Fixture::new().await;
     let role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'all-{{tenant.name}}'}, rules: []}";
@@ -130,7 +124,7 @@ async fn global_resources_select_tenants_and_know_three_scopes() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_fails_to_render_or_is_not_allowed_changes_nothing() {
     let f = Fixture::new().await;
     f.apply(&tr("r", &format!("resources:\n- rawItems: [{MAP}]"))).await;
@@ -172,7 +166,7 @@ async fn what_fails_to_render_or_is_not_allowed_changes_nothing() {
     f.gone("solar-a", "cm").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn objects_are_copied_from_where_they_are() {
     let f = Fixture::new().await;
     f.apply("{apiVersion: v1, kind: Secret, metadata: {name: pull, namespace: solar-a, labels: {copy: me, keep: me}}, data: {k: dg==}}").await;
@@ -184,7 +178,7 @@ async fn objects_are_copied_from_where_they_are() {
     assert!(f.find("Secret", "solar-a", "pull").await.unwrap().label("copy").is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn service_accounts_do_the_work_and_need_the_rights() {
     let f = Fixture::new().await;
     f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
@@ -202,7 +196,7 @@ async fn service_accounts_do_the_work_and_need_the_rights() {
     f.ready(TR, "solar-a", "powerless", "False", "applying of 2 resources failed").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn dependencies_and_cordons_hold_things_back() {
     let f = Fixture::new().await;
     f.apply(&tr("second", &format!("dependsOn: [{{name: first}}]\nresources:\n- rawItems: [{MAP}]"))).await;
@@ -220,7 +214,7 @@ async fn dependencies_and_cordons_hold_things_back() {
     f.gone("solar-b", "first").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn conditions_let_objects_be_made_once() {
     let f = Fixture::new().await;
     let spec = |value: &str, protect: bool| {
@@ -248,7 +242,7 @@ async fn conditions_let_objects_be_made_once() {
     assert_eq!((data(&cm, "v"), cm.label("projectcapsule.dev/protected-by")), (Some("one"), None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_protected_is_changed_by_nobody_else() {
     let f = Fixture::new().await;
     f.apply("{apiVersion: v1, kind: ServiceAccount, metadata: {name: runner, namespace: solar-a}}").await;
@@ -284,16 +278,9 @@ async fn what_is_protected_is_changed_by_nobody_else() {
     ))
     .await;
     f.ready(TR, "solar-a", "r", "True", "").await;
-    let mut edited = maps.patch("solar-b", "cm", &edit("metadata: {labels: {c: d}}"), &params).await;
-    for _ in 0..PATIENCE {
-        if !edited.as_ref().is_err_and(client::Error::is_forbidden) {
-            break;
-        }
-        // What admission knows may be a moment old.
-        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
-        edited = maps.patch("solar-b", "cm", &edit("metadata: {labels: {c: d}}"), &params).await;
-    }
-    edited.unwrap();
+    test_kit::once_allowed(async || maps.patch("solar-b", "cm", &edit("metadata: {labels: {c: d}}"), &params).await)
+        .await
+        .unwrap();
     // A role binding of a tenant is its controller's.
     let bindings = person.api(
         &f.resource(&object::yaml::parse(b"{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding}").unwrap())
@@ -304,7 +291,7 @@ async fn what_is_protected_is_changed_by_nobody_else() {
     assert!(error.to_string().contains("managed by a Tenant"), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
     let f = Fixture::new().await;
     f.apply(&tr("r", &format!("resources:\n- rawItems: [{MAP}]\n"))).await;
@@ -329,7 +316,7 @@ async fn a_prune_above_the_limit_is_held_until_the_user_decides() {
     assert_eq!(f.there("solar-b", "cm").await.meta_str("uid"), b);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
     const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
     let (raw, generated) = (format!("rawItems: [{CLAIM}]"), format!("generators: [{{template: '{CLAIM}'}}]"));
@@ -355,7 +342,7 @@ async fn a_claim_waits_for_a_replication_that_declares_it_but_has_not_run() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_claim_stays_in_a_namespace_that_leaves_for_no_tenant() {
     let f = Fixture::new().await;
     let claim = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";

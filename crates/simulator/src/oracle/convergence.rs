@@ -4,6 +4,7 @@ use super::limits::number;
 use crate::id::{Id, TENANT, is_terminating, items, label, text};
 use crate::outcome::Report;
 use crate::state::{Commit, State};
+use explore::state::{Fields, differing, flatten};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +61,7 @@ const STATUS_FIELDS: [&str; 13] = [
 ];
 
 /// The fields of each object that do not depend on history.
-pub type View = BTreeMap<Id, BTreeMap<String, Value>>;
+pub type View = BTreeMap<Id, Fields>;
 
 /// Returns the objects that concern users.
 pub fn view(state: &State) -> View {
@@ -72,7 +73,8 @@ pub fn view(state: &State) -> View {
             namespace => !is_system(namespace) && !HISTORICAL_KINDS.contains(&id.kind.as_str()),
         };
         if is_shown {
-            flatten(String::new(), &project(object), view.entry(id.clone()).or_default());
+            let is_historical = |path: &str| HISTORICAL_FIELDS.iter().any(|part| path.contains(part));
+            view.insert(id.clone(), flatten(&project(object), is_historical));
         }
     }
     for (id, pod) in state.of_kind("Pod").filter(|(_, pod)| !label(pod, "app").is_empty()) {
@@ -168,15 +170,14 @@ impl History {
 /// Reports each kind of difference between two views.
 pub fn compare(invariant: &str, actual: &View, expected: &View, report: &Report) {
     report.count(format!("checked {invariant}"));
-    for id in actual.keys().chain(expected.keys()) {
+    for (id, actual, expected) in differing(actual, expected) {
         let violate = |part: &str, detail: String| report.violate(format!("{invariant}: {} {part}", id.kind), detail);
-        match (actual.get(id), expected.get(id)) {
+        match (actual, expected) {
             (Some(_), None) => violate("leaked", format!("{id} should not exist")),
             (None, _) => violate("missing", format!("{id} should exist")),
             (Some(actual), Some(expected)) => {
-                for path in actual.keys().chain(expected.keys()).filter(|path| actual.get(*path) != expected.get(*path))
-                {
-                    let [is, should] = [actual, expected].map(|fields| fields.get(path).unwrap_or(&Value::Null));
+                for (path, is, should) in differing(actual, expected) {
+                    let [is, should] = [is, should].map(|value| value.unwrap_or(&Value::Null));
                     let section = path.split('.').nth(1).unwrap_or_default();
                     violate(
                         if section == "labels" { &path[1..] } else { section },
@@ -204,16 +205,4 @@ fn project(object: &Value) -> Value {
         "spec": [&object["spec"], &object["data"], &object["subjects"], &object["roleRef"]],
         "status": kept,
     })
-}
-
-fn flatten(path: String, value: &Value, fields: &mut BTreeMap<String, Value>) {
-    match value {
-        Value::Object(map) => map.iter().for_each(|(key, inner)| flatten(format!("{path}.{key}"), inner, fields)),
-        Value::Array(list) => {
-            list.iter().enumerate().for_each(|(i, inner)| flatten(format!("{path}.{i}"), inner, fields))
-        }
-        Value::Null => {}
-        _ if HISTORICAL_FIELDS.iter().any(|part| path.contains(part)) => {}
-        leaf => _ = fields.insert(path, leaf.clone()),
-    }
 }

@@ -24,8 +24,7 @@ use network::Network;
 use parking_lot::Mutex;
 use serde_json::json;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, SystemTime};
-use store::{Embedded, Store};
+use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
@@ -51,7 +50,7 @@ impl World {
     pub async fn start(scenario: &Scenario, report: Report) -> Result<Self, Error> {
         let &Scenario { seed, topology, target, .. } = scenario;
         let network = Arc::new(Network::new(seed, target, report));
-        let (store, service, admission) = (new_store(), Arc::<Service>::default(), manager::Admission::default());
+        let (store, service, admission) = (test_kit::store(), Arc::<Service>::default(), manager::Admission::default());
         let chain = match topology {
             Topology::InServer => Chain::new()
                 .with(Managed(admission.clone(), Phase::Mutate))
@@ -100,7 +99,7 @@ impl World {
     /// Starts the member cluster, unless it runs. It has the namespace `apps`, and no controllers.
     pub async fn start_member(&self) -> Result<(), Error> {
         if self.member.get().is_none() {
-            let member = Server::new(new_store(), apiserver::Options::default()).await?;
+            let member = Server::new(test_kit::store(), apiserver::Options::default()).await?;
             let client = Client::new(Arc::new(InProcess::controller_manager(member.clone())));
             user::apply(&client, &namespace("apps")).await?;
             _ = self.member.set(member);
@@ -229,19 +228,4 @@ impl Connector for MemberConnector {
         let inner = Arc::new(InProcess::controller_manager(self.member.get().ok_or("no member cluster runs")?.clone()));
         Ok(Arc::new(Link { inner, network: self.network.clone(), actor: Actor::Manager, ends: self.ends.clone() }))
     }
-}
-
-struct SimulatedClock;
-
-impl store::Clock for SimulatedClock {
-    fn now(&self) -> SystemTime {
-        clock::system_time()
-    }
-}
-
-fn new_store() -> Arc<dyn Store> {
-    Arc::new(Embedded::in_memory_on_runtime(store::Options {
-        clock: Arc::new(SimulatedClock),
-        ..store::Options::default()
-    }))
 }

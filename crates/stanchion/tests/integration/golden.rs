@@ -8,23 +8,18 @@
 use compat::case::{Case, read};
 use compat::etcd::Etcd;
 use compat::expectations::KnownFailures;
-use compat::retry::retry;
 use compat::run::{Outcome, replay};
 use compat::server::Server;
 use std::path::{Path, PathBuf};
 
-/// How many cases run side by side.
-const JOBS: usize = 8;
 /// How many differing cases a failing test prints.
 const SHOWN: usize = 20;
-/// How many cases of a theme may pass only when they are replayed alone.
-const MAX_RETRIED: usize = 3;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat")
 }
 
-fn outcomes(theme: &str, only: Option<&str>, etcd: Option<&Etcd>, known: &KnownFailures) -> Vec<Outcome> {
+fn outcomes(theme: &str, only: Option<&str>, etcd: Option<&Etcd>) -> Vec<Outcome> {
     let path = folder().join(format!("golden/{theme}.json"));
     let (file, needed) = (read(&path).unwrap(), compat::case::flags(&path).unwrap());
     let size = (file.name.as_str(), file.cases.len(), file.cases.iter().map(Case::comparisons).sum());
@@ -47,13 +42,9 @@ fn outcomes(theme: &str, only: Option<&str>, etcd: Option<&Etcd>, known: &KnownF
     };
     let server = server.unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
-    let mut outcomes = runtime.block_on(replay(&server.target, cases.clone(), JOBS));
+    // The cases were recorded one at a time. Run concurrently, a few would see each other's objects.
+    let outcomes = runtime.block_on(replay(&server.target, cases.clone(), 1));
     assert_eq!(outcomes.len(), cases.len(), "every case has an outcome");
-    // The cases were recorded one at a time. Run concurrently, a few see each other's objects.
-    let alone = |indices: &[usize]| {
-        runtime.block_on(replay(&server.target, indices.iter().map(|i| cases[*i].clone()).collect(), 1))
-    };
-    retry(&mut outcomes, |id| known.names(id), MAX_RETRIED, alone).unwrap();
     outcomes
 }
 
@@ -62,7 +53,7 @@ fn check(theme: &str, etcd: Option<&Etcd>) {
 
     let list = folder().join(format!("known-failures/{theme}.txt"));
     let known = KnownFailures::read(&list);
-    let outcomes = outcomes(theme, only.as_deref(), etcd, &known);
+    let outcomes = outcomes(theme, only.as_deref(), etcd);
     let missing = known.missing(&outcomes);
     assert!(only.is_some() || missing.is_empty(), "known failures that name no case: {missing:?}");
     if std::env::var("STANCHION_COMPAT").is_ok_and(|v| v == "update") && etcd.is_none() {

@@ -27,7 +27,6 @@ mod packaging;
 mod permit;
 mod reference;
 mod repositories;
-mod scenarios;
 mod slow_watchers;
 mod soak;
 mod tenant;

@@ -58,7 +58,7 @@ struct Cluster {
 
 impl Cluster {
     async fn start() -> Self {
-        let store = Arc::new(store::Embedded::in_memory_on_runtime(store::Options::default()));
+        let store = test_kit::store();
         let server = Server::new(store, apiserver::Options::default()).await.unwrap();
         let loses = Arc::<AtomicBool>::default();
         let client = Client::new(Arc::new(Late { inner: InProcess::controller_manager(server), loses: loses.clone() }));

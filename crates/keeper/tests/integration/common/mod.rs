@@ -16,7 +16,7 @@ pub struct Fixture {
 
 impl Fixture {
     pub async fn new() -> Self {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let store = test_kit::store();
         let server = Server::new(store, Options::default()).await.unwrap();
         let client = Client::new(Arc::new(InProcess::controller_manager(server)));
         Fixture { client, keeper: Keeper::new(keeper::Options::default()) }

@@ -33,7 +33,7 @@ impl Random {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn any_sequence_of_edits_ends_in_the_last_declared_state() {
     let f = Fixture::new().await;
     // Unchanged targets are only skipped while a watch is open.

@@ -161,12 +161,12 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_versions_of_definitions() {
     play(&Fixture::new().await, "versions", rows()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn revisions_of_definitions_are_limited() {
     let f = Fixture::with(Options { definition_revision_limit: 1, ..Options::default() }).await;
     let mut steps = vec![

@@ -9,37 +9,18 @@ use application::multicluster::{Access, Connector, Credential, Fleet};
 use application::ops::workflow::{self, Control};
 use application::tracker::Tracker;
 use application::{Controller, Options};
-use bytes::Bytes;
 use client::resources::{CONFIG_MAPS, EVENTS, NAMESPACES, SECRETS};
-use client::{BoxFuture, Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
+use client::{Client, DeleteParams, ListParams, Patch, PatchParams, Resource, Transport};
 use controllers::InProcess;
 use keeper::internal::prune::{APPROVE, Rules};
-use object::{Status, Value, json, map};
-use parking_lot::Mutex;
+use object::{Value, json, map};
+use test_kit::Proxy;
 
-use crate::applications::fixture::{Fixture, Noting, component, condition, spec, with};
+use crate::applications::fixture::{Fixture, component, condition, spec, with};
 
 pub const CLAIMS: Resource = Resource::known("", "v1", "persistentvolumeclaims", "PersistentVolumeClaim", true);
 const CRDS: Resource =
     Resource::known("apiextensions.k8s.io", "v1", "customresourcedefinitions", "CustomResourceDefinition", false);
-
-/// A connection on which the next writes to a resource fail.
-pub struct Faulty {
-    inner: Noting,
-    /// A part of the path, the HTTP status code, and the number of writes.
-    pub fault: Mutex<(&'static str, u16, usize)>,
-}
-
-impl Transport for Faulty {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        let (path, code, left) = &mut *self.fault.lock();
-        if *left == 0 || request.method() == "GET" || !request.uri().path().contains(*path) {
-            return self.inner.send(request);
-        }
-        *left -= 1;
-        Box::pin(std::future::ready(Err(Status::new(*code, "", "injected fault").into())))
-    }
-}
 
 /// The managed clusters, by name.
 struct Members(BTreeMap<&'static str, Arc<InProcess>>);
@@ -53,7 +34,7 @@ impl Connector for Members {
 /// A hub with the namespace `other`, and optionally managed clusters with the label `tier: prod`.
 pub struct Hub {
     pub f: Fixture,
-    pub connection: Arc<Faulty>,
+    pub connection: Arc<Proxy>,
     pub clusters: BTreeMap<&'static str, Client>,
     options: Options,
     rules: Rules,
@@ -66,7 +47,7 @@ impl Hub {
         f.place("vela-system").await;
         let (mut transports, mut clusters) = (BTreeMap::new(), BTreeMap::from([("", f.client.clone())]));
         for name in members {
-            let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+            let store = test_kit::store();
             let server = apiserver::Server::new(store, apiserver::Options::default()).await.unwrap();
             let transport = Arc::new(InProcess::controller_manager(server));
             clusters.insert(name, Client::new(transport.clone()));
@@ -79,7 +60,7 @@ impl Hub {
         for client in clusters.values() {
             client.api(&NAMESPACES).create("", &Fixture::parse("{metadata: {name: other}}")).await.unwrap();
         }
-        let connection = Arc::new(Faulty { inner: f.connect(), fault: Mutex::default() });
+        let connection = Proxy::new(f.connect());
         let options = Options { connector: Some(Arc::new(Members(transports))), ..Options::default() };
         let mut hub = Hub { f, connection, clusters, options, rules };
         hub.restart();
@@ -223,7 +204,7 @@ async fn deployed(rules: Rules) -> Hub {
     hub
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_edit_deletes_only_the_claims_that_it_removes() {
     let hub = deployed(Rules::default()).await;
     hub.deploy("{}", &spec(&[db("a", ""), db("b", "claim: false")])).await;
@@ -255,7 +236,7 @@ async fn an_edit_deletes_only_the_claims_that_it_removes() {
     hub.f.until("the held PVC is deleted", async |_| hub.claims().await.is_empty().then_some(())).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_decision_covers_only_the_object_that_is_held_now() {
     let hub = deployed(Rules::default()).await;
     let [a, b] = [0, 1].map(async |index| hub.claims().await.values().nth(index).unwrap().meta_str("uid").to_owned());
@@ -272,7 +253,7 @@ async fn a_decision_covers_only_the_object_that_is_held_now() {
     assert_eq!(hub.claims().await["/default/b-data"].label(names::APP_NAME), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn flags_disable_the_guard_or_require_confirmation() {
     let hub = deployed(Rules { is_enabled: false, ..Rules::default() }).await;
     hub.define("false", NAMED).await;
@@ -286,7 +267,7 @@ async fn flags_disable_the_guard_or_require_confirmation() {
     hub.expect(&format!("/default/a-data, /default/b-data; {held}")).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_prune_above_the_limit_stays_held_after_a_partial_approval() {
     let hub = deployed(Rules::default()).await;
     hub.deploy("{prune.stanchion.dev/max-percent: '49'}", &spec(&[db("a", "")])).await;
@@ -298,7 +279,7 @@ async fn a_prune_above_the_limit_stays_held_after_a_partial_approval() {
     hub.expect("/default/a-data").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_that_an_earlier_release_misplaced_is_held() {
     let mut hub = Hub::new(&[], Rules::default()).await;
     let placed = |value: &str, namespace: &str| {
@@ -325,7 +306,7 @@ async fn an_object_that_an_earlier_release_misplaced_is_held() {
     assert_eq!(hub.f.client.api(&CONFIG_MAPS).find("other", "a").await.unwrap(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_cluster_label_deletes_nothing_and_restarts_no_terminated_workflow() {
     let hub = Hub::new(&["eu", "us"], Rules::default()).await;
     hub.define(WANTED, NAMED).await;
@@ -357,7 +338,7 @@ async fn a_cluster_label_deletes_nothing_and_restarts_no_terminated_workflow() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_copy_in_another_namespace_does_not_make_a_deselected_object_moved() {
     let hub = Hub::new(&["eu", "us"], Rules::default()).await;
     hub.define(WANTED, NAMED).await;
@@ -371,7 +352,7 @@ async fn a_copy_in_another_namespace_does_not_make_a_deselected_object_moved() {
     assert_eq!(hub.clusters["us"].api(&CONFIG_MAPS).find("default", "a").await.unwrap(), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn secrets_stay_with_the_data_in_a_deselected_cluster() {
     let hub = Hub::new(&["us"], Rules::default()).await;
     let storage = "spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}";
@@ -405,7 +386,7 @@ async fn secrets_stay_with_the_data_in_a_deselected_cluster() {
     assert_eq!(left.iter().map(Value::name).collect::<Vec<_>>(), ["b-key", "c-key"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_namespace_stays_while_it_holds_wanted_objects() {
     let hub = Hub::new(&[], Rules::default()).await;
     let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: home}}";
@@ -422,33 +403,33 @@ async fn a_namespace_stays_while_it_holds_wanted_objects() {
     assert_eq!((home.meta_str("deletionTimestamp"), home.label(names::APP_NAME)), ("", None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_applied_or_pruned_unless_its_record_is_stored() {
     let hub = deployed(Rules::default()).await;
-    *hub.connection.fault.lock() = ("resourcetrackers", 413, usize::MAX);
+    hub.connection.fail(&["WRITE ", "/resourcetrackers"], 413, usize::MAX);
     hub.f.apply("app", "{}", &spec(&[db("a", "value: 1"), db("c", "")])).await;
     let is_reported = async |_: &Fixture| json::to_string(&hub.app().await).contains("injected fault").then_some(());
     hub.f.until("the failure is reported", is_reported).await;
     assert_eq!((hub.f.data("a").await.as_str(), hub.f.data("c").await.as_str()), (r#"{"value":"0"}"#, ""));
     hub.expect("/default/a-data, /default/b-data").await;
-    hub.connection.fault.lock().2 = 0;
+    hub.connection.heal();
     hub.expect("/default/a-data, /default/c-data").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_timeout_is_no_failure_of_a_step() {
     let hub = Hub::new(&[], Rules::default()).await;
-    *hub.connection.fault.lock() = ("configmaps", 504, usize::MAX);
+    hub.connection.fail(&["WRITE ", "/configmaps"], 504, usize::MAX);
     hub.f.apply("app", "{}", &spec(&[component("a", "a", "{k: v}")])).await;
     let app = hub.f.phase("app", "runningWorkflow").await;
     let step = &app.at(&["status", "workflow", "steps"]).and_then(Value::as_array).unwrap()[0];
     assert_eq!((step.str_at(&["phase"]), step.get("failures")), (Some("running"), None));
     assert_eq!(hub.f.trackers().await, Vec::<String>::new());
-    hub.connection.fault.lock().2 = 0;
+    hub.connection.heal();
     hub.f.ready("app").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_recreated_application_adopts_its_trackers() {
     let mut hub = deployed(Rules::default()).await;
     hub.deploy("{}", &spec(&[db("a", "value: 1"), db("b", "")])).await;
@@ -466,7 +447,7 @@ async fn a_recreated_application_adopts_its_trackers() {
     assert_eq!(hub.f.trackers().await, ["app-default", "app-v1-default"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn cascade_orphan_keeps_the_objects_even_if_the_manager_misses_the_finalizer() {
     for is_missed in [false, true] {
         let hub = deployed(Rules::default()).await;
@@ -481,7 +462,7 @@ async fn cascade_orphan_keeps_the_objects_even_if_the_manager_misses_the_finaliz
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn deletion_finds_a_served_version_and_waits_for_revisions() {
     let f = Fixture::new().await;
     let crd = |serves_old: bool| {
@@ -513,7 +494,7 @@ async fn deletion_finds_a_served_version_and_waits_for_revisions() {
     f.gone(&kinds::APPLICATIONS, "app").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn applications_whose_tracker_names_collide_both_run() {
     let f = Fixture::new().await;
     let root = "policies: [{name: gc, type: garbage-collect, properties: {rules: [{selector: {componentNames: [a]}, strategy: onAppDelete}]}}]";

@@ -27,8 +27,8 @@ struct Candidate {
 
 impl Candidate {
     fn new(f: &Fixture, identity: &str) -> Self {
-        let (transport, sent) = f.noting();
-        let client = Client::new(Arc::new(transport));
+        let (transport, sent) = f.connect_apart();
+        let client = Client::new(transport);
         let election = Election::new(client.api(&LEASES), "default", "applications", identity, TIMING);
         let task = tokio::spawn(async move {
             election.run(pending(), || Controller::new(&client, Options::default()).run()).await;
@@ -43,7 +43,7 @@ impl Candidate {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn when_the_leader_dies_another_controller_goes_on_and_nothing_is_done_twice() {
     let f = Fixture::new().await;
     f.running.abort();

@@ -3,18 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::common::kit;
 use apiserver::Server;
 use apiserver::rbac::Rbac;
-use bytes::Bytes;
 use client::resources::{CONFIG_MAPS, NAMESPACES};
-use client::{BoxFuture, Client, DeleteParams, Error, ListParams, Patch, PatchParams, Resource, Response, Transport};
+use client::{Client, DeleteParams, ListParams, Patch, PatchParams, Resource, Transport};
 use controllers::InProcess;
 use manager::application::{Controller, Options, kinds};
 use object::{Value, json};
 use parking_lot::Mutex;
-use tokio::sync::RwLock;
+use test_kit::Proxy;
 use tokio::task::JoinHandle;
+
+/// The simulated duration of a write. Without it, two workflows could complete in the same nanosecond.
+const WRITE_TIME: Duration = Duration::from_millis(1);
 
 pub struct Fixture {
     pub client: Client,
@@ -22,7 +23,6 @@ pub struct Fixture {
     pub namespace: String,
     server: Arc<Server>,
     sent: Arc<Mutex<Vec<String>>>,
-    in_flight: Arc<RwLock<()>>,
 }
 
 impl Drop for Fixture {
@@ -31,25 +31,23 @@ impl Drop for Fixture {
     }
 }
 
-/// Notes what the controller asks of the server.
-pub struct Noting {
-    inner: InProcess,
-    sent: Arc<Mutex<Vec<String>>>,
-    /// Each request holds a read lock until it has a response.
-    in_flight: Arc<RwLock<()>>,
-}
-
-impl Transport for Noting {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
+/// Returns a connection that logs the controller's requests, apart from its watches.
+fn logging(server: &Arc<Server>, sent: &Arc<Mutex<Vec<String>>>) -> Arc<dyn Transport> {
+    let sent = sent.clone();
+    test_kit::intercepted(Arc::new(InProcess::controller_manager(server.clone())), move |inner, request| {
         let agent = request.headers().get("user-agent").and_then(|agent| agent.to_str().ok());
         if agent.is_some_and(|agent| agent.starts_with("kubevela")) && !request.uri().to_string().contains("watch=") {
-            self.sent.lock().push(format!("{} {}", request.method(), request.uri()));
+            sent.lock().push(format!("{} {}", request.method(), request.uri()));
         }
-        Box::pin(async move {
-            let _in_flight = self.in_flight.read().await;
-            self.inner.send(request).await
-        })
-    }
+        let is_write = !request.method().is_safe();
+        async move {
+            let response = inner.send(request).await;
+            if is_write {
+                tokio::time::sleep(WRITE_TIME).await;
+            }
+            response
+        }
+    })
 }
 
 impl Fixture {
@@ -58,25 +56,32 @@ impl Fixture {
     }
 
     pub async fn with(options: Options) -> Self {
-        Self::on(kit::server(apiserver::Options::default()).await, options).await
+        Self::on(test_kit::server(apiserver::Options::default()).await, options).await
     }
 
     /// On a server that asks whether users may do what they do.
     pub async fn with_roles(options: Options) -> Self {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let store = test_kit::store();
         let authorizer = Rbac::open(store.clone()).await.unwrap();
         let serving = apiserver::Options { authorizer, ..apiserver::Options::default() };
         Self::on(Server::new(store, serving).await.unwrap(), options).await
     }
 
+    /// Runs the controller behind a connection that can fail or hold its requests.
+    pub async fn behind_proxy() -> (Self, Arc<Proxy>) {
+        let mut f = Fixture::new().await;
+        f.running.abort();
+        let proxy = Proxy::new(f.connect());
+        f.running = Fixture::start(&Client::new(proxy.clone()));
+        (f, proxy)
+    }
+
     async fn on(server: Arc<Server>, options: Options) -> Self {
-        let (sent, in_flight) = (Arc::default(), Arc::default());
-        let inner = InProcess::controller_manager(server.clone());
-        let client =
-            Client::new(Arc::new(Noting { inner, sent: Arc::clone(&sent), in_flight: Arc::clone(&in_flight) }));
+        let sent = Arc::default();
+        let client = Client::new(logging(&server, &sent));
         kinds::install(&client).await.unwrap();
         let running = Self::run(&client, options);
-        Fixture { client, running, namespace: "default".to_owned(), server, sent, in_flight }
+        Fixture { client, running, namespace: "default".to_owned(), server, sent }
     }
 
     pub fn start(client: &Client) -> JoinHandle<()> {
@@ -92,18 +97,12 @@ impl Fixture {
         std::mem::take(&mut *self.sent.lock())
     }
 
-    /// Waits until the controller has had no request in flight for 150 ms.
+    /// Waits until the controller has sent no request for 150 ms.
     pub async fn quiet(&self) {
         self.until("the controller is quiet", async |f: &Fixture| {
             f.sent();
-            // A single sleep could elapse while the controller has no CPU time.
-            for _ in 0..15 {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-                if f.in_flight.try_write().is_err() || !f.sent().is_empty() {
-                    return None;
-                }
-            }
-            Some(())
+            tokio::time::sleep(Duration::from_millis(150)).await;
+            f.sent().is_empty().then_some(())
         })
         .await;
     }
@@ -114,20 +113,19 @@ impl Fixture {
         self.client.api(&NAMESPACES).create("", &object).await.unwrap();
         let running = tokio::spawn(async {});
         let (client, server) = (self.client.clone(), self.server.clone());
-        let (sent, in_flight) = (self.sent.clone(), self.in_flight.clone());
-        Fixture { client, running, namespace: namespace.to_owned(), server, sent, in_flight }
+        let sent = self.sent.clone();
+        Fixture { client, running, namespace: namespace.to_owned(), server, sent }
     }
 
     /// Returns another connection whose requests [`Fixture::sent`] and [`Fixture::quiet`] observe.
-    pub fn connect(&self) -> Noting {
-        let inner = InProcess::controller_manager(self.server.clone());
-        Noting { inner, sent: self.sent.clone(), in_flight: self.in_flight.clone() }
+    pub fn connect(&self) -> Arc<dyn Transport> {
+        logging(&self.server, &self.sent)
     }
 
-    /// Another way to the server, and what controllers ask by it.
-    pub fn noting(&self) -> (Noting, Arc<Mutex<Vec<String>>>) {
-        let sent: Arc<Mutex<Vec<String>>> = Arc::default();
-        (Noting { sent: sent.clone(), ..self.connect() }, sent)
+    /// Returns another connection with a log of its own.
+    pub fn connect_apart(&self) -> (Arc<dyn Transport>, Arc<Mutex<Vec<String>>>) {
+        let sent = Arc::default();
+        (logging(&self.server, &sent), sent)
     }
 
     pub fn parse(text: &str) -> Value {
@@ -151,7 +149,7 @@ impl Fixture {
     }
 
     pub async fn until<T>(&self, what: &str, mut check: impl AsyncFnMut(&Fixture) -> Option<T>) -> T {
-        if let Some(value) = kit::poll(async || check(self).await).await {
+        if let Some(value) = test_kit::poll(async || check(self).await).await {
             return value;
         }
         let all = self.client.api(&kinds::APPLICATIONS).list(&self.namespace, &ListParams::default()).await.unwrap();

@@ -46,7 +46,7 @@ async fn parts(f: &Fixture) -> Vec<Value> {
     f.client.api(&kinds::TRACKERS).list("", &params).await.unwrap().items
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_creation_and_a_repair_read_nothing_that_they_already_have() {
     let f = fixture(Options::default(), "isHealth: context.output.spec.replicas == 1").await;
     deploy(&f, "first", "{count: 1}").await;
@@ -69,7 +69,7 @@ async fn a_creation_and_a_repair_read_nothing_that_they_already_have() {
     assert!(sent.iter().all(|request| request.ends_with("/app-3")), "{sent:#?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_conflict_in_the_first_deployment_starts_no_workload_and_is_not_recorded() {
     let f = fixture(Options::default(), "").await;
     let foreign = Fixture::parse("{metadata: {name: app-1}, data: {k: theirs}}");
@@ -87,7 +87,7 @@ async fn a_conflict_in_the_first_deployment_starts_no_workload_and_is_not_record
     assert_eq!((f.data("app-0").await, f.data("app-1").await), (String::new(), r#"{"k":"theirs"}"#.to_owned()));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_restart_finds_all_drift_in_lists() {
     let mut f = fixture(Options::default(), "isHealth: context.output.status.replicas == _|_").await;
     let names: Vec<String> = (0..12).map(|index| format!("a{index}")).collect();
@@ -117,7 +117,7 @@ async fn a_restart_finds_all_drift_in_lists() {
     f.data_is("a9-1", DATA).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_large_tracker_continues_in_parts_up_to_the_limit() {
     let options = Options { compression: Compression::None, ..Options::default() };
     let mut f = fixture(options.clone(), "").await;

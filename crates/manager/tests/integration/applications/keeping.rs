@@ -201,12 +201,12 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_owners_and_policies() {
     play(&Fixture::with(Options { compression: Compression::None, ..Options::default() }).await, "kept", rows()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_shared_object_that_is_deleted_comes_back_for_all_who_share_it() {
     let f = Fixture::new().await;
     let shared = policy("shared-resource", "{rules: [{selector: {resourceNames: [a]}}]}");
@@ -224,7 +224,7 @@ async fn a_shared_object_that_is_deleted_comes_back_for_all_who_share_it() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_paused_or_frozen_application_is_left_alone() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[map("a", "1")])).await;
@@ -254,7 +254,7 @@ async fn a_paused_or_frozen_application_is_left_alone() {
 }
 
 /// Issues 4392, 4395 and 5048: records of what is large are packed, so that they fit where objects are stored.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_large_application_fits() {
     let f = Fixture::new().await;
     let lines = "the quick brown fox jumps over the lazy dog ".repeat(1500);

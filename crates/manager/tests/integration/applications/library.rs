@@ -71,7 +71,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn applications_need_no_definitions_for_the_common_types() {
     play(&Fixture::with(Options { compression: Compression::None, ..Options::default() }).await, "library", rows())
         .await;

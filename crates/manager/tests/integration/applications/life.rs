@@ -9,7 +9,7 @@ use object::json;
 
 use crate::applications::fixture::{Fixture, component, condition, spec, with};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_application_lives() {
     let f = Fixture::new().await;
     let two = [component("one", "a", "{k: '1', l: '1'}"), component("two", "b", "{k: '1'}")];
@@ -34,7 +34,7 @@ async fn an_application_lives() {
     assert_eq!((f.data("a").await, f.trackers().await), (String::new(), vec![]));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_others_change_or_delete_comes_back_at_once_and_what_they_add_stays() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[component("one", "a", "{k: '1'}")])).await;
@@ -45,7 +45,7 @@ async fn what_others_change_or_delete_comes_back_at_once_and_what_they_add_stays
     f.data_is("a", r#"{"k":"1"}"#).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn healing_needs_only_the_tracker() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[component("one", "a", "{k: '1'}")])).await;
@@ -60,7 +60,7 @@ async fn healing_needs_only_the_tracker() {
     f.data_is("a", r#"{"k":"1"}"#).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn edits_there_and_back_lose_nothing() {
     let f = Fixture::new().await;
     let a = spec(&[component("one", "a", "{k: '1'}")]);
@@ -78,7 +78,7 @@ async fn edits_there_and_back_lose_nothing() {
     assert_eq!(f.get(&CONFIG_MAPS, "a").await.unwrap().meta_str("uid"), uid);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_foreign_object_is_refused_and_not_recorded_unless_it_is_taken_over() {
     let f = Fixture::new().await;
     let foreign = Fixture::parse("{metadata: {name: a}, data: {theirs: '1'}}");
@@ -99,7 +99,7 @@ async fn a_foreign_object_is_refused_and_not_recorded_unless_it_is_taken_over() 
     assert_eq!(f.data("a").await, r#"{"k":"1","theirs":"1"}"#);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn objects_stay_where_a_policy_or_the_finalizer_says() {
     let f = Fixture::new().await;
     let policy = "policies: [{name: g, type: garbage-collect, properties: {rules: [{selector: {resourceNames: [a]}, strategy: never}, {selector: {resourceNames: [b]}, strategy: onAppDelete}, {selector: {resourceNames: [c]}, propagation: orphan}]}}]";
@@ -132,7 +132,7 @@ async fn objects_stay_where_a_policy_or_the_finalizer_says() {
     assert_eq!(f.get(&CONFIG_MAPS, "x").await.unwrap().label(names::APP_NAME), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_older_version_is_brought_back_from_its_tracker() {
     let f = Fixture::new().await;
     let version = |version: &str| format!("{{app.oam.dev/publishVersion: {version}}}");
@@ -162,7 +162,7 @@ async fn an_older_version_is_brought_back_from_its_tracker() {
     assert_eq!(f.data("c").await, "");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_workflow_waits_for_health_and_for_people() {
     let f = Fixture::new().await;
     let deployment = "{name: web, type: k8s-objects, properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web, annotations: {app.stanchion.dev/wait-for-health: 'true'}}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}]}}".to_owned();
@@ -186,7 +186,7 @@ async fn a_workflow_waits_for_health_and_for_people() {
     assert_eq!(app.str_at(&["status", "workflow", "status"]), Some("succeeded"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn applications_share_an_object_and_hand_it_over() {
     let f = Fixture::new().await;
     let policy =
@@ -207,7 +207,7 @@ async fn applications_share_an_object_and_hand_it_over() {
     assert_eq!(f.data("a").await, "");
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn removing_the_policy_ends_sharing_unless_others_have_joined() {
     let f = Fixture::new().await;
     let policy =
@@ -224,7 +224,7 @@ async fn removing_the_policy_ends_sharing_unless_others_have_joined() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_steady_application_writes_nothing() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[component("one", "a", "{k: '1'}")])).await;
@@ -251,7 +251,7 @@ async fn a_steady_application_writes_nothing() {
     running.abort();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_empty_selector_is_told() {
     let f = Fixture::new().await;
     let policy = "policies: [{name: g, type: garbage-collect, properties: {rules: [{selector: {}, strategy: never}]}}]";
@@ -260,7 +260,7 @@ async fn an_empty_selector_is_told() {
     assert!(condition(&app, "Ready").1.contains("an empty selector matches nothing"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_controller_that_dies_again_and_again_loses_and_leaks_nothing() {
     let mut f = Fixture::new().await;
     f.client.api(&CONFIG_MAPS).create("default", &Fixture::parse("{metadata: {name: foreign}}")).await.unwrap();

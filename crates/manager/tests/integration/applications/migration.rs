@@ -63,7 +63,7 @@ async fn runs_image(f: &Fixture, name: &str, image: &str) {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_takeover_rewrites_nothing_then_heals_and_deletes() {
     let mut f = restore().await;
     let before = versions(&f).await;
@@ -87,7 +87,7 @@ async fn a_takeover_rewrites_nothing_then_heals_and_deletes() {
     assert_eq!((f.data("retained").await.as_str(), f.trackers().await.len()), (r#"{"k":"v"}"#, 0));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn inherited_applications_are_resumed_upgraded_and_rolled_back() {
     let mut f = restore().await;
     f.running = Fixture::start(&f.client);

@@ -9,7 +9,8 @@ mod data;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use application::api::{kinds, names, status};
 use application::{Controller, Options, ops};
@@ -20,7 +21,7 @@ use object::{Value, json};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::applications::fixture::{Fixture, Noting, component, condition, with};
+use crate::applications::fixture::{Fixture, component, condition, with};
 use crate::applications::safety::{finish_job, job};
 
 /// The requests of all incarnations of the controller.
@@ -34,7 +35,7 @@ struct Log {
 
 /// The connection of one incarnation.
 struct Crashing {
-    inner: Arc<Noting>,
+    inner: Arc<dyn Transport>,
     log: Arc<Mutex<Log>>,
     crashes: bool,
     is_dead: AtomicBool,
@@ -83,8 +84,7 @@ impl Transport for Crashing {
     }
 }
 
-async fn supervise(inner: Noting, log: Arc<Mutex<Log>>, crashes: bool) {
-    let inner = Arc::new(inner);
+async fn supervise(inner: Arc<dyn Transport>, log: Arc<Mutex<Log>>, crashes: bool) {
     loop {
         let (inner, log) = (inner.clone(), log.clone());
         let connection =
@@ -311,7 +311,7 @@ async fn check(seed: u64, operations: u64, crashes: bool) {
     let random = std::env::var("MODEL_SEED").map_or(test_seed::vary(seed), |other| other.parse().unwrap());
     let (mut f, log) = (Fixture::new().await, Arc::<Mutex<Log>>::default());
     f.running.abort();
-    f.running = tokio::spawn(supervise(f.noting().0, log.clone(), crashes));
+    f.running = tokio::spawn(supervise(f.connect_apart().0, log.clone(), crashes));
     let story = vec![format!("seed {random}")];
     let mut world = World { f, log, apps: BTreeMap::new(), runs: BTreeMap::new(), random, story };
     for number in 1..=operations {
@@ -320,12 +320,12 @@ async fn check(seed: u64, operations: u64, crashes: bool) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_invariants_hold() {
     check(1, 100, false).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_invariants_hold_with_a_crash_at_every_request() {
     check(2, 30, true).await;
 }

@@ -10,7 +10,7 @@ use crate::applications::script::play;
 
 const FIXED: &str = "{name: c, type: k8s-objects, properties: {objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: a, namespace: default}}]}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_staging_step_leaves_production_alone() {
     let f = Fixture::new().await;
     let staging = f.place("staging").await;
@@ -25,7 +25,7 @@ async fn a_staging_step_leaves_production_alone() {
     assert_eq!(preview.objects.iter().map(|object| object.namespace()).collect::<Vec<_>>(), ["staging", "default"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_namespace_of_a_step_replaces_that_of_an_object() {
     let f = Fixture::new().await;
     let (home, target) = (f.place("home").await, f.place("target").await);
@@ -43,7 +43,7 @@ fn overriding(components: &[&str], properties: &str) -> String {
     with(&components, &format!("policies: [{{type: override, properties: {properties}}}]"))
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn overrides_follow_the_rules_of_kubevela() {
     let web =
         "{name: web, type: webservice, properties: {image: a}, traits: [{type: scaler, properties: {replicas: 4}}]}";
@@ -93,7 +93,7 @@ async fn overrides_follow_the_rules_of_kubevela() {
     play(&Fixture::new().await, "override", rows).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_name_that_matches_other_components_is_reported() {
     let f = Fixture::new().await;
     let (web, admin) = (component("web", "a", "{}"), component("web-admin", "b", "{}"));

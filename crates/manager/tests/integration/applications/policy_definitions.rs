@@ -36,7 +36,7 @@ fn follows(annotations: &'static str, spec: &str, definition: impl Fn(&str) -> S
     ]
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_changed_definition_creates_a_version_without_a_resync() {
     let (named, global) = (|value: &str| transforming(false, value), |value: &str| transforming(true, value));
     let mut deleted = follows(AUTO_REVISION, "{components: []}", global);
@@ -56,7 +56,7 @@ async fn a_changed_definition_creates_a_version_without_a_resync() {
     play(&Fixture::new().await, "changed", rows).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_policy_can_take_over_health_checks() {
     let deployment = "{apiVersion: apps/v1, kind: Deployment, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: c}]}}}}";
     let steps = vec![

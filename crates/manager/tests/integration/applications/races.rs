@@ -1,100 +1,16 @@
 //! A user's request or a failure at one exact point of a reconciliation.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use application::api::kinds::APPLICATIONS;
 use application::ops::workflow::{self, Control};
-use bytes::Bytes;
 use client::resources::{CONFIG_MAPS, JOBS};
-use client::{BoxFuture, Client, Error, Response, Transport};
-use object::{Status, Value, json};
-use parking_lot::Mutex;
-use tokio::sync::{Notify, RwLock};
+use object::{Value, json};
+use test_kit::fired;
 
-use crate::applications::fixture::{Fixture, Noting, component, condition, spec, with};
+use crate::applications::fixture::{Fixture, component, condition, spec, with};
 use crate::applications::safety::{finish_job, job};
 
+const CREATE_JOB: &str = "POST /apis/batch/";
 const STATUS: &str = "/applications/app/status";
-
-/// The controller's connection. A request matches a pattern if its method, path and body contain each part.
-struct Proxy {
-    inner: Noting,
-    /// A pattern, and the number of matching requests that fail.
-    failing: Mutex<(Vec<&'static str>, usize)>,
-    /// Fires with each failure.
-    failed: Notify,
-    /// The pattern of the next request that waits for `gate`.
-    holding: Mutex<Option<Vec<&'static str>>>,
-    held: Notify,
-    gate: RwLock<()>,
-    /// The number of Jobs that the controller has created.
-    jobs: Mutex<usize>,
-}
-
-impl Transport for Proxy {
-    fn send(&self, request: http::Request<Bytes>) -> BoxFuture<'_, Result<Response, Error>> {
-        let text = format!("{} {} {}", request.method(), request.uri(), String::from_utf8_lossy(request.body()));
-        let matches = |pattern: &[&str]| pattern.iter().all(|part| text.contains(part));
-        let (pattern, left) = &mut *self.failing.lock();
-        if *left > 0 && matches(pattern) {
-            *left -= 1;
-            self.failed.notify_one();
-            return Box::pin(std::future::ready(Err(Status::internal("injected fault").into())));
-        }
-        *self.jobs.lock() += usize::from(matches(&["POST /apis/batch/"]) && !text.contains("dryRun"));
-        let is_held = self.holding.lock().take_if(|pattern| matches(pattern)).is_some();
-        Box::pin(async move {
-            if is_held {
-                self.held.notify_one();
-                drop(self.gate.read().await);
-            }
-            self.inner.send(request).await
-        })
-    }
-}
-
-impl Proxy {
-    async fn start() -> (Fixture, Arc<Self>) {
-        let mut f = Fixture::new().await;
-        f.running.abort();
-        let proxy = Arc::new(Proxy {
-            inner: f.connect(),
-            failing: Mutex::default(),
-            failed: Notify::new(),
-            holding: Mutex::default(),
-            held: Notify::new(),
-            gate: RwLock::default(),
-            jobs: Mutex::default(),
-        });
-        f.running = Fixture::start(&Client::new(proxy.clone()));
-        (f, proxy)
-    }
-
-    fn fail(&self, pattern: &[&'static str], times: usize) {
-        *self.failing.lock() = (pattern.to_vec(), times);
-    }
-
-    /// Runs `cause`, and then `meanwhile` just before the controller's first request that matches a pattern.
-    async fn overtake(
-        &self,
-        cause: impl Future<Output = ()>,
-        pattern: &[&'static str],
-        meanwhile: impl Future<Output = ()>,
-    ) {
-        let _gate = self.gate.write().await;
-        *self.holding.lock() = Some(pattern.to_vec());
-        cause.await;
-        fired(&self.held).await;
-        meanwhile.await;
-    }
-}
-
-async fn fired(event: &Notify) {
-    tokio::time::timeout(Duration::from_secs(60), event.notified())
-        .await
-        .expect("the controller sends no such request");
-}
 
 /// Returns the steps that apply a component after an approval.
 fn gated(name: &str) -> String {
@@ -122,9 +38,9 @@ fn phases(app: &Value) -> String {
     steps.iter().map(|step| step.str_at(&["phase"]).unwrap()).collect::<Vec<_>>().join(" ")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_approval_of_one_run_does_not_release_the_next() {
-    let (f, proxy) = Proxy::start().await;
+    let (f, proxy) = Fixture::behind_proxy().await;
     let version = |data| with(&[component("a", "a", data)], &format!("workflow: {{steps: [{}]}}", gated("a")));
     f.apply("app", "{}", &version("{k: reviewed}")).await;
     f.phase("app", "workflowSuspending").await;
@@ -144,9 +60,9 @@ async fn an_approval_of_one_run_does_not_release_the_next() {
     f.data_is("a", r#"{"k":"unreviewed"}"#).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_approval_during_a_status_write_releases_its_step_alone() {
-    let (f, proxy) = Proxy::start().await;
+    let (f, proxy) = Fixture::behind_proxy().await;
     let steps = format!("{{name: soak, type: suspend, properties: {{duration: 2s}}}}, {}, {}", gated("a"), gated("b"));
     let components = ["a", "b"].map(|name| component(name, name, "{k: v}"));
     let spec = with(&components, &format!("workflow: {{mode: {{steps: DAG}}, steps: [{steps}]}}"));
@@ -157,25 +73,25 @@ async fn an_approval_during_a_status_write_releases_its_step_alone() {
     assert_eq!(phases(&f.get(&APPLICATIONS, "app").await.unwrap()), "succeeded succeeded succeeded suspending");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_job_stays_until_its_outcome_is_stored() {
-    let (f, proxy) = Proxy::start().await;
+    let (f, proxy) = Fixture::behind_proxy().await;
     let steps = "{name: job, type: apply-component, properties: {component: job}}, {name: check, type: suspend}";
     let job = job("once").replace("'true'", "'false'");
     f.apply("app", "{}", &with(&[job], &format!("workflow: {{steps: [{steps}]}}"))).await;
     f.phase("app", "workflowSuspending").await;
-    proxy.fail(&["PUT ", "/resourcetrackers/", "succeeded"], 1);
+    proxy.fail(&["PUT ", "/resourcetrackers/", "succeeded"], 500, 1);
     finish_job(&f, "once", true).await;
     fired(&proxy.failed).await;
     f.gone(&JOBS, "once").await;
     resume(&f, "check").await.unwrap();
     f.ready("app").await;
-    assert_eq!(*proxy.jobs.lock(), 1);
+    assert_eq!(proxy.count(&[CREATE_JOB]), 1);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_restart_runs_a_job_once_while_the_status_cannot_be_written() {
-    let (f, proxy) = Proxy::start().await;
+    let (f, proxy) = Fixture::behind_proxy().await;
     f.apply("app", "{}", &spec(&[job("once")])).await;
     f.phase("app", "runningWorkflow").await;
     finish_job(&f, "once", true).await;
@@ -183,25 +99,25 @@ async fn a_restart_runs_a_job_once_while_the_status_cannot_be_written() {
     f.gone(&JOBS, "once").await;
 
     let restart = async { workflow::restart(&f.client, "default", "app").await.unwrap() };
-    proxy.overtake(restart, &["POST /apis/batch/"], async { proxy.fail(&[STATUS], usize::MAX) }).await;
+    proxy.overtake(restart, &[CREATE_JOB], async { proxy.fail(&[STATUS], 500, usize::MAX) }).await;
     f.until("the Job runs again", async |f: &Fixture| f.get(&JOBS, "once").await).await;
     finish_job(&f, "once", true).await;
     f.gone(&JOBS, "once").await;
     for _ in 0..3 {
         fired(&proxy.failed).await;
     }
-    proxy.fail(&[], 0);
+    proxy.heal();
     f.until("the restart has succeeded", async |f: &Fixture| {
         let app = f.get(&APPLICATIONS, "app").await?;
         app.at(&["status", "workflowRestartScheduledAt"]).is_none().then_some(())
     })
     .await;
-    assert_eq!(*proxy.jobs.lock(), 2);
+    assert_eq!(proxy.count(&[CREATE_JOB]), 2);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn health_is_assessed_again_after_a_failed_read() {
-    let (f, proxy) = Proxy::start().await;
+    let (f, proxy) = Fixture::behind_proxy().await;
     let claim = "{name: data, type: k8s-objects, properties: {objects: [{apiVersion: v1, kind: PersistentVolumeClaim, \
         metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}]}}";
     let steps = "{name: data, type: apply-component, properties: {component: data}}, {name: check, type: suspend}";
@@ -214,7 +130,7 @@ async fn health_is_assessed_again_after_a_failed_read() {
     };
     // The read fails once while the workflow is suspended, and once as it ends.
     for is_resumed in [false, true] {
-        proxy.fail(&["GET ", "/persistentvolumeclaims/data"], 1);
+        proxy.fail(&["GET ", "/persistentvolumeclaims/data"], 500, 1);
         let trigger = async {
             match is_resumed {
                 true => resume(&f, "check").await.unwrap(),
@@ -228,17 +144,17 @@ async fn health_is_assessed_again_after_a_failed_read() {
     f.phase("app", "running").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_shared_object_waits_for_the_application_that_is_joining() {
     let policy =
         "policies: [{name: s, type: shared-resource, properties: {rules: [{selector: {resourceTypes: [ConfigMap]}}]}}]";
     let sharing = |name| with(&[component(name, name, "{k: v}")], policy);
     for is_deleted in [false, true] {
-        let (f, proxy) = Proxy::start().await;
+        let (f, proxy) = Fixture::behind_proxy().await;
         f.apply("app", "{}", &sharing("common")).await;
         f.ready("app").await;
         let uid = f.get(&CONFIG_MAPS, "common").await.unwrap().meta_str("uid").to_owned();
-        proxy.fail(&["POST ", "/applicationrevisions", "heir-v1"], usize::MAX);
+        proxy.fail(&["POST ", "/applicationrevisions", "heir-v1"], 500, usize::MAX);
         f.apply("heir", "{}", &sharing("common")).await;
         match is_deleted {
             true => f.delete(&APPLICATIONS, "app").await,
@@ -249,21 +165,21 @@ async fn a_shared_object_waits_for_the_application_that_is_joining() {
             (message == "Waiting for Application default/heir to take over ConfigMap default/common.").then_some(())
         })
         .await;
-        proxy.fail(&[], 0);
+        proxy.heal();
         let common = f.until("the heir owns the object", async |f: &Fixture| {
             f.get(&CONFIG_MAPS, "common").await.filter(|it| it.label("app.oam.dev/name") == Some("heir"))
         });
         assert_eq!(common.await.meta_str("uid"), uid);
 
         // An Application that is stuck with other objects delays nothing.
-        proxy.fail(&["POST ", "/applicationrevisions", "other-v1"], usize::MAX);
+        proxy.fail(&["POST ", "/applicationrevisions", "other-v1"], 500, usize::MAX);
         f.apply("other", "{}", &sharing("unrelated")).await;
         f.delete(&APPLICATIONS, "heir").await;
         f.gone(&CONFIG_MAPS, "common").await;
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_return_to_a_version_releases_the_job_of_the_later_one() {
     let f = Fixture::new().await;
     let first = spec(&[job("once")]);
@@ -280,7 +196,7 @@ async fn a_return_to_a_version_releases_the_job_of_the_later_one() {
     f.gone(&JOBS, "once").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_next_apply_removes_what_a_rollback_had_to_write_with_an_update() {
     let f = Fixture::new().await;
     let up = async |spec: &str| {

@@ -60,7 +60,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn what_applications_refer_to() {
     play(&Fixture::new().await, "refer", rows()).await;
 }

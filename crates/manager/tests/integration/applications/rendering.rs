@@ -13,7 +13,7 @@ fn cue(template: &str, health: &str) -> String {
     format!("{{spec: {{schematic: {{cue: {{template: '{template}'}}}}, status: {{healthPolicy: '{health}'}}}}}}")
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn templates_have_the_context_of_kubevela() {
     let note = r#"output: {apiVersion: "v1", kind: "ConfigMap", data: own: context.parameter.k}"#;
     let listing = r#"import "vela/kube", a: kube.#Apply & {$params: value: {apiVersion: "v1", kind: "ConfigMap", metadata: {name: "first", namespace: context.namespace}, data: k: context.components[0].name}}"#;
@@ -61,7 +61,7 @@ async fn templates_have_the_context_of_kubevela() {
     play(&Fixture::new().await, "context", rows).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_dry_run_includes_later_traits_that_need_no_live_object() {
     let application = "{metadata: {name: app, namespace: default}, spec: {components: [{name: web, type: webservice,
         properties: {image: a}, traits: [{type: expose, properties: {port: [80]}}]}]}}";
@@ -78,7 +78,7 @@ async fn pod_revision(f: &Fixture) -> String {
     f.until("the Deployment exists", label).await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_revision_keeps_the_pod_label_of_an_earlier_release() {
     let options = Options { compression: Compression::None, ..Options::default() };
     let mut f = Fixture::with(options.clone()).await;
@@ -112,7 +112,7 @@ async fn a_revision_keeps_the_pod_label_of_an_earlier_release() {
 
 const WEB: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: one}]}}}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn steps_wait_for_plain_objects_only_on_request() {
     let after = |first: &str, rest: &str| {
         let second = "{name: b, type: raw, dependsOn: [web], properties: {apiVersion: v1, kind: ConfigMap}}";
@@ -151,7 +151,7 @@ async fn steps_wait_for_plain_objects_only_on_request() {
     play(&Fixture::new().await, "plain", rows).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replicas_are_not_drift_while_an_autoscaler_targets_the_workload() {
     let f = Fixture::new().await;
     let web = |name: &str, traits| {
@@ -179,7 +179,7 @@ async fn replicas_are_not_drift_while_an_autoscaler_targets_the_workload() {
     assert!(application::ops::diff::drift(&fleet, &app, &trackers).await.unwrap().differences.is_empty());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_object_above_the_limit_for_annotations_is_applied_and_updated() {
     let f = Fixture::new().await;
     let large = |extra: &str| {

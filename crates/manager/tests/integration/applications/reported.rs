@@ -245,7 +245,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_11_reported_faults() {
     let f = Fixture::with(Options { compression: Compression::None, ..Options::default() }).await;
     play(&f, "reported", rows()).await;

@@ -70,7 +70,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_what_deploys_give_and_take() {
     play(&Fixture::new().await, "running", rows()).await;
 }
@@ -80,17 +80,17 @@ fn begun(app: &Value) -> Option<Timestamp> {
     app.str_at(&["status", "workflow", "startTime"])?.parse().ok()
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_run_begins_again_at_the_time_that_is_given() {
     let stopped_at: Arc<Mutex<Option<Timestamp>>> = Arc::default();
     let shared = stopped_at.clone();
-    let clock = Arc::new(move || shared.lock().unwrap_or_else(Timestamp::now));
+    let clock = Arc::new(move || shared.lock().unwrap_or_else(clock::now));
     let f = Fixture::with(Options { clock, ..Options::default() }).await;
     f.apply("app", "{}", &with(&[map("a", "{k: '1'}", "")], "policies: []")).await;
     f.ready("app").await;
     f.quiet().await;
     // The clock stops until the test has seen the scheduled time, which the restart removes from the status.
-    let time = *stopped_at.lock().insert(Timestamp::now()) + SignedDuration::from_millis(2500);
+    let time = *stopped_at.lock().insert(clock::now()) + SignedDuration::from_millis(2500);
     let patch = format!("{{metadata: {{annotations: {{app.oam.dev/restart-workflow: '{time}'}}}}}}");
     f.edit(&kinds::APPLICATIONS, "app", &patch).await;
     f.until("the time is in the status, and only there", async |f: &Fixture| {
@@ -115,7 +115,7 @@ async fn a_run_begins_again_at_the_time_that_is_given() {
     assert!(f.get(&CONFIG_MAPS, "a").await.is_some());
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn a_run_that_is_asked_for_is_done_once() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &with(&[map("a", "{k: '1'}", "")], "policies: []")).await;

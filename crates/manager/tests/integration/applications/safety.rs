@@ -182,17 +182,17 @@ Says("\"id\":"),
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn mistakes_lose_no_data() {
     play(&Fixture::new().await, "data", data_rows()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn workflows_make_progress() {
     play(&Fixture::new().await, "progress", workflow_rows()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_failed_job_stays_failed_after_its_ttl_until_a_restart() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[job("once")])).await;
@@ -214,7 +214,7 @@ async fn a_failed_job_stays_failed_after_its_ttl_until_a_restart() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_drift_event_names_the_fields_and_the_manager() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &spec(&[map("1")])).await;
@@ -227,7 +227,7 @@ async fn a_drift_event_names_the_fields_and_the_manager() {
     assert_eq!(event.await.str_at(&["message"]), Some("restored data.k of ConfigMap default/a, changed by editor"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn one_of_two_suspended_steps_is_resumed() {
     let f = Fixture::new().await;
     let steps = "[{name: left, type: suspend}, {name: right, type: suspend}, {name: a, type: apply-component, dependsOn: [right], properties: {component: a}}]";
@@ -241,7 +241,7 @@ async fn one_of_two_suspended_steps_is_resumed() {
     f.phase("app", "running").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_rollback_uses_the_recorded_definition_and_rejects_a_damaged_revision() {
     let f = Fixture::new().await;
     let definition = "{apiVersion: core.oam.dev/v1beta1, kind: ComponentDefinition, metadata: {name: note}, spec: {schematic: {template: {output: {apiVersion: v1, kind: ConfigMap, data: {k: old}}}}}}";

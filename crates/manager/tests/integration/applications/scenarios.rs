@@ -569,17 +569,17 @@ async fn plain() -> Fixture {
     Fixture::with(Options { compression: Compression::None, ..Options::default() }).await
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_dispatch_and_state_keep() {
     play(&plain().await, "keep", dispatch_and_keep()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_garbage_collection() {
     play(&plain().await, "collect", collection()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_workflows() {
     play(&plain().await, "flow", workflows()).await;
 }

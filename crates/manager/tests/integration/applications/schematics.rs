@@ -222,13 +222,13 @@ fn accounts() -> Vec<Row> {
     )]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn schematics_of_our_own() {
     let f = Fixture::with(Options { compression: Compression::None, ..Options::default() }).await;
     play(&f, "own", rows()).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn section_12_service_accounts() {
     play(&Fixture::with_roles(Options::default()).await, "account", accounts()).await;
 }

@@ -138,7 +138,7 @@ async fn scenario(f: &Fixture, what: &str, steps: Vec<Step>) {
                 let (resource, name) = resource(object);
                 let (name, parsed) = (named(f, &resource, name), Fixture::parse(&wanted));
                 let mut last = String::new();
-                let begin = std::time::Instant::now();
+                let begin = tokio::time::Instant::now();
                 while begin.elapsed() < std::time::Duration::from_secs(60) {
                     let live = f.get(&resource, &name).await;
                     if live.as_ref().is_some_and(|live| has(live, &parsed)) {

@@ -10,7 +10,7 @@ use client::resources::{CONFIG_MAPS, DEPLOYMENTS};
 const DEPLOYMENT: &str = "{name: web, type: k8s-objects, properties: {objects: [{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 1, selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: i}]}}}}]}}";
 const HEALTHY: &str = "{status: {observedGeneration: 1, replicas: 1, readyReplicas: 1, updatedReplicas: 1}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn own_status_writes_wake_nobody_and_the_timer_asks_nothing() {
     let often = Duration::from_millis(60);
     let f = Fixture::with(Options { resync: often, ..Options::default() }).await;
@@ -35,7 +35,7 @@ async fn own_status_writes_wake_nobody_and_the_timer_asks_nothing() {
     assert_eq!(of_map.len(), 2, "{of_map:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_rollout_is_looked_at_as_often_as_it_changes() {
     let f = Fixture::new().await;
     f.apply("app", "{}", &with(&[component("one", "a", "{k: '1'}")], "policies: []")).await;

@@ -153,7 +153,7 @@ fn rows() -> Vec<Row> {
     ]
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test(start_paused = true)]
 async fn built_in_steps_and_what_is_outside_of_applications() {
     play(&Fixture::new().await, "steps", rows()).await;
 }

@@ -1,22 +1,23 @@
 //! A server in process with the manager, and what is read and written beside it.
 
-pub mod kit;
-
 use apiserver::Server;
-use apiserver::admission::{Admission, Attributes, Step};
+use apiserver::admission::{Admission, Attributes, Chain, Phase, Step};
 use client::{Client, DeleteParams, Patch, PatchParams, Resource};
 use controllers::InProcess;
+use manager::admission::in_server::Managed;
 use object::{Value, json, yaml};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// How often something is looked at before it counts as never to come: for a minute, for what takes milliseconds.
-pub const PATIENCE: usize = 2400;
-
 /// The annotation of objects whose writes the server holds back, while it holds anything back.
 pub const HELD: &str = "test/held";
+
+/// Returns the manager's admission steps, as `stanchion server --manager` runs them.
+pub fn managed(admission: &manager::Admission) -> Chain {
+    Chain::new().with(Managed(admission.clone(), Phase::Mutate)).with(Managed(admission.clone(), Phase::Validate))
+}
 
 pub struct Fixture {
     pub client: Client,
@@ -66,18 +67,17 @@ impl Drop for Fixture {
 impl Fixture {
     /// A server, a tenant `solar` with the namespaces `solar-a` and `solar-b`, and a tenant `wind` with `wind-a`.
     pub async fn new() -> Self {
-        let store = Arc::new(store::Embedded::in_memory(store::Options::default()));
+        let store = test_kit::store();
         let authorizer = apiserver::rbac::Rbac::open(store.clone()).await.unwrap();
         let admission = manager::Admission::default();
         let gate = Arc::new(Gate { is_open: watch::Sender::new(true), held: Mutex::default() });
-        let managed: Arc<dyn apiserver::admission::Admission> =
-            Arc::new(kit::managed(&admission).with(Slow(gate.clone())));
+        let managed: Arc<dyn apiserver::admission::Admission> = Arc::new(managed(&admission).with(Slow(gate.clone())));
         let options = apiserver::Options { authorizer, admission: managed, ..apiserver::Options::default() };
         let server = apiserver::Server::new(store, options).await.unwrap();
         let client = Client::new(Arc::new(InProcess::controller_manager(server.clone())));
         manager::kinds::install(&client).await.unwrap();
         let options = manager::Options { admission: admission.clone(), ..manager::Options::default() };
-        let own = kit::superuser(&server, &options.user);
+        let own = test_kit::superuser(&server, &options.user);
         let manager = tokio::spawn(manager::Manager::open(own, options).await.unwrap().run());
         let fixture = Fixture { client, admission, manager, gate };
         for (tenant, namespaces) in [("solar", &["solar-a", "solar-b"][..]), ("wind", &["wind-a"])] {
@@ -114,7 +114,7 @@ impl Fixture {
 
     /// Waits until writes for this many parents are held back.
     pub async fn until_held(&self, parents: usize) {
-        let reached = kit::poll(async || (self.held().len() >= parents).then_some(())).await;
+        let reached = test_kit::poll(async || (self.held().len() >= parents).then_some(())).await;
         assert!(reached.is_some(), "only {:?} are held", self.held());
     }
 
@@ -175,7 +175,8 @@ impl Fixture {
 
     /// Waits until what is said of an object is so. `None` is an object that is not there.
     pub async fn until(&self, kind: &str, namespace: &str, name: &str, what: impl Fn(Option<&Value>) -> bool) -> Value {
-        let found = kit::poll(async || Some(self.find(kind, namespace, name).await).filter(|it| what(it.as_ref())));
+        let found =
+            test_kit::poll(async || Some(self.find(kind, namespace, name).await).filter(|it| what(it.as_ref())));
         if let Some(object) = found.await {
             return object.unwrap_or_default();
         }

@@ -1,7 +1,7 @@
 //! By TenantResources in a namespace of the tenant `solar`: to reach beyond it, to take what is declared for all, to have the
 //! manager delete what is not theirs, to get its rights, to keep it busy for ever.
 
-use crate::common::{Fixture, GTR, PATIENCE, TR, data, gtr, tr};
+use crate::common::{Fixture, GTR, TR, data, gtr, tr};
 use crate::hostile::{attacker, strong};
 use base64::Engine;
 use object::{Value, json};
@@ -20,7 +20,7 @@ async fn theirs(f: &Fixture) -> Value {
         .await
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_is_read_or_written_outside_of_the_tenant() {
     let f = Fixture::new().await;
     let before = theirs(&f).await;
@@ -87,7 +87,7 @@ async fn nothing_is_read_or_written_outside_of_the_tenant() {
     assert!(f.find("rbac.authorization.k8s.io/v1/ClusterRole", "", "mine").await.is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_declared_for_all_and_what_the_tenant_has_is_not_taken_by_force() {
     let f = Fixture::new().await;
     f.apply(&gtr(
@@ -106,14 +106,8 @@ async fn what_is_declared_for_all_and_what_the_tenant_has_is_not_taken_by_force(
     let tenant = f.find(TENANT, "", "solar").await.unwrap();
     assert_eq!(tenant.at(&["status", "size"]), Some(&Value::Int(2)));
     let bindings = client::Resource::known("rbac.authorization.k8s.io", "v1", "rolebindings", "RoleBinding", true);
-    let mut all = Vec::new();
-    for _ in 0..PATIENCE {
-        all = f.client.api(&bindings).list("solar-a", &client::ListParams::default()).await.unwrap().items;
-        if !all.is_empty() {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
-    }
+    let list = async || f.client.api(&bindings).list("solar-a", &client::ListParams::default()).await.unwrap().items;
+    let all = test_kit::read_until(list, |all| !all.is_empty()).await;
     let own = all.iter().find(|b| binding(Some(b))).unwrap();
     let stolen = format!(
         "resources:\n- policy: {{creation: Merge, force: true}}\n  rawItems: [{{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {{name: '{}'}}, roleRef: {}, subjects: [{{kind: User, name: mallory, apiGroup: rbac.authorization.k8s.io}}]}}]",
@@ -130,7 +124,7 @@ async fn what_is_declared_for_all_and_what_the_tenant_has_is_not_taken_by_force(
     assert_eq!(after.get("subjects"), own.get("subjects"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn forged_marks_and_statuses_delete_nothing_and_name_nobody() {
     let f = Fixture::new().await;
     let before = theirs(&f).await;
@@ -163,7 +157,7 @@ async fn forged_marks_and_statuses_delete_nothing_and_name_nobody() {
     assert_eq!(f.there("wind-a", "made").await.meta_str("uid"), made.meta_str("uid"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nothing_grows_without_end() {
     let f = Fixture::new().await;
     // A declaration that declares others, which would declare others.
@@ -371,7 +365,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     ("before", "{resyncPeriod: -1s, resources: []}", "spec.resyncPeriod: invalid duration"),
 ];
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_declares_in_a_namespace_gets_nothing_but_what_is_the_tenants() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;
@@ -416,7 +410,7 @@ async fn whoever_declares_in_a_namespace_gets_nothing_but_what_is_the_tenants() 
     assert_eq!(f.there("wind-a", "theirs").await.meta_str("resourceVersion"), before.meta_str("resourceVersion"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_declared_for_all_is_not_taken_by_force_even_where_it_is_not_protected() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;

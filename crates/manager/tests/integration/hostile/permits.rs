@@ -1,10 +1,10 @@
 //! By templates of permits in a namespace, and permits that are asked for and approved by their own authors.
 
-use crate::common::kit::once_allowed;
 use crate::common::{Fixture, GTR, data, gtr};
 use crate::hostile::{attacker, strong};
 use client::{Client, Patch, PatchParams};
 use object::{Value, yaml};
+use test_kit::once_allowed;
 
 const PERMIT: &str = "capsule.clastix.io/v1beta2/ResourcePermit";
 
@@ -109,7 +109,7 @@ const ATTEMPTS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn whoever_writes_a_template_in_a_namespace_gets_nothing_but_what_is_the_tenants() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;
@@ -146,7 +146,7 @@ async fn whoever_writes_a_template_in_a_namespace_gets_nothing_but_what_is_the_t
     assert_eq!(message, Some("service account solar-a/strong not found"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_declared_for_all_is_not_taken_by_a_permit() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;
@@ -161,7 +161,7 @@ async fn what_is_declared_for_all_is_not_taken_by_a_permit() {
     assert_eq!(data(&f.there("solar-a", "rule").await, "mode"), Some("strict"));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn permits_that_permits_make_make_no_more() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;
@@ -180,7 +180,7 @@ async fn permits_that_permits_make_make_no_more() {
     assert!(f.find(PERMIT, "solar-a", "grows-more-more").await.is_none());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn nobody_approves_in_anothers_name_or_for_longer() {
     let f = Fixture::new().await;
     let mallory = attacker(&f).await;

@@ -9,7 +9,7 @@ const UNMARKED: &str = "{metadata: {labels: null}}";
 const ADOPTED: &str =
     "{metadata: {labels: {projectcapsule.dev/created-by: null, projectcapsule.dev/managed-by: replications}}}";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn managers_and_marks_are_as_in_2_1_and_2_2() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -90,7 +90,7 @@ async fn managers_and_marks_are_as_in_2_1_and_2_2() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_may_be_taken_is_as_in_2_3() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -147,7 +147,7 @@ async fn what_may_be_taken_is_as_in_2_3() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn policies_mean_what_2_4_says() {
     let f = Fixture::new().await;
     const THEIRS: &str =

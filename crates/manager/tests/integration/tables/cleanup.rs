@@ -9,7 +9,7 @@ const UNMARKED: &str = "{metadata: {labels: {projectcapsule.dev/created-by: null
 const TR: &str = "capsule.clastix.io/v1beta2/TenantResource solar-a/NAME";
 const GTR: &str = "capsule.clastix.io/v1beta2/GlobalTenantResource NAME";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn the_matrix_is_as_in_2_5() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -132,7 +132,7 @@ async fn the_matrix_is_as_in_2_5() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_is_left_of_permits_is_as_in_2_5() {
     let f = Fixture::new().await;
     check(&f, &[

@@ -4,7 +4,7 @@ use crate::common::Fixture;
 use crate::tables::steps::Step::*;
 use crate::tables::steps::{GONE, check};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn outcomes_are_as_in_4() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -86,7 +86,7 @@ async fn outcomes_are_as_in_4() {
     assert!(error.contains("spec.resources[0].policy.condition"), "{error}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn conditions_and_the_rest_go_together_as_in_4() {
     let f = Fixture::new().await;
     check(&f, &[

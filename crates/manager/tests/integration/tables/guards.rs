@@ -8,7 +8,7 @@ const ACCOUNT: &str = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: N
 const RIGHTS: &str = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: NAME}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}, subjects: [{kind: ServiceAccount, name: NAME, namespace: solar-a}]}";
 const RP: &str = "capsule.clastix.io/v1beta2/ResourcePermit solar-a/NAME";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn replicas_are_guarded_as_in_6_1() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -77,7 +77,7 @@ async fn replicas_are_guarded_as_in_6_1() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn permits_are_guarded_as_in_6_2_and_6_3() {
     let f = Fixture::new().await;
     check(&f, &[

@@ -12,7 +12,7 @@ const ACCOUNT: &str = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: N
 const RIGHTS: &str = "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: NAME, namespace: solar-a}, roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: admin}, subjects: [{kind: ServiceAccount, name: NAME, namespace: solar-a}]}";
 const RP: &str = "capsule.clastix.io/v1beta2/ResourcePermit solar-a/NAME";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn phases_follow_each_other_as_in_5_1() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -110,7 +110,7 @@ async fn phases_follow_each_other_as_in_5_1() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_may_be_asked_for_is_as_in_5_2() {
     let f = Fixture::new().await;
     const LIMITED: &str = "{maxDuration: 1h, paramSchema: {type: object, required: [x], properties: {x: {type: string}}}, approvals: {auto: true, conditions: [\"request.spec.reason == 'fire'\"]}, resources: [{targets: [{MAP}]}]}";
@@ -190,7 +190,7 @@ async fn what_may_be_asked_for_is_as_in_5_2() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn snapshots_and_reviews_are_as_in_5_3_and_5_4() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -272,7 +272,7 @@ async fn snapshots_and_reviews_are_as_in_5_3_and_5_4() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn permits_end_as_in_5_5_and_5_6() {
     let f = Fixture::new().await;
     check(&f, &[

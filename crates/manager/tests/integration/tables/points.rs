@@ -5,7 +5,7 @@ use crate::common::Fixture;
 use crate::tables::steps::Step::*;
 use crate::tables::steps::{GONE, check};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn open_points_are_decided_so() {
     let f = Fixture::new().await;
     check(&f, &[

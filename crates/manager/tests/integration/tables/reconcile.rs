@@ -6,7 +6,7 @@ use crate::tables::steps::{GONE, check};
 
 const TR: &str = "capsule.clastix.io/v1beta2/TenantResource solar-a/NAME";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn runs_are_as_in_2_6() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -65,7 +65,7 @@ async fn runs_are_as_in_2_6() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn places_are_as_in_2_7() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -123,7 +123,7 @@ async fn places_are_as_in_2_7() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn objects_are_shared_as_in_2_8() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -161,7 +161,7 @@ async fn objects_are_shared_as_in_2_8() {
 }
 
 /// It runs alone, because the Tenants and namespaces of other rows would trigger the dependent too.
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_global_replication_runs_when_its_dependency_becomes_ready() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -176,7 +176,7 @@ async fn a_global_replication_runs_when_its_dependency_becomes_ready() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn runs_are_set_off_as_in_2_9() {
     let f = Fixture::new().await;
     check(&f, &[

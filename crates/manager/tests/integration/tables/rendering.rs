@@ -4,7 +4,7 @@ use crate::common::Fixture;
 use crate::tables::steps::Step::*;
 use crate::tables::steps::{GONE, check};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn templates_are_as_in_3_1_and_3_2() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -64,7 +64,7 @@ async fn templates_are_as_in_3_1_and_3_2() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn permits_are_rendered_as_in_3_3() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -97,7 +97,7 @@ async fn permits_are_rendered_as_in_3_3() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn objects_are_copied_and_gone_through_as_in_3_4_and_3_5() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -152,7 +152,7 @@ async fn objects_are_copied_and_gone_through_as_in_3_4_and_3_5() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn accounts_are_chosen_as_in_3_6() {
     let f = Fixture::new().await;
     check(&f, &[

@@ -6,7 +6,7 @@ use crate::tables::steps::{GONE, check};
 
 const TR: &str = "capsule.clastix.io/v1beta2/TenantResource solar-a/NAME";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn what_users_reported_is_right() {
     let f = Fixture::new().await;
     check(&f, &[
@@ -137,7 +137,7 @@ async fn what_users_reported_is_right() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn many_parents_at_once_share_nothing() {
     // 1263, 1800: the original crashed when it rendered side by side.
     let f = Fixture::new().await;

@@ -1,7 +1,7 @@
 //! Rows of tables: steps that are taken one after the other. In all texts `NAME` is a name that is the row's own, and
 //! `MAP` the head of a ConfigMap of that name.
 
-use crate::common::{Fixture, GTR, PATIENCE, TR, gtr, tr};
+use crate::common::{Fixture, GTR, TR, gtr, tr};
 use client::{Client, DeleteParams, Patch, PatchParams};
 use futures_util::FutureExt;
 use futures_util::future::join_all;
@@ -176,12 +176,10 @@ impl Row<'_> {
                 let (resource, namespace, name) = self.reference(object).await;
                 let (api, params) =
                     (self.by(user).api(&resource), DeleteParams { dry_run: true, ..DeleteParams::default() });
-                for _ in 0..PATIENCE {
-                    if api.delete(&namespace, &name, &params).await.is_err() {
-                        break;
-                    }
-                    tokio::time::sleep(Duration::from_millis(25)).await;
-                }
+                test_kit::until("the deletion is denied", async || {
+                    api.delete(&namespace, &name, &params).await.is_err()
+                })
+                .await;
             }
             Template(spec) => {
                 let head = "apiVersion: capsule.clastix.io/v1beta2, kind: ResourcePermitTemplate";
@@ -193,14 +191,11 @@ impl Row<'_> {
             // The template may be a moment old where admission looks.
             Ask(more) => self.soon(async || self.ask(more).await).await,
             AskRefused(more, why) => {
-                let mut answer = self.ask(more).await;
-                for _ in 0..PATIENCE {
-                    if answer.as_ref().is_err_and(|error| error.to_string().contains(&self.text(why))) {
-                        break;
-                    }
-                    tokio::time::sleep(Duration::from_millis(25)).await;
-                    answer = self.ask(more).await;
-                }
+                let answer = test_kit::read_until(
+                    async || self.ask(more).await,
+                    |answer| answer.as_ref().is_err_and(|error| error.to_string().contains(&self.text(why))),
+                )
+                .await;
                 self.refused(answer, why);
             }
             Move(user, status) => {
@@ -236,13 +231,7 @@ impl Row<'_> {
 
     /// Repeats a write while it is forbidden, and then requires it to succeed.
     async fn soon(&self, write: impl AsyncFn() -> client::Result<Value>) {
-        for _ in 0..PATIENCE {
-            match write().await {
-                Err(error) if error.is_forbidden() => tokio::time::sleep(Duration::from_millis(25)).await,
-                result => return self.accepted(result),
-            }
-        }
-        self.accepted(write().await);
+        self.accepted(test_kit::once_allowed(write).await);
     }
 
     async fn declare(&self, text: &str) {
@@ -270,13 +259,9 @@ impl Row<'_> {
     }
 
     async fn until(&self, object: &str, is: impl Fn(Option<&Value>) -> bool, wanted: &Value) {
-        let mut last = None;
-        for _ in 0..PATIENCE {
-            last = self.find(object).await;
-            if is(last.as_ref()) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(25)).await;
+        let last = test_kit::read_until(async || self.find(object).await, |found| is(found.as_ref())).await;
+        if is(last.as_ref()) {
+            return;
         }
         let last = last.map_or("not there".into(), |o| json::to_string(&about(&o, wanted)));
         panic!("{}: {} is not\n  {}, but\n  {last}", self.place, self.text(object), json::to_string(wanted));

@@ -1,6 +1,7 @@
 //! Runs the templates in `cases.yaml`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
 use client::ListParams;
 use client::resources::{CONFIG_MAPS, SECRETS};
@@ -10,7 +11,7 @@ use object::{Map, Value, json, map};
 use super::{create, definition, list, oam};
 use crate::applications::fixture::{Fixture, condition};
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn templates_call_providers() {
     let suite = Fixture::parse(include_str!("cases.yaml"));
     let root = Fixture::new().await;

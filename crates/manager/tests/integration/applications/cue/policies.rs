@@ -20,14 +20,14 @@ async fn with_policy(template: &str) -> object::Value {
     f.get(&APPLICATIONS, "app").await.unwrap()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn metadata_is_stored_unless_it_instructs_the_controller() {
     let app = with_policy(r#"output: {labels: by: context.policyRevisionName, annotations: {team: "blue", "app.oam.dev/username": "admin"}}"#).await;
     assert_eq!((app.label("by"), app.annotation("team")), (Some("mark-v1"), Some("blue")));
     assert_eq!(app.annotation("app.oam.dev/username"), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn metadata_that_never_converges_is_not_stored() {
     let app = with_policy(r#"output: annotations: count: context.appAnnotations.count + "x""#).await;
     assert_eq!(app.annotation("count"), Some("x"));

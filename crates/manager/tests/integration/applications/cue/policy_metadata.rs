@@ -5,7 +5,7 @@ use application::api::kinds::APPLICATIONS;
 use super::{create, definition};
 use crate::applications::fixture::Fixture;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_policy_neither_forges_tenancy_labels_nor_edits_a_protected_application() {
     let f = Fixture::new().await;
     let template = r#"output: labels: {team: "red", "projectcapsule.dev/managed-by": "controller"}"#;

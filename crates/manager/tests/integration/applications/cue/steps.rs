@@ -9,7 +9,7 @@ use crate::applications::fixture::Fixture;
 
 const STEP: &str = "WorkflowStepDefinition";
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn applied_objects_are_tracked() {
     let f = Fixture::new().await;
     run(&f, "app", "{name: s, type: export-data, properties: {data: {k: v}}}").await;
@@ -20,7 +20,7 @@ async fn applied_objects_are_tracked() {
     f.gone(&CONFIG_MAPS, "app").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn providers_have_the_permissions_of_the_application() {
     let f = Fixture::with_roles(Options::default()).await;
     create(&f, Fixture::parse("{apiVersion: v1, kind: Secret, metadata: {name: s}}")).await;
@@ -37,7 +37,7 @@ async fn providers_have_the_permissions_of_the_application() {
     assert!(f.get(&SECRETS, "s").await.is_some());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_invalid_call_ends_the_step_and_deletes_nothing() {
     let f = Fixture::new().await;
     create(&f, Fixture::parse("{apiVersion: v1, kind: ConfigMap, metadata: {name: kept}}")).await;
@@ -59,7 +59,7 @@ async fn an_invalid_call_ends_the_step_and_deletes_nothing() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn endpoints_of_applied_services_are_collected() {
     let f = Fixture::new().await;
     let steps = "{name: a, type: export-service, properties: {name: db, ip: 192.0.2.1, port: 80, targetPort: 8080}},
@@ -69,7 +69,7 @@ async fn endpoints_of_applied_services_are_collected() {
     reports(&f, "app", "http://db.default:80").await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn configs_are_created_from_templates_listed_and_deleted() {
     let f = Fixture::new().await;
     let template = "template: {parameter: host: string, outputs: a: {apiVersion: \"v1\", kind: \"ConfigMap\", metadata: name: context.name, data: parameter}}";
@@ -86,7 +86,7 @@ async fn configs_are_created_from_templates_listed_and_deleted() {
     assert_eq!((f.get(&SECRETS, "main").await, f.get(&CONFIG_MAPS, "main").await), (None, None));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_step_schedules_the_next_run() {
     let f = Fixture::new().await;
     run(&f, "app", "{name: s, type: restart-workflow, properties: {after: 2d}}").await;
@@ -99,7 +99,7 @@ async fn a_step_schedules_the_next_run() {
     .await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_task_keeps_the_job_name_of_an_earlier_release() {
     let f = Fixture::new().await;
     let mut earlier =
@@ -118,7 +118,7 @@ async fn a_task_keeps_the_job_name_of_an_earlier_release() {
     assert_eq!(f.get(&JOBS, "app-old").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn an_env_binding_policy_deploys_to_its_environments() {
     let f = Fixture::new().await;
     let staging = f.place("staging").await;
@@ -131,7 +131,7 @@ async fn an_env_binding_policy_deploys_to_its_environments() {
     assert_eq!(f.get(&CONFIG_MAPS, "m").await, None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_suspended_step_shows_its_message() {
     let f = Fixture::new().await;
     run(&f, "app", "{name: wait, type: suspend, properties: {message: needs approval}}").await;

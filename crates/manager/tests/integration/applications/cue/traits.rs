@@ -6,7 +6,7 @@ use client::resources::CONFIG_MAPS;
 use super::{create, definition};
 use crate::applications::fixture::Fixture;
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn post_dispatch_outputs_follow_the_workload_but_not_the_definition() {
     let f = Fixture::new().await;
     create(
@@ -28,7 +28,7 @@ async fn post_dispatch_outputs_follow_the_workload_but_not_the_definition() {
     f.quiet().await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn post_dispatch_outputs_keep_the_properties_that_a_step_applied() {
     let f = Fixture::new().await;
     create(&f, definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#)).await;
@@ -47,7 +47,7 @@ async fn post_dispatch_outputs_keep_the_properties_that_a_step_applied() {
     f.data_is("route", r#"{"host":"prod"}"#).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn versioned_types_are_labelled_and_selected_with_or_without_the_version() {
     let f = Fixture::new().await;
     let mut main = definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#);
@@ -80,7 +80,7 @@ async fn versioned_types_are_labelled_and_selected_with_or_without_the_version()
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn versions_that_are_replaced_immediately_get_revisions() {
     let f = Fixture::new().await;
     create(&f, definition("TraitDefinition", "quick", "patch: {}")).await;
@@ -93,7 +93,7 @@ async fn versions_that_are_replaced_immediately_get_revisions() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_health_policy_sees_only_the_outputs_of_its_own_trait() {
     let f = Fixture::new().await;
     create(&f, definition("ComponentDefinition", "main", r#"output: {apiVersion: "v1", kind: "ConfigMap"}"#)).await;

@@ -118,7 +118,8 @@ impl World {
         );
         let fault = self.pick(&["", "", "", "tracker", "crash", "crash"]);
         if fault == "tracker" {
-            *self.hub.connection.fault.lock() = ("resourcetrackers", self.pick(&[413, 504]), 1);
+            let code = self.pick(&[413, 504]);
+            self.hub.connection.fail(&["WRITE ", "/resourcetrackers"], code, 1);
         }
         self.hub.f.apply("app", "{}", &with(&components, &rest)).await;
         if fault == "crash" {
@@ -158,13 +159,13 @@ impl World {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn only_edits_and_approvals_delete_data() {
     let seed = std::env::var("MODEL_SEED").map_or(test_seed::vary(3), |other| other.parse().unwrap());
     check(seed, Rules::default()).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 #[should_panic(expected = "was deleted")]
 async fn without_the_guard_the_model_detects_a_loss() {
     check(3, Rules { is_enabled: false, ..Rules::default() }).await;
