@@ -1,13 +1,14 @@
 """The previews of releases, and what the guard holds for their data."""
 
+import base64
 import json
 import os
 import subprocess
 
-from cluster import Json, eventually, new, stanchion
+from cluster import Json, eventually, new, pod, stanchion
 from fixture import Environment, Release, helm, hook
-from operations import TAKE_OVER
-from releases import CLAIM, POD
+from operations import INVALID, TAKE_OVER, as_hook
+from releases import CLAIM, POD, is_intact
 
 SPEC = {
     "replicas": 2,
@@ -17,6 +18,7 @@ SPEC = {
     "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Delete"},
 }
 DATABASE = new("StatefulSet", "db", apiVersion="apps/v1", spec=SPEC)
+RETAINING = DATABASE | {"spec": SPEC | {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
 LOOKUP = new("ConfigMap", "lookup", data={"found": "{{ not (empty (lookup `v1` `Secret` .Release.Namespace `password`)) }}"})
 
 
@@ -36,6 +38,17 @@ def diff(release: Release, *files: Json, path: str = "") -> Json:
 
 def actions(forecast: Json) -> dict[str, str]:
     return {it["object"]["name"]: it["reason"] or it["action"] for it in forecast["changes"]}
+
+
+def lines(forecast: Json, name: str) -> set[str]:
+    """Returns the changed lines of an object, each after `add` or `remove`."""
+    hunks = [hunk for it in forecast["changes"] if it["object"]["name"] == name for hunk in it["diff"]]
+    return {f"{it['op']} {it['text'].strip()}" for hunk in hunks for it in hunk["lines"] if it["op"] in ("add", "remove")}
+
+
+def with_components(release: Release, *components: Json, policies: list[Json] | None = None) -> list[Json]:
+    """Returns the files for a version that has other components instead of the chart."""
+    return [release.manifest() | {"spec": {"components": list(components), "policies": policies or []}}]
 
 
 def held(release: Release) -> set[str]:
@@ -110,15 +123,14 @@ def test_the_guard_delays_delete_hooks_until_the_claim_is_approved(e: Environmen
 
 
 def test_the_guard_holds_the_password_of_a_database_that_the_values_disable(e: Environment) -> None:
-    database = DATABASE | {"spec": SPEC | {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}
     release = Release(e.cluster, "disabled", e.allowed.publish("disabled", "1.0.0"))
-    release.deploy(values={"objects": [database, new("Secret", "key")]})
+    release.deploy(values={"objects": [RETAINING, new("Secret", "key")]})
     key = release.get("Secret", "key")["metadata"]["uid"]
     release.properties["values"] = {"objects": []}
     assert {"db": "delete", "key": "NotRemovedByEdit"}.items() <= actions(diff(release)).items()
     release.deploy()
     eventually(lambda: held(release), {"key"})
-    release.deploy(values={"objects": [database, new("Secret", "key")]})
+    release.deploy(values={"objects": [RETAINING, new("Secret", "key")]})
     eventually(lambda: held(release), set())
     assert release.get("Secret", "key")["metadata"]["uid"] == key
 
@@ -137,3 +149,96 @@ def test_previews_cover_a_take_over_and_changed_values(e: Environment) -> None:
     release.deploy()
     assert not diff(release)["changes"]
     assert actions(diff(release, new("ConfigMap", "values", data={"values.yaml": "color: green"})))["settings"] == "update"
+
+
+def test_previews_mask_the_earlier_values_of_a_secret(e: Environment) -> None:
+    encoded = new("ConfigMap", "encoded", data={"color": "{{ b64enc .Values.color }}", "size": "{{ .Values.size }}"})
+    release = Release(e.cluster, "rotated", e.allowed.publish("rotated", "1.0.0", encoded))
+    first, second = (new("Secret", "rotated/values", stringData={"values.yaml": f"color: {it}"}) for it in ("vermilion", "turquoise"))
+    e.cluster.apply(first)
+    release.deploy(valuesFrom=[{"kind": "Secret", "name": "values"}], values={"size": "smallest"})
+    release.properties["values"] = {"size": "largest"}
+    forecast = diff(release, second)
+    assert lines(forecast, "encoded") == {"remove color: '*** (before)'", "add color: '*** (after)'", "remove size: smallest", "add size: largest"}, forecast
+    outputs = [json.dumps(forecast)]
+    e.cluster.apply(new("Secret", "rotated/later", stringData=second["stringData"]))
+    release.deploy(valuesFrom=[{"kind": "Secret", "name": "later"}])
+    assert e.cluster.delete("Secret", "rotated/values").ok
+    del release.properties["valuesFrom"]
+    outputs += ["".join(app(release, "diff", files=files)) for files in ([release.manifest()], with_components(release))]
+    outputs.append("".join(app(release, "rollback", "app", "--dry-run")))
+    # Healing cannot correct an immutable object, so its drift stays visible.
+    assert e.cluster.patch("ConfigMap", "rotated/settings", {"data": {"color": "black"}, "immutable": True}).ok
+    outputs += ["".join(app(release, "diff", "app")), "".join(app(release, "status", "app", "--full", "--output=json"))]
+    for output in outputs:
+        assert "settings" in output, output
+        assert not any(it in output or base64.b64encode(it.encode()).decode() in output for it in ("vermilion", "turquoise")), output
+
+
+def test_the_password_of_a_removed_database_stays_with_its_claims(e: Environment) -> None:
+    release = Release(e.cluster, "removed", e.allowed.publish("removed", "1.0.0", RETAINING, hook("pre-delete")))
+    release.deploy()
+    password, files = release.password(), with_components(release)
+    assert "removed/password would be held: its component leaves claims behind" in app(release, "diff", files=files)[0]
+    app(release, "up", "--wait", files=files)
+    eventually(lambda: held(release), {"password", "sh.helm.release.v1.shop.v1"})
+    eventually(lambda: release.names() & {"settings", "pre-delete"}, set())
+    app(release, "rollback", "app", "--wait")
+    eventually(lambda: held(release), set())
+    assert release.password() == password and e.cluster.send("GET", "/apis/apps/v1/namespaces/removed/statefulsets/db").ok
+    app(release, "up", "--wait", files=files)
+    eventually(lambda: len(held(release)), 2)
+    app(release, "prune", "app", "--approve=all")
+    eventually(lambda: {name for name in release.names() if not name.startswith("data-db-")}, {"pre-delete"})
+
+
+def test_a_release_without_a_password_is_uninstalled_despite_its_claims(e: Environment) -> None:
+    farewell = as_hook(pod("farewell", restartPolicy="Never"), "pre-delete")
+    release = Release(e.cluster, "open", e.allowed.publish("open", "1.0.0", RETAINING, farewell, templates={}))
+    release.deploy()
+    output = app(release, "diff", files=with_components(release))[0]
+    assert "release open/shop would be uninstalled; the pre-delete hook Pod farewell would run" in output and "would be held" not in output, output
+
+
+def test_rolling_back_an_adoption_holds_the_data(e: Environment) -> None:
+    release = Release(e.cluster, "undone", e.allowed.publish("undone", "1.0.0", CLAIM))
+    helm(e.cluster, "install", "shop", f"{e.allowed.url}/undone-1.0.0.tgz", "--namespace=undone")
+    claim = new("PersistentVolumeClaim", "undone/plain", spec=CLAIM["spec"])
+    e.cluster.apply(claim)
+    components = [*release.manifest()["spec"]["components"], {"name": "plain", "type": "k8s-objects", "properties": {"objects": [claim]}}]
+    policy = TAKE_OVER | {"properties": {"rules": [{"selector": {"componentNames": ["plain"]}}]}}
+    for files in (with_components(release), with_components(release, *components, policies=[policy]), with_components(release, *components)):
+        app(release, "up", "--wait", files=files)
+    password = release.password()
+    forecast = json.loads(app(release, "rollback", "app", "--to=1", "--dry-run", "--output=json")[0])
+    assert {"data": "NotRemovedByEdit", "plain": "NotRemovedByEdit", "password": "NeededByData"}.items() <= actions(forecast).items(), forecast
+    assert "the rollback removes component shop" in app(release, "rollback", "app", "--to=1", "--wait")[1]
+    eventually(lambda: held(release), {"data", "plain", "password", "sh.helm.release.v1.shop.v1", "sh.helm.release.v1.shop.v2"})
+    app(release, "rollback", "app", "--to=3", "--wait")
+    eventually(lambda: held(release), set())
+    assert release.password() == password and all(is_intact(release.get("PersistentVolumeClaim", it)) for it in ("data", "plain"))
+
+
+def test_previews_cover_an_upgrade_that_fails_halfway(e: Environment) -> None:
+    release = Release(e.cluster, "halfway", e.allowed.publish("halfway", "1.0.0"))
+    release.deploy(values={"objects": [DATABASE, new("ConfigMap", "keys", data={"old": "a"})]})
+    release.properties["values"] = {"objects": [DATABASE | {"spec": SPEC | {"replicas": 3}}]}
+    assert not diff(release)["warnings"]
+    renamed = DATABASE | {"spec": SPEC | {"volumeClaimTemplates": [CLAIM | {"metadata": {"name": "disk"}}]}}
+    release.properties["values"] = {"objects": [renamed, new("ConfigMap", "keys", data={"old": "a", "new": "b"})]}
+    assert "Helm would fail to update StatefulSet halfway/db" in diff(release)["warnings"][0]
+    release.deploy("restart its workflow")
+    forecast = json.loads(app(release, "rollback", "app", "--dry-run", "--output=json")[0])
+    assert lines(forecast, "keys") == {"remove new: b"} and not forecast["warnings"], forecast
+
+
+def test_the_commands_warn_of_skipped_install_hooks(e: Environment) -> None:
+    release = Release(e.cluster, "skipped", e.allowed.publish("skipped", "1.0.0", as_hook(INVALID, "post-install")))
+    release.deploy("restart its workflow")
+    release.properties["values"] = {"color": "red"}
+    warning = "does not run its post-install hooks: ConfigMap invalid"
+    assert warning in diff(release)["warnings"][0]
+    release.deploy()
+    # Events are written in the background.
+    eventually(lambda: warning in json.dumps(e.cluster.send("GET", "/api/v1/namespaces/skipped/events").body))
+    assert warning in app(release, "up", "--wait", files=[release.manifest()])[1]

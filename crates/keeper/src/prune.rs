@@ -109,11 +109,13 @@ pub enum Reason {
     InvalidSetting,
     /// It is a Secret of a component that has a held object.
     NeededByData,
+    /// It is a Secret that an edit removed, and its component leaves claims behind.
+    ClaimsRemain,
 }
 
 impl Reason {
     /// Every reason.
-    pub const ALL: [Reason; 7] = [
+    pub const ALL: [Reason; 8] = [
         Reason::NotRemovedByEdit,
         Reason::Moved,
         Reason::InUse,
@@ -121,6 +123,7 @@ impl Reason {
         Reason::LimitExceeded,
         Reason::InvalidSetting,
         Reason::NeededByData,
+        Reason::ClaimsRemain,
     ];
 
     /// Returns the machine-readable name.
@@ -133,6 +136,7 @@ impl Reason {
             Reason::LimitExceeded => "LimitExceeded",
             Reason::InvalidSetting => "InvalidSetting",
             Reason::NeededByData => "NeededByData",
+            Reason::ClaimsRemain => "ClaimsRemain",
         }
     }
 
@@ -151,6 +155,7 @@ impl fmt::Display for Reason {
             Reason::NeedsConfirmation => "deleting a data-bearing object needs confirmation",
             Reason::LimitExceeded => "the prune exceeds the limit",
             Reason::NeededByData => "the data of its component may need it",
+Reason::ClaimsRemain => "its component leaves claims behind, whose data may need it",
             Reason::InvalidSetting => {
                 "a prune.stanchion.dev annotation is invalid (confirm must be true or false, max-count a number, max-percent 0 to 100)"
             }
@@ -212,6 +217,8 @@ pub struct Part {
     pub role: Role,
     /// Whether it is a Secret whose unit leaves data behind that is not held, such as the claims of a StatefulSet.
     pub is_beside_data: bool,
+    /// Whether one of its units has a Secret other than a revision, which a new installation might generate again.
+    pub has_secret: bool,
 }
 
 /// The use of an object in its unit.
@@ -334,6 +341,7 @@ impl Guard {
             Cause::Held(reason) => reason,
             Cause::Moved if rules.is_enabled => Reason::Moved,
             Cause::Unexplained if rules.is_enabled && (bears_data || part.is_beside_data) => Reason::NotRemovedByEdit,
+            Cause::Edit if rules.is_enabled && part.is_beside_data && part.has_secret => Reason::ClaimsRemain,
             _ if self.is_invalid => Reason::InvalidSetting,
             _ if rules.confirm && bears_data => Reason::NeedsConfirmation,
             _ if is_excessive => Reason::LimitExceeded,
@@ -439,7 +447,7 @@ mod tests {
                 ("Secret", "n/password") => Role::Secret,
                 _ => Role::Other,
             };
-            Part { units: vec!["unit".to_owned()], role, is_beside_data: false }
+            Part { units: vec!["unit".to_owned()], role, ..Part::default() }
         };
         let parts: Vec<Part> = candidates.iter().map(part).collect();
         let candidates = candidates.iter().map(|(text, cause)| {

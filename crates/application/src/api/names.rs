@@ -76,6 +76,8 @@ pub const RUNS: &str = "tracker.stanchion.dev/runs";
 pub const SELECTED_CLUSTERS: &str = "tracker.stanchion.dev/selected-clusters";
 /// Annotation of an Application: the revision whose recorded definitions are used while the spec equals the revision's.
 pub const ROLLBACK_TO: &str = "app.stanchion.dev/rollback-to";
+/// Annotation of an Application: its latest rollbacks as a JSON list, newest first.
+pub(crate) const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 /// Annotation of an object in the `referredObjects` of a revision: the component that refers to it.
 pub const REFERRED_BY: &str = "app.stanchion.dev/referred-by";
 /// Annotation of an Application or an object: `true` makes workflow steps wait for the health of plain objects.

@@ -97,7 +97,7 @@ impl Controller {
         let mut garbage = Garbage::find(dispatcher.writer, &dispatcher.trackers, occasion).await?;
         let renderer = Renderer { client: &self.client, catalogue: &self.catalogue, fleet: &self.fleet, actor };
         let next = if version.is_recorded { revision.application() } else { application };
-        let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, next, &revision.name)).await;
+        let explained = Box::pin(renderer.explain(&mut garbage, &guard.rules, application, next, &revision.name)).await;
         explained.map_err(|error| Error::within("failed to read the previous revision", error))?;
         let verdicts = garbage.decide(&guard);
         let doomed = doomed(&garbage, &verdicts);

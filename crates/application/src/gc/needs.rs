@@ -13,10 +13,11 @@ use crate::tracker::Entry;
 /// The prefix of the names of Helm's revisions.
 const REVISION: &str = "sh.helm.release.v1.";
 
-/// The claims that the root tracker retains, and the units that the remaining versions still have.
+/// The claims and Secrets that the root tracker retains, and the units that the remaining versions still have.
 #[derive(Default)]
 pub(super) struct Remainder {
     with_claims: HashSet<String>,
+    with_secrets: HashSet<String>,
     deployed: HashSet<String>,
 }
 
@@ -26,6 +27,7 @@ impl Remainder {
         let units = || units(entry, &entry.component, entry.raw.as_ref().unwrap_or(&Value::Null));
         match is_in_root {
             true if is_volume(entry) => self.with_claims.extend(units()),
+            true if role(entry) == Role::Secret => self.with_secrets.extend(units()),
             true => {}
             false => self.deployed.extend(units()),
         }
@@ -45,7 +47,7 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
         let component =
             CompactString::from(own.or(of_release.map(CompactString::as_str)).or(label).unwrap_or_default());
         let units = units(&item.entry, &component, item.object());
-        (item.part, item.component) = (Part { units, role: role(&item.entry), is_beside_data: false }, component);
+        (item.part, item.component) = (Part { units, role: role(&item.entry), ..Part::default() }, component);
     }
     let sources = || items.iter().filter(|item| leaves_data(item));
     let left = sources().flat_map(|item| &item.part.units);
@@ -53,7 +55,10 @@ pub(super) fn relate(items: &mut [Item], remainder: &Remainder) {
     // A recorded deletion names no component, and an object that is gone has no labels.
     let place = |item: &Item| (item.entry.cluster.clone(), item.entry.identity.namespace.clone());
     let places: HashSet<_> = sources().filter(|item| item.part.units.is_empty()).map(place).collect();
+    let secrets = items.iter().filter(|item| item.part.role == Role::Secret).flat_map(|item| &item.part.units);
+    let with_secrets: HashSet<String> = secrets.chain(&remainder.with_secrets).cloned().collect();
     for item in items.iter_mut().filter(|item| item.part.role != Role::Other) {
+        item.part.has_secret = item.part.units.iter().any(|unit| with_secrets.contains(unit));
         item.part.is_beside_data =
             item.part.units.iter().any(|unit| left.contains(unit)) || places.contains(&place(item));
     }

@@ -242,7 +242,7 @@ impl Step<'_, '_, '_> {
             return Ok(());
         }
         let message = format!(
-            "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow; to install the release again, remove the component and add it back",
+            "the installation of release {} was interrupted before its post-install hooks had succeeded: {hooks}; to go on without them, restart the workflow; to install the release again, remove the component, approve the deletion of any held objects, and add it back",
             target.name
         );
         let failure = Failure { inputs: inputs.to_owned(), message, attempts: 1, is_final: true, is_rollback: false };
@@ -471,7 +471,11 @@ impl Step<'_, '_, '_> {
         let digest = recorded.map(|recorded| recorded.chart_digest.as_str()).filter(|digest| !digest.is_empty());
         let chart = download::chart(&Request { version, ..self.request.clone() }, &credentials, digest).await;
         if let Err(error @ download::Error::Outage { retry_after: Some(wait), .. }) = &chart {
-            writer.fleet.releases.delay(writer.owner, target, error.to_string(), |_| MAX_DELAY.min(*wait));
+            let (now, wait) = (clock::now(), MAX_DELAY.min(*wait));
+            let until = now.checked_add(wait).unwrap_or(now);
+            let message = format!("{error}; the server's Retry-After delays the next attempt until {until:.0}");
+            writer.fleet.releases.delay(writer.owner, target, message.clone(), |_| wait);
+            return Err(Error::Waiting(message));
         }
         Ok(chart?)
     }

@@ -19,6 +19,7 @@ mod gateway;
 mod health;
 mod input;
 mod inventory;
+mod masking;
 mod memory;
 mod operation;
 mod plan;
@@ -42,13 +43,14 @@ pub(crate) use deploy::{check, deploy};
 pub(crate) use error::Error;
 pub(crate) use health::unready_workloads;
 pub use input::loses_last_line;
+pub(crate) use masking::ValuesMask;
 pub(crate) use memory::{Memory, Terms};
 pub(crate) use preview::{Charts, Installation, Previewer, is_revision};
 pub(crate) use record::remove_nulls;
 pub use settings::{Settings, configure};
 pub use sources::{ValuesReference, declared_values, values_references};
 pub(crate) use tracked::{has_releases, is_in_wanted_release, is_of_release};
-pub(crate) use uninstall::run_delete_hooks;
+pub(crate) use uninstall::{describe_uninstallations, run_delete_hooks};
 pub(crate) use upkeep::{Start, attend, begin_run, changed_values, create_namespaces, has_values_sources};
 
 /// Returns the SHA-256 digest of some bytes in hexadecimal.

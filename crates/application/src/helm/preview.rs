@@ -37,7 +37,7 @@ use crate::tracker::{Entry, Tracker};
 pub(crate) struct Charts {
     calls: Vec<(Call, Option<Result<Rendered>>)>,
     /// The values that were read from Secrets.
-    redactor: Redactor,
+    pub redactor: Redactor,
 }
 
 #[derive(PartialEq)]
@@ -59,6 +59,8 @@ pub(crate) struct Rendered {
     pub doubts: Vec<String>,
     /// The objects that adopting the release would drop. No tracker lists them yet.
     pub dropped: Vec<Entry>,
+    /// For a rollback, the objects of the latest revision, which may have failed.
+    replaced: Vec<Value>,
 }
 
 /// Everything that a chart is rendered from, apart from its component.
@@ -103,14 +105,14 @@ impl Charts {
         self.calls.iter().filter_map(|(_, result)| result.as_ref()?.as_ref().ok())
     }
 
-    /// Masks the values from Secrets in an object that a chart has rendered.
-    pub fn redact(&self, value: &mut Value) {
-        match value {
-            Value::Object(fields) => fields.iter_mut().for_each(|(_, field)| self.redact(field)),
-            Value::Array(items) => items.iter_mut().for_each(|item| self.redact(item)),
-            _ if self.redactor.found_in(value).is_empty() => {}
-            _ => *value = self.redactor.redact(value.as_str().unwrap_or_default()).into(),
-        }
+    /// Returns the manifest that a rollback would replace with that of an entry.
+    pub fn replaced(&self, entry: &Entry) -> Option<&Value> {
+        let id = &entry.identity;
+        let releases = self.rendered().filter(|rendered| rendered.target.cluster == entry.cluster);
+        releases.flat_map(|rendered| &rendered.replaced).find(|it| {
+            (it.str_at(&["kind"]), it.name()) == (Some(id.kind.kind.as_str()), id.name.as_str())
+                && (id.namespace.is_empty() || it.namespace() == id.namespace.as_str())
+        })
     }
 
     /// Returns whether an entry is for a revision of a rendered release.
@@ -180,8 +182,10 @@ impl Previewer<'_> {
             let stored = client.api(&SECRETS).find(&target.namespace, &name).await?.and_then(Record::read);
             match (plan::restore(recorded, history.latest.as_ref(), stored.as_ref()), &history.latest, &stored) {
                 (Some(Action::Keep), Some(latest), _) => return Rendered::of(&target, latest, None),
-                (Some(action), _, Some(stored)) if is_pinned => {
-                    return Rendered::of(&target, stored, Some(operation(action, request, &target, stored)));
+                (Some(action), latest, Some(stored)) if is_pinned => {
+                    let replaced = latest.as_ref().map(Record::objects).transpose()?.unwrap_or_default();
+                    let sentence = operation(action, request, &target, stored);
+                    return Ok(Rendered { replaced, ..Rendered::of(&target, stored, Some(sentence))? });
                 }
                 _ if recorded.values_digest == wanted.values_digest => {}
                 _ => {
@@ -219,6 +223,11 @@ impl Previewer<'_> {
         }
         if let (Action::Keep, Some(latest)) = (action, &history.latest) {
             return Ok(Rendered { doubts, ..Rendered::of(&target, latest, None)? });
+        }
+        let skipped = plan::skipped_hooks(&history).join(", ");
+        if action == Action::Upgrade && !request.options.skip_hooks && !skipped.is_empty() {
+            let name = &target.name;
+            doubts.push(format!("the installation of release {name} did not complete, and an upgrade does not run its post-install hooks: {skipped}"));
         }
         let next = match helm.dry_run(action, &chart, &values, &client).await {
             Ok(next) => next,
@@ -260,10 +269,12 @@ impl Previewer<'_> {
     async fn values(&self, request: &Request, context: &Context, redactor: &mut Redactor) -> Result<Value> {
         let (files, hub, namespaces) =
             (self.stored_files(), self.hub()?, [&*context.app_namespace, &request.namespace]);
-        let mut values = values::load_among(&files, hub.as_ref(), &request.sources, namespaces).await?.merged;
+        let loaded = values::load_among(&files, hub.as_ref(), &request.sources, namespaces).await;
         if request.sources.iter().any(|source| source.is_secret) {
-            redactor.note_values(&values);
+            // A rollback restores the values of a Secret that no longer exists, so the attempt is noted too.
+            redactor.note_values(loaded.as_ref().map_or(&Value::Null, |loaded| &loaded.merged));
         }
+        let mut values = loaded?.merged;
         values::merge(&mut values, request.values.clone());
         Ok(values)
     }
@@ -368,11 +379,17 @@ fn operation(action: Action, request: &Request, target: &Target, revision: &Reco
         Action::Rollback(number) => format!("rolled back to revision {number} with {chart}"),
         Action::Keep | Action::Upgrade => format!("upgraded with {chart}"),
     };
+    describe(target, &change, action.verb(), Some(revision).filter(|_| !request.options.skip_hooks))
+}
+
+/// Describes a change of a release, with the Jobs and Pods that the hooks of a revision run for Helm's `verb`.
+pub(super) fn describe(target: &Target, change: &str, verb: &str, revision: Option<&Record>) -> String {
     let place = if target.cluster.is_empty() { String::new() } else { format!(" in cluster {}", target.cluster) };
     let mut sentence = format!("release {}/{}{place} would be {change}", target.namespace, target.name);
-    for event in ["pre", "post"].map(|phase| format!("{phase}-{}", action.verb())) {
-        let hooks = revision.hooks().iter().filter(|hook| list(hook, &["events"]).contains(&event.as_str().into()));
-        let runs = hooks.filter(|hook| !request.options.skip_hooks && inventory::is_run(hook));
+    for event in ["pre", "post"].map(|phase| format!("{phase}-{verb}")) {
+        let hooks = revision.into_iter().flat_map(Record::hooks);
+        let runs =
+            hooks.filter(|hook| list(hook, &["events"]).contains(&event.as_str().into()) && inventory::is_run(hook));
         sentence.extend(
             runs.map(|hook| format!("; the {event} hook {} {} would run", text(hook, "kind"), text(hook, "name"))),
         );

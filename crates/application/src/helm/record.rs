@@ -137,6 +137,11 @@ impl Record {
             && self.has_values(values)
     }
 
+    /// Returns the values that Helm received for the revision.
+    pub fn values(&self) -> Value {
+        self.content.get("config").cloned().unwrap_or_default()
+    }
+
     /// Returns whether these are the values that Helm received for the revision.
     pub fn has_values(&self, values: &Value) -> bool {
         let none = Value::from(Map::new());

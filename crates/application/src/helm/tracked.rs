@@ -54,11 +54,7 @@ pub(crate) fn is_of_release(entry: &Entry) -> bool {
 
 /// Returns whether a manifest belongs to a release that is still `wanted`, even if by another component.
 pub(crate) fn is_in_wanted_release(manifest: &Value, cluster: &str, wanted: &[ResourceKey]) -> bool {
-    let [namespace, name] = [RELEASE_NAMESPACE, RELEASE_NAME].map(|key| manifest.annotation(key).map(str::to_owned));
-    namespace.zip(name).is_some_and(|(namespace, name)| {
-        let target = Target { cluster: cluster.into(), namespace, name };
-        wanted.iter().any(|key| target.has_record(key))
-    })
+    Target::of_member(manifest, cluster).is_some_and(|target| wanted.iter().any(|key| target.has_record(key)))
 }
 
 /// A `k8s-objects` component may contain a copy of a release Secret.
@@ -71,6 +67,12 @@ impl Target {
     pub fn of_record(entry: &Entry) -> Option<Self> {
         let name = release_of(&entry.identity)?.to_owned();
         Some(Target { cluster: entry.cluster.clone(), namespace: entry.identity.namespace.to_string(), name })
+    }
+
+    /// Returns the release that an object in a cluster belongs to.
+    pub fn of_member(object: &Value, cluster: &str) -> Option<Self> {
+        let [namespace, name] = [RELEASE_NAMESPACE, RELEASE_NAME].map(|key| object.annotation(key).map(str::to_owned));
+        Some(Target { cluster: cluster.into(), namespace: namespace?, name: name? })
     }
 
     /// Returns the key of the release in the annotations of trackers.

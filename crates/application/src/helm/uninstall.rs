@@ -18,8 +18,8 @@ use super::operation::Operation;
 use super::plan::History;
 use super::progress::{Outcome, Progress};
 use super::record::Record;
-use super::settings;
 use super::tracked::{Release, Target, is_of_helmchart};
+use super::{preview, settings};
 use crate::api::spec::{depends, list};
 use crate::dispatch::Dispatcher;
 use crate::gc;
@@ -52,8 +52,7 @@ pub(crate) async fn run_delete_hooks(
     let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
     let mut has_run = false;
     for target in doomed(&decided, &garbage.wanted, order.as_ref()) {
-        let releases = garbage.trackers.iter().flat_map(|(tracker, _)| Release::all(tracker));
-        if releases.rev().find(|release| release.target == target).is_some_and(|release| release.skips_hooks) {
+        if skips_hooks(garbage, &target) {
             continue;
         }
         let deleted = decided.iter().filter(|(item, verdict)| item.is_candidate() && *verdict == Verdict::Delete);
@@ -64,6 +63,23 @@ pub(crate) async fn run_delete_hooks(
         })?;
     }
     Ok(has_run)
+}
+
+/// Returns a sentence for each release that the verdicts would uninstall, with the hooks that would run.
+pub(crate) fn describe_uninstallations(application: &Value, garbage: &Garbage, verdicts: &[Verdict]) -> Vec<String> {
+    let decided: Vec<(&Item, Verdict)> = garbage.items.iter().zip(verdicts.iter().copied()).collect();
+    let describe = |target: Target| {
+        let secrets = garbage.items.iter().filter(|item| target.has_record(&item.entry.key()));
+        let latest = secrets.filter_map(|item| Record::read(item.object().clone())).max_by_key(Record::number);
+        let runs_hooks = application.annotation(SKIP_HOOKS) != Some("true") && !skips_hooks(garbage, &target);
+        preview::describe(&target, "uninstalled", "delete", latest.as_ref().filter(|_| runs_hooks))
+    };
+    doomed(&decided, &garbage.wanted, None).into_iter().map(describe).collect()
+}
+
+fn skips_hooks(garbage: &Garbage, target: &Target) -> bool {
+    let releases = garbage.trackers.iter().flat_map(|(tracker, _)| Release::all(tracker));
+    releases.rev().find(|release| release.target == *target).is_some_and(|release| release.skips_hooks)
 }
 
 /// Returns the releases that lose all their Secrets now.

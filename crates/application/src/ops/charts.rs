@@ -1,18 +1,20 @@
 //! The parts of a forecast that concern Helm releases and the claims of StatefulSets.
 
-use client::Client;
+use client::{Client, WriteParams};
 use keeper::internal::prune::{Guard, Verdict, has_claims};
 use keeper::{Identity, Kind};
-use object::Value;
+use object::{Value, json};
 
 use super::change::{Action, Change, Effect};
-use super::clusters::Clusters;
+use super::clusters::{Clusters, in_time};
 use super::forecast::Forecast;
 use crate::api::names;
 use crate::api::spec::list;
+use crate::dispatch::located;
 use crate::gc::garbage::Garbage;
-use crate::helm::{Charts, Previewer};
+use crate::helm::{Charts, Previewer, ValuesMask};
 use crate::merge::{normalize, three_way};
+use crate::multicluster::Fleet;
 use crate::policy::Policies;
 use crate::tracker::{Entry, Trackers};
 use crate::version::publish_version;
@@ -48,7 +50,7 @@ pub(super) async fn with_changed_values(
 }
 
 /// Returns what Helm would change. Like Helm, it compares the new manifest with the `recorded` one if there is one.
-pub(super) fn change(entry: &Entry, recorded: Option<&Value>, live: Option<Value>) -> Option<Change> {
+pub(super) fn change(entry: &Entry, charts: &Charts, recorded: Option<&Value>, live: Option<Value>) -> Option<Change> {
     // The label has the position in the chart, which changes for all later objects when one is added.
     let unnumbered = |mut manifest: Value| {
         manifest.remove_at(&["metadata", "labels", names::TRAIT_RESOURCE]);
@@ -58,16 +60,48 @@ pub(super) fn change(entry: &Entry, recorded: Option<&Value>, live: Option<Value
     let (before, after) = match (live, recorded) {
         (None, _) => return Change::new(entry, Action::Create, None, Some(wanted)),
         (Some(_), Some(recorded)) => (unnumbered(recorded.clone()), wanted),
-        (Some(live), None) => match three_way::merge(&live, &wanted) {
-            Ok((_, merged)) => (normalize::stored(live), normalize::stored(merged)),
+        (Some(live), None) => match three_way::merge(&as_applied(&live, charts.replaced(entry)), &wanted) {
+            Ok((_, merged)) => (unnumbered(normalize::stored(live)), unnumbered(normalize::stored(merged))),
             Err(why) => return Some(Change::unknown(entry, why.into())),
         },
     };
     Change::new(entry, Action::Update, Some(before), Some(after))
 }
 
+/// Returns a live object as if a manifest had been applied last, so that a merge removes the fields that only it has.
+fn as_applied(live: &Value, manifest: Option<&Value>) -> Value {
+    let Some(manifest) = manifest else { return live.clone() };
+    let mut live = normalize::manifest(live.clone());
+    live.set_at(&["metadata", "annotations", names::LAST_APPLIED], json::to_string(manifest).into());
+    live
+}
+
+/// Returns a warning if a server-side dry run shows that Helm would change an immutable field. Other errors may be due to
+/// the differences between this merge and Helm's.
+pub(super) async fn rejection(fleet: &Fleet, entry: &Entry, live: Option<&Value>) -> Option<String> {
+    let (_, merged) = three_way::merge(live?, &normalize::manifest(entry.raw.clone()?)).ok()?;
+    let cluster = fleet.site(&entry.cluster).ok()?.cluster;
+    let params = WriteParams { field_manager: names::MANAGER.into(), dry_run: true, ..WriteParams::default() };
+    let error = in_time(async { Ok(cluster.replace(&entry.identity, &merged, &params).await) }).await.ok()?.err()?;
+    let message = error.to_string();
+    let is_immutable =
+        ["immutable", "Forbidden: ", "cannot change", "may not change"].iter().any(|it| message.contains(*it));
+    (error.is_invalid() && is_immutable)
+        .then(|| format!("Helm would fail to update {}, unless a hook deletes it first: {message}", located(entry)))
+}
+
+impl Change {
+    /// Masks the values that charts got from Secrets.
+    pub(super) async fn mask_values(&mut self, mask: &mut ValuesMask, fleet: &Fleet) {
+        mask.apply(fleet, &self.entry.cluster, &mut self.before, &mut self.after).await;
+        if let Effect::Action(Action::Error(why)) = &mut self.effect {
+            *why = mask.redact(why);
+        }
+    }
+}
+
 impl Forecast {
-    /// Adds Helm's operations, and the objects that an adoption would drop. Masks the values that charts got from Secrets.
+    /// Adds Helm's operations, and the objects that an adoption would drop.
     pub(super) async fn add_releases(
         &mut self,
         charts: &Charts,
@@ -81,8 +115,6 @@ impl Forecast {
             self.is_uncertain |= !rendered.doubts.is_empty();
             self.add_dropped(&rendered.dropped, clusters, guard, policies).await;
         }
-        let states = self.changes.iter_mut().flat_map(|change| [&mut change.before, &mut change.after]);
-        states.flatten().for_each(|state| charts.redact(state));
     }
 
     /// Adds the guard's verdicts about the objects that an adoption would drop from one release.

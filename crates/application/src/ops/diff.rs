@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Client, PatchParams, WriteParams};
+use confidential::Redactor;
 use keeper::internal::prune::Reason;
 use object::Value;
 
@@ -18,7 +19,7 @@ use crate::api::revision::Revision;
 use crate::api::spec::Component;
 use crate::dispatch::write::{MANAGER, Writer};
 use crate::dispatch::{located, named};
-use crate::helm::{Installation, Previewer};
+use crate::helm::{Installation, Previewer, ValuesMask};
 use crate::merge::normalize;
 use crate::merge::three_way::{self, Access, Change as Write};
 use crate::multicluster::Fleet;
@@ -101,7 +102,12 @@ pub(super) async fn healing(
         return Ok(None);
     }
     let writer = Writer { fleet, owner: &client::cache::key(application), policies, orphans: false, actor: None };
-    Ok(predict(writer, entry, live, Stage::Keep).await)
+    let mut change = predict(writer, entry, live, Stage::Keep).await;
+    if let Some(change) = change.as_mut().filter(|_| charts::is_written_by_helm(entry)) {
+        let mut mask = ValuesMask::new(Redactor::default(), &[application], &[tracker]);
+        Box::pin(change.mask_values(&mut mask, fleet)).await;
+    }
+    Ok(change)
 }
 
 /// Returns what applying `application` would change, including what garbage collection would delete. Definitions,
@@ -201,11 +207,18 @@ pub(super) async fn forecast(
     let mut forecast = Forecast { warnings, is_uncertain, ..Forecast::default() };
     let writer = Writer { fleet, owner, policies: &policies, orphans: false, actor: None };
     let desired = desired_entries(client, writer, &version, objects, &trackers).await;
-    let deployed = trackers.kept(false);
+    let versions: Vec<&Value> = revisions.iter().map(Revision::application).chain([application]).collect();
+    let mut mask = ValuesMask::new(releases.redactor.clone(), &versions, &Vec::from_iter(trackers.iter()));
+    let (deployed, mut rejections) = (trackers.kept(false), Vec::new());
     for (key, entry) in &desired {
         forecast.changes.extend(match clusters.read(entry).await {
             Ok(live) if charts::is_written_by_helm(entry) || live.as_ref().is_some_and(charts::is_orphaned_summary) => {
-                charts::change(entry, deployed.get(key).and_then(|(_, known)| known.raw.as_ref()), live)
+                let recorded = deployed.get(key).and_then(|(_, known)| known.raw.as_ref());
+                let change = charts::change(entry, &releases, recorded, live.clone());
+                if change.is_some() {
+                    rejections.extend(Box::pin(charts::rejection(fleet, entry, live.as_ref())).await);
+                }
+                change
             }
             Ok(live) => predict(writer, entry, live, Stage::Update).await,
             Err(why) => Some(Change::unknown(entry, why)),
@@ -223,6 +236,10 @@ pub(super) async fn forecast(
     forecast.add_releases(&releases, clusters, &forecast::guard(&trackers, &next), &policies).await;
     forecast.add_garbage(&renderer, (clusters, writer), trackers, staying, (&next, &revision)).await?;
     forecast.add_claims();
+    for change in &mut forecast.changes {
+        Box::pin(change.mask_values(&mut mask, fleet)).await;
+    }
+    forecast.warnings.extend(rejections.iter().map(|warning| mask.redact(warning)));
     Ok(forecast)
 }
 

@@ -12,6 +12,7 @@ use crate::dispatch::located;
 use crate::dispatch::write::Writer;
 use crate::gc::Occasion;
 use crate::gc::garbage::{Found, Garbage};
+use crate::helm;
 use crate::tracker::{Entry, Tracker, Trackers};
 use crate::version::removal::Renderer;
 
@@ -88,8 +89,9 @@ impl Forecast {
         trackers.history.extend(trackers.current.replace(successor));
         let found = Garbage::find(writer, &trackers, Occasion::Succeeded).await;
         let mut garbage = found.map_err(|error| Error::Rejected(error.to_string()))?;
-        renderer.explain(&mut garbage, &guard.rules, next, revision).await?;
+        renderer.explain(&mut garbage, &guard.rules, next, next, revision).await?;
         let (verdicts, known) = (garbage.decide(&guard), self.changes.len());
+        self.outlook.extend(helm::describe_uninstallations(next, &garbage, &verdicts));
         for (item, verdict) in garbage.items.iter().zip(verdicts) {
             let entry = &item.entry;
             self.changes.extend(match (&item.found, verdict) {

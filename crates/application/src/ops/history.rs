@@ -5,12 +5,10 @@ use object::{Value, json, map};
 
 use super::seen::Seen;
 use crate::api::names;
+pub(super) use crate::api::names::ROLLBACKS;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::api::suggestion::did_you_mean;
-
-/// Annotation of an Application: its latest rollbacks as a JSON list, newest first.
-pub(super) const ROLLBACKS: &str = "app.stanchion.dev/rollbacks";
 
 /// The number of rollbacks that are recorded.
 const RECORDED: usize = 10;

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::Client;
 use keeper::internal::prune::{Cause, Rules};
-use object::Value;
+use object::{Value, json};
 
-use super::Version;
+use super::{Version, publish_version};
 use crate::api::error::Error;
+use crate::api::names;
 use crate::api::revision::Revision;
 use crate::api::spec::{list, text};
 use crate::definition::catalog::Catalogue;
@@ -15,6 +16,7 @@ use crate::gc::garbage::{Garbage, Item};
 use crate::helm;
 use crate::multicluster::Fleet;
 use crate::multicluster::actor::Actor;
+use crate::policy::Policies;
 use crate::tracker::{Entry, ResourceKey};
 
 /// Renders specs with the definitions, clusters and code of today.
@@ -57,8 +59,8 @@ fn is_namesake(a: &ResourceKey, b: &ResourceKey) -> bool {
 }
 
 impl Renderer<'_> {
-    /// Determines the causes on which the guard's verdicts depend. `next` is the Application with the spec of the new
-    /// version, and `revision` is the name of that version.
+    /// Determines the causes on which the guard's verdicts depend. `next` is the `application` with the spec of the
+    /// new version, and `revision` is the name of that version.
     ///
     /// # Errors
     ///
@@ -67,6 +69,7 @@ impl Renderer<'_> {
         &self,
         garbage: &mut Garbage,
         rules: &Rules,
+        application: &Value,
         next: &Value,
         revision: &str,
     ) -> Result<(), Error> {
@@ -105,20 +108,36 @@ impl Renderer<'_> {
                 recorded = unless_invalid(self.render(spec, Some(&previous), &name).await)?;
             }
             let removed = &components(spec) - &components(next);
+            let is_rollback = is_rollback(application, revision, &previous);
+            let policies = if is_rollback { self.past_policies(application, garbage).await? } else { Vec::new() };
             for index in indices {
                 let Some(item) = garbage.items.get_mut(index) else { continue };
                 let key = item.entry.key();
                 // A release outlives a renamed component, and its chart may have dropped the object.
                 let has_left = removed.contains(item.component.as_str())
                     && !helm::is_in_wanted_release(item.object(), &item.entry.cluster, &wanted.keys);
+                // A rollback must not delete data that may have existed before the version that it undoes.
+                let may_be_adopted = is_rollback
+                    && (item.object().annotation(names::PRODUCER) == Some(names::HELM_PRODUCER)
+                        || helm::is_of_release(&item.entry)
+                        || policies.iter().any(|it| it.rights(item.object()).take_over));
                 if may_have_moved(item) && has_moved(recorded.as_ref().unwrap_or(&before), item) {
                     item.cause = Cause::Moved;
-                } else if (before.contains(&key) || has_left) && !after.contains(&key) {
+                } else if (before.contains(&key) || has_left) && !after.contains(&key) && !may_be_adopted {
                     item.cause = Cause::Edit;
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the policies of the known versions. A `take-over` policy is often removed once it has had its effect.
+    async fn past_policies(&self, application: &Value, garbage: &Garbage) -> Result<Vec<Policies>, Error> {
+        let revisions = Revision::list(self.client, application).await?;
+        let declared =
+            revisions.into_iter().filter_map(|it| Policies::read(Revision::decode(it.object).ok()?.application()).ok());
+        let recorded = garbage.trackers.iter().filter_map(|(tracker, _)| tracker.policies().ok().flatten());
+        Ok(declared.chain(recorded).collect())
     }
 
     /// Renders an Application, with what a revision has `recorded` if one is given.
@@ -141,6 +160,17 @@ impl Renderer<'_> {
         let keys = preview.objects.iter().filter_map(Entry::of).map(key).collect();
         Ok(Rendering { keys, is_complete: preview.omissions.is_empty() })
     }
+}
+
+/// Returns whether the user has rolled back from `previous` to a revision. The pin can expire before the garbage is
+/// collected, so the record of the last rollback counts too.
+fn is_rollback(application: &Value, revision: &str, previous: &Revision) -> bool {
+    let records =
+        json::parse(application.annotation(names::ROLLBACKS).unwrap_or_default().as_bytes()).unwrap_or_default();
+    let number = revision.rsplit_once("-v").and_then(|(_, number)| number.parse::<i64>().ok());
+    application.annotation(names::ROLLBACK_TO) == Some(revision)
+        || list(&records, &[]).first().is_some_and(|last| last.str_at(&["to"]) == Some(revision))
+        || !publish_version(application).is_empty() && number.is_some_and(|number| number < previous.number)
 }
 
 /// Turns a permanent error into `None`.

@@ -198,6 +198,7 @@ impl Session {
         for name in names {
             applications.insert(name, self.application(name).await?);
         }
+        let begin = jiff::Timestamp::now();
         for (name, application) in &applications {
             if force {
                 let fleet = self.fleet_of(&resources::trackers(&self.client, application).await?).await?;
@@ -208,9 +209,10 @@ impl Session {
                 delete::delete(&self.client, &self.namespace, name, orphan).await?;
             }
         }
-        for name in applications.keys() {
+        for (name, application) in &applications {
             if wait.wait {
                 self.until_gone(name, wait).await?;
+                self.print_helm_warnings(application, begin).await;
             }
             say!("{name} deleted");
         }

@@ -72,12 +72,30 @@ impl Session {
         wait: Wait,
         document: Option<Document>,
     ) -> Result<(), Failure> {
+        let before = self.application(name).await.unwrap_or_default();
         let result = self.applications().rollback(&self.namespace, name, request).await?;
         changes::print_warnings(&result);
+        let after = self.application(name).await;
+        for component in after.iter().flat_map(|after| removed_charts(&before, after)) {
+            note!(
+                "warning: the rollback removes component {component}, and with it any release that it installed or adopted"
+            );
+        }
         match document {
             Some(document) => print(&document.one(result)),
             None => say!("{name} rolling back to {}", text(&result, &["to"])),
         }
-        if wait.wait { self.until_running(&self.application(name).await?, wait).await } else { Ok(()) }
+        if wait.wait { self.until_running(&after?, wait).await } else { Ok(()) }
     }
+}
+
+/// Returns the `helmchart` components that an Application has lost, unless another component names the same release.
+fn removed_charts<'a>(before: &'a Value, after: &'a Value) -> Vec<&'a str> {
+    let charts = |application: &'a Value| {
+        list(application, &["spec", "components"]).iter().filter(|it| text(it, &["type"]) == "helmchart")
+    };
+    let release = |it: &'a Value| it.str_at(&["properties", "release", "name"]).or(it.str_at(&["name"]));
+    let stays =
+        |old: &'a Value| charts(after).any(|new| new.get("name") == old.get("name") || release(new) == release(old));
+    charts(before).filter(|&old| !stays(old)).map(|old| text(old, &["name"])).collect()
 }

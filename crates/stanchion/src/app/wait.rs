@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 use application::api::kinds::APPLICATIONS;
 use application::api::{names, status};
 use application::ops;
+use client::ListParams;
+use client::resources::EVENTS;
+use jiff::Timestamp;
 use object::Value;
 
 use super::commands::Session;
@@ -27,6 +30,29 @@ impl Session {
 
     /// Like [`Session::until_running`]. If validation has made the version suspect, the retries of a step are not awaited.
     pub async fn follow(&self, applied: &Value, wait: Wait, is_suspect: bool) -> Result<(), Failure> {
+        let outcome = self.await_outcome(applied, wait, is_suspect).await;
+        if let Ok(application) = ops::get(&self.client, applied.namespace(), applied.name()).await
+            && let Ok(start) = view::text(&application, &["status", "workflow", "startTime"]).parse()
+        {
+            self.print_helm_warnings(&application, start).await;
+        }
+        outcome
+    }
+
+    /// Prints the warnings about releases that the manager has recorded as Events, if the user can list those.
+    pub async fn print_helm_warnings(&self, application: &Value, since: Timestamp) {
+        let field_selector = format!("involvedObject.uid={},reason=HelmWarning", application.meta_str("uid"));
+        let params = ListParams { field_selector, ..ListParams::default() };
+        let Ok(events) = self.client.api(&EVENTS).list(application.namespace(), &params).await else { return };
+        for event in &events.items {
+            let time = view::text(event, &["lastTimestamp"]).parse::<Timestamp>();
+            if time.is_ok_and(|time| time.as_second() >= since.as_second()) {
+                note!("warning: {}", view::text(&printable(event), &["message"]));
+            }
+        }
+    }
+
+    async fn await_outcome(&self, applied: &Value, wait: Wait, is_suspect: bool) -> Result<(), Failure> {
         let (name, begin) = (applied.name(), Instant::now());
         // Pinning a version does not change the generation.
         let pin = [names::PUBLISH_VERSION, names::ROLLBACK_TO]
