@@ -20,6 +20,7 @@ pub(crate) enum Gap {
     Generator,
     OtherTool,
     NotBuilt,
+    Nesting,
 }
 
 impl Gap {
@@ -57,7 +58,7 @@ impl Gap {
             Gap::OtherRepository => [
                 "otherRepository",
                 "path",
-                "not found in this repository",
+                "not found in this repository at this revision",
                 "run `stanchion check` in the source's repository",
             ],
             Gap::OutsidePaths => [
@@ -70,10 +71,13 @@ impl Gap {
             Gap::Generator => [
                 "generator",
                 "ApplicationSet",
-                "with parameters from outside the repository",
+                "that cannot be evaluated offline",
                 "add the output of `argocd appset generate -o yaml` to the files",
             ],
             Gap::OtherTool => ["otherTool", "input", "of a plugin or another tool", PIPE],
+            Gap::Nesting => {
+                ["nesting", "deployment", "nested too deeply", "remove the cycle, or check each part alone"]
+            }
             Gap::NotBuilt => {
                 ["notBuilt", "build", "that did not run", "put helm and kustomize on PATH, and omit --no-build"]
             }

@@ -82,6 +82,10 @@ pub(crate) fn adjust(manifests: &[Manifest], context: &[Manifest], settings: &Se
 fn may_lack_value(manifest: &Manifest, error: &Diagnostic) -> bool {
     let is_incomplete = |text: &str| {
         text.is_empty()
+            || text.trim_end_matches(char::is_alphabetic) == "0"
+            || ["changeme", "change_me", "change-me", "replace", "placeholder", "overrid", "in-secret", "from-secret"]
+                .iter()
+                .any(|it| text.to_lowercase().contains(it))
             || text.trim_matches(['-', '.', ':', '/']) != text
             || ["..", "-.", ".-", "<nil>", "<no value>"].iter().any(|hole| text.contains(hole))
     };

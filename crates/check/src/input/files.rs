@@ -19,6 +19,7 @@ pub(crate) struct Selection {
     pub charts: Vec<PathBuf>,
     /// `.gotmpl` files, which can be helmfiles.
     pub templates: Vec<PathBuf>,
+    pub jsonnet: Vec<PathBuf>,
     /// Directories that cannot be read, and links that are not followed.
     pub findings: Vec<Finding>,
 }
@@ -127,6 +128,7 @@ impl Walk<'_> {
                 _ if is_directory && file_type.is_symlink() => self.links.push_back(path),
                 _ if is_directory => self.directory(&path),
                 name if is_data || KUSTOMIZATIONS.contains(&name) => self.file(path, true),
+                _ if extension == "jsonnet" => self.found.jsonnet.push(path),
                 _ if extension == "gotmpl" => self.found.templates.push(path),
                 _ => {}
             }

@@ -17,6 +17,8 @@ const RETENTION: Duration = Duration::from_secs(14 * 24 * 3600);
 /// Larger inputs are not cached. Each directory entry counts as a block, which also ends cycles of links.
 const MAX_INPUT: u64 = 256 << 20;
 const BLOCK: u64 = 4096;
+/// Marks an entry that has the message of a program which needed the network. YAML cannot start with it.
+const NEEDS_NETWORK: &[u8] = b"\0";
 const DIGEST_LENGTH: usize = 64;
 
 /// The cached outputs.
@@ -40,17 +42,25 @@ impl Cache {
     pub fn run(&self, command: &mut Command, inputs: &Path) -> Result<Vec<u8>, RunError> {
         let entry = self.directory.as_ref().and_then(|directory| Some(directory.join(self.key(command, inputs)?)));
         if let Some(output) = entry.as_deref().and_then(load) {
-            return Ok(output);
+            return match output.strip_prefix(NEEDS_NETWORK) {
+                Some(message) => Err(RunError::Failed(String::from_utf8_lossy(message).into_owned())),
+                None => Ok(output),
+            };
         }
         process::disable_network(command);
-        let output = process::run(command, self.timeout)?;
+        let result = process::run(command, self.timeout);
+        let output = match &result {
+            Ok(output) => output,
+            Err(error) if error.needs_network() => &[NEEDS_NETWORK, error.to_string().as_bytes()].concat(),
+            Err(_) => return result,
+        };
         if let Some(entry) = entry {
             self.eviction.call_once(|| self.evict());
-            if let Err(error) = write(&entry, &[digest(&output).as_bytes(), &output].concat()) {
+            if let Err(error) = write(&entry, &[digest(output).as_bytes(), output].concat()) {
                 self.failure.get_or_init(|| error);
             }
         }
-        Ok(output)
+        result
     }
 
     fn key(&self, command: &Command, inputs: &Path) -> Option<String> {

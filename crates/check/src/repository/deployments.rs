@@ -99,10 +99,9 @@ impl Run<'_> {
             if generation == MAX_GENERATIONS || self.seen.len() > MAX_RELEASES {
                 let message = "not checked: the releases are too many, or nested too deeply";
                 let skipped = deployers.iter().chain(kustomizations.iter().map(|it| &it.manifest));
-                self.overlays
-                    .all
-                    .findings
-                    .extend(skipped.map(|it| Owner::new(it, "").finding(Severity::Warning, "", message)));
+                skipped.for_each(|it| {
+                    self.overlays.all.gap(Gap::Nesting, Owner::new(it, "").finding(Severity::Warning, "", message))
+                });
                 break;
             }
             let mut build = Build::default();
@@ -163,6 +162,7 @@ impl Run<'_> {
             |it: &mut Release| it.directory().is_some_and(|chart| self.context.excludes(&chart.join("templates")));
         for owner in releases.extract_if(.., is_excluded).filter_map(|release| release.owner) {
             build.releases.remove(&owner.identity());
+            build.findings.push(owner.finding(Severity::Note, "", "skipped: its chart is excluded"));
         }
         (releases, directories)
     }

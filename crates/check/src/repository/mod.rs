@@ -227,6 +227,7 @@ fn build(context: &mut Context<'_>, selection: &Selection, parsed: &[Result<Vec<
         (Build::default(), || selection.files.iter().zip(parsed).filter(|(file, _)| !file.is_fragment));
     let skipped = files().filter(|(file, parsed)| file.is_optional && parsed.is_err()).map(|(file, _)| &file.path);
     let helmfiles = skipped.chain(&selection.templates).filter(|path| other_tools::is_helmfile(path));
+    other_tools::report_jsonnet(&selection.jsonnet, &mut build);
     other_tools::report_helmfiles(&helmfiles.cloned().collect::<Vec<_>>(), &mut build);
     let written: Vec<&Manifest> = files().flat_map(|(_, manifests)| manifests.iter().flatten()).collect();
     if !context.sources.build {

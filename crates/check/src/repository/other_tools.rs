@@ -25,6 +25,15 @@ pub(super) fn report_generators(manifests: &[Manifest], build: &mut Build) {
     }
 }
 
+pub(super) fn report_jsonnet(files: &[PathBuf], build: &mut Build) {
+    for file in files {
+        build.gap(
+            Gap::OtherTool,
+            Finding::in_file(Severity::Note, &file.display().to_string(), 0, "not checked: Jsonnet is not evaluated"),
+        );
+    }
+}
+
 /// Reports each helmfile, and records the local charts that it gives values to.
 pub(super) fn report_helmfiles(helmfiles: &[PathBuf], build: &mut Build) {
     for file in helmfiles {

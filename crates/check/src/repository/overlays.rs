@@ -3,11 +3,12 @@
 //! A parent can patch the Flux objects that it applies, so each one is taken from its parent's output. What another
 //! build includes, such as a base, is not built alone, unless Flux or Argo CD deploys it.
 
+use super::fields::{is_true, list};
 use super::flux::{self, Installation, Kustomization, Scan, Unset};
 use super::helm::Owner;
 use super::paths::canonical;
 use super::plan::{Plan, Planner, kustomization_file};
-use super::references::References;
+use super::references::{References, reference};
 use super::source_paths::SourcePath;
 use super::{Build, Context, argo, kustomize, unused};
 use crate::coverage::Gap;
@@ -70,6 +71,7 @@ pub(super) struct Overlays<'a> {
     /// The directory, the scope and the settings of each job that was built.
     seen: HashSet<(PathBuf, String, String)>,
     components: Vec<Job>,
+    /// The Flux Kustomizations that were built, with the variables that they do not set.
     unset: Vec<(Kustomization, Vec<Unset>)>,
     /// The entries that need a build option in Argo CD.
     unrestricted: Vec<Place>,
@@ -141,7 +143,8 @@ impl<'a> Overlays<'a> {
     pub fn conclude(&mut self, written: &[&Manifest]) {
         let components = std::mem::take(&mut self.components);
         self.skip_unused(&components);
-        if self.unset.is_empty() && self.unrestricted.is_empty() {
+        self.report_missing_variables();
+        if self.unset.iter().all(|(_, names)| names.is_empty()) && self.unrestricted.is_empty() {
             return;
         }
         let objects = || written.iter().copied().chain(&self.all.manifests);
@@ -163,6 +166,25 @@ impl<'a> Overlays<'a> {
             for Unset { name, finding } in unset.into_iter().filter(|it| !variables.contains_key(&it.name)) {
                 let message = format!("variable not set: {name}; {consequence}{}", finding.message);
                 self.all.findings.push(Finding { severity: severity.at_most(finding.severity), message, ..finding });
+            }
+        }
+    }
+
+    /// Reports each required source of variables that is not among the files, once.
+    fn report_missing_variables(&mut self) {
+        let mut seen = HashSet::new();
+        for (Kustomization { manifest }, _) in &self.unset {
+            for source in list(&manifest.value, &["spec", "postBuild", "substituteFrom"]) {
+                let wanted @ [kind, _, name] = reference(source, manifest.value.namespace());
+                let is_missing =
+                    !is_true(source, &["optional"]) && self.references.closest(wanted, manifest).is_empty();
+                if is_missing && seen.insert([kind, name]) {
+                    let (severity, hint) = self.references.suggest(wanted);
+                    let message =
+                        format!("not checked: the variables of {kind} {name}, which is not among the files{hint}");
+                    let finding = Owner::new(manifest, "spec").finding(severity, "postBuild.substituteFrom", message);
+                    self.all.gap(Gap::PartialValues, finding);
+                }
             }
         }
     }
@@ -298,7 +320,8 @@ impl<'a> Overlays<'a> {
             self.plan_children(&children, &mut jobs);
         }
         let message = "not checked: the Flux Kustomizations are nested too deeply";
-        self.all.findings.extend(jobs.iter().map(|job| job.place(self.context).finding(Severity::Warning, message)));
+        jobs.iter()
+            .for_each(|job| self.all.gap(Gap::Nesting, job.place(self.context).finding(Severity::Warning, message)));
     }
 
     fn finish(&mut self, job: &Job, build: &mut Build) {
@@ -308,7 +331,13 @@ impl<'a> Overlays<'a> {
         let severity = self.severity(flux);
         build.findings.extend(job.faults.iter().map(|fault| Finding { severity, ..fault.clone() }));
         let unset = flux::finish(flux, &self.references, &self.context.variables, severity, build);
-        self.unset.extend((!unset.is_empty()).then(|| (flux.clone(), unset)));
+        self.unset.push((flux.clone(), unset));
+        if flux.is_foreign(&self.references) {
+            let message =
+                "not checked: the source is another repository; the local directory of this name was built instead";
+            build
+                .gap(Gap::OtherRepository, Owner::new(&flux.manifest, "spec").finding(Severity::Note, "path", message));
+        }
     }
 }
 

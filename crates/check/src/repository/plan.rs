@@ -117,6 +117,8 @@ impl<'a> Planner<'a> {
                 "generators" | "transformers" | "validators" => {
                     retain(value, &place, |entry, at| self.plugin(directory, entry, at))
                 }
+                // Its label has the version of the local kustomize, which need not be a valid value.
+                "buildmetadata" => false,
                 "helmcharts" => retain(value, &place, |chart, at| {
                     let entry = Fragment { value: chart.clone(), place: at.clone() };
                     let (directory, home, namespace) = (directory.to_owned(), home.clone(), namespace.clone());

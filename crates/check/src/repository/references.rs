@@ -10,6 +10,7 @@ use crate::input::{Manifest, type_of};
 use crate::unknown;
 use base64::Engine;
 use object::Value;
+use object::internal::spelling::distance;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
@@ -65,6 +66,16 @@ impl References {
         ranked.into_iter().filter(|(_, rank)| Some(*rank) == best).map(|(copy, _)| copy).collect()
     }
 
+    /// Returns the severity and a hint for a required object that is not among the files. A near miss is a warning.
+    pub fn suggest(&self, [kind, _, name]: Reference<'_>) -> (Severity, String) {
+        let letters = |text: &str| text.replace(|c: char| c.is_ascii_digit(), "");
+        let others = self.0.keys().filter(|(other, _)| other == kind && self.get(kind, name).next().is_none());
+        match others.map(|(_, other)| other).filter(|other| distance(&letters(other), &letters(name)) == 1).min() {
+            Some(similar) => (Severity::Warning, format!("; did you mean {similar}?")),
+            None => (Severity::Note, String::new()),
+        }
+    }
+
     /// Translates a path in a generated artifact into the paths that may have been copied there.
     pub fn artifact_sources(&self, name: &str, path: &Path) -> Vec<PathBuf> {
         let artifacts = self.get("ArtifactGenerator", "").flat_map(|(it, _)| list(&it.value, &["spec", "artifacts"]));
@@ -106,7 +117,9 @@ impl References {
             _ => {
                 let message =
                     format!("not checked: the key {key} of {kind} {name} is encrypted or not among the files");
-                build.gap(Gap::PartialValues, owner.finding(Severity::Note, &source.field, message));
+                let (severity, hint) = self.suggest(source.object);
+                let severity = if source.is_optional { Severity::Note } else { severity };
+                build.gap(Gap::PartialValues, owner.finding(severity, &source.field, message + &hint));
             }
         }
         release.lacks_values = true;

@@ -22,6 +22,10 @@ pub(super) struct GitSource {
     pub revision: String,
     /// Whether it is this repository by its name or by a remote of the checkout.
     pub is_own: bool,
+    /// Whether it is the default branch of a remote.
+    pub is_remote: bool,
+    /// Why its files probably differ from those of the checkout.
+    pub mismatch: Option<&'static str>,
 }
 
 /// A path that an object expects in a source.
@@ -37,11 +41,32 @@ impl GitSource {
     pub fn new(url: &str, revision: &str, file: &str, names: &Names) -> Self {
         let name = normalize(url);
         let configuration = names.top(file).and_then(|top| std::fs::read_to_string(top.join(".git/config")).ok());
-        let mut remotes =
+        let remotes =
             configuration.iter().flat_map(|text| text.lines()).filter_map(|it| it.trim().strip_prefix("url = "));
         let is_default = ["", "HEAD", "main", "master"].contains(&revision.trim_start_matches("refs/heads/"));
-        let is_own = is_default && remotes.any(|remote| normalize(remote) == name);
-        GitSource { name, revision: if is_default { "" } else { revision }.to_owned(), is_own }
+        let remotes: Vec<_> =
+            remotes.filter(|url| url.contains(':') && !url.starts_with("file:")).map(normalize).collect();
+        let is_own = is_default && remotes.contains(&name);
+        // Forks and mirrors keep the last part of the name.
+        let is_namesake = |remote: &String| remote.rsplit('/').next() == name.rsplit('/').next();
+        let is_known = name.contains('/') && !name.contains(['$', '{']) && !crate::unknown::has_placeholder(&name);
+        let is_commit = revision.len() >= 7 && revision.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_tag = revision.contains('.')
+            && revision
+                .trim_start_matches("refs/tags/")
+                .trim_start_matches('v')
+                .starts_with(|c: char| c.is_ascii_digit());
+        let mismatch = match is_known && !remotes.is_empty() && !remotes.iter().any(is_namesake) {
+            true => Some("no Git remote of this checkout has the name of the source's repository"),
+            false => (is_commit || is_tag).then_some("the source is pinned to a tag or a commit"),
+        };
+        GitSource {
+            name,
+            revision: if is_default { "" } else { revision }.to_owned(),
+            is_own,
+            is_remote: is_own,
+            mismatch,
+        }
     }
 
     pub fn found(&self, path: &str) -> SourcePath {
@@ -70,10 +95,10 @@ pub(super) fn report(build: &mut Build, names: &Names) {
             let same = all.iter().filter(|it| it.source == *source && it.missing.is_some() == is_missing);
             same.map(|it| &it.path).collect::<HashSet<_>>().len()
         });
-        let is_proven = found > absent || found == absent && source.revision.is_empty();
+        let is_proven = source.is_remote || found > absent || found == absent && source.revision.is_empty();
         let (is_external, similar) = names.top(&finding.file).map_or((true, None), |top| inspect(&top, path));
         let severity = match finding.severity {
-            _ if is_external => Severity::Note,
+            _ if is_external || source.mismatch.is_some() && !source.is_own => Severity::Note,
             limit if is_proven || limit == Severity::Note => limit,
             _ if source.is_own || similar.is_some() && source.revision.is_empty() => Severity::Warning,
             _ => Severity::Note,

@@ -24,6 +24,8 @@ pub(super) enum Unavailable {
     NoMatch,
     #[error("{0} is malformed")]
     Malformed(String),
+    #[error("{0} is not valid YAML or JSON")]
+    Unreadable(String),
     #[error("it generates more than {MAX_APPLICATIONS} Applications")]
     TooMany,
     #[error(transparent)]
@@ -141,7 +143,7 @@ impl Generators<'_> {
         }
         for file in select(&top, list(options, &["files"]), |pattern| matching_files(&top, pattern)) {
             let content = std::fs::read(top.join(&file)).ok().and_then(|text| yaml::parse(&text).ok());
-            let content = content.ok_or_else(|| Unavailable::Malformed(file.display().to_string()))?;
+            let content = content.ok_or_else(|| Unavailable::Unreadable(file.display().to_string()))?;
             self.inputs.extend(content.get("kind").is_none().then(|| top.join(&file)));
             for entry in content.as_array().unwrap_or(std::slice::from_ref(&content)) {
                 let mut parameters = self.shape(entry.clone());

@@ -4,7 +4,7 @@ mod generators;
 mod release;
 mod set;
 
-use super::fields::{entries, given, is_true, list, scalar, text};
+use super::fields::{entries, given, is_true, list, merge, scalar, text};
 use super::helm::{Location, Owner, Release, RemoteChart};
 use super::plan::kustomization_file;
 use super::source_paths::GitSource;
@@ -88,12 +88,9 @@ impl Application {
 impl Source<'_> {
     fn target(&self, build: &mut Build) -> Option<Target> {
         let (url, written) = (text(self.value, &["repoURL"]), text(self.value, &["path"]));
-        let skip = |gap, field, reason: &str, build: &mut Build| {
-            build.gap(gap, self.owner.finding(Severity::Note, field, format!("not checked: {reason}")));
-        };
         let has_plugin = self.value.get("plugin").is_some_and(|plugin| !plugin.is_null());
         if has_plugin {
-            skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
+            self.skip(Gap::OtherTool, "plugin", &format!("the source {written:?} needs a plugin"), build);
         }
         if has_plugin || self.has_parameters() {
             build.configured_charts.extend(self.possible_directories(written));
@@ -115,16 +112,51 @@ impl Source<'_> {
             return None;
         }
         let (root, path) = self.find(self.value, written, "path", Path::is_dir, build)?;
+        let value = &self.with_overrides(&path, build);
+        Source { value, owner: self.owner.clone(), ..*self }.local_target(&root, path, build)
+    }
+
+    /// Returns the source with the override files of its directory, which Argo CD Image Updater writes.
+    fn with_overrides(&self, directory: &Path, build: &mut Build) -> Value {
+        let mut source = self.value.clone();
+        for name in [".argocd-source.yaml".to_owned(), format!(".argocd-source-{}.yaml", self.application.value.name())]
+        {
+            let file = directory.join(name);
+            if let overrides @ Value::Object(_) = super::helm::read(&file) {
+                merge(&mut source, &overrides);
+                build.covered.insert(file);
+            }
+        }
+        source
+    }
+
+    fn skip(&self, gap: Gap, field: &str, reason: &str, build: &mut Build) {
+        build.gap(gap, self.owner.finding(Severity::Note, field, format!("not checked: {reason}")));
+    }
+
+    fn git(&self, source: &Value) -> GitSource {
+        let (url, revision) = (text(source, &["repoURL"]), scalar(source, &["targetRevision"]));
+        GitSource::new(url, &revision, self.owner.manifest.file(), &self.context.names)
+    }
+
+    fn local_target(&self, root: &Path, path: PathBuf, build: &mut Build) -> Option<Target> {
+        let written = text(self.value, &["path"]);
+        if let Some(reason) = self.git(self.value).mismatch {
+            self.skip(Gap::OtherRepository, "path", reason, build);
+            build.configured_charts.insert(path);
+            return None;
+        }
         let has_kustomization = kustomization_file(&path).is_some() && self.value.get("helm").is_none();
         if path.join("Chart.yaml").is_file() && !has_kustomization {
-            return self.release(Location::Local(path), &root, build);
+            return self.release(Location::Local(path), root, build);
         }
         if !self.context.names.is_checked(&path) {
-            skip(Gap::OutsidePaths, "path", &format!("the path {written:?} is outside the checked directories"), build);
-        }
-        let mut files = std::fs::read_dir(&path).into_iter().flatten().flatten();
-        if !has_kustomization && files.any(|file| file.path().extension().is_some_and(|it| it == "jsonnet")) {
-            skip(Gap::OtherTool, "path", &format!("the Jsonnet files in {written:?}"), build);
+            self.skip(
+                Gap::OutsidePaths,
+                "path",
+                &format!("the path {written:?} is outside the checked directories"),
+                build,
+            );
         }
         Some(Target::Directory(Box::new(Directory { path, owner: self.owner.clone(), source: self.value.clone() })))
     }
@@ -157,7 +189,7 @@ impl Source<'_> {
         build: &mut Build,
     ) -> Option<(PathBuf, PathBuf)> {
         let (file, names, path) = (self.owner.manifest.file(), &self.context.names, paths::within(written));
-        let git = GitSource::new(text(source, &["repoURL"]), &scalar(source, &["targetRevision"]), file, names);
+        let git = self.git(source);
         // Every repository has a root.
         let is_plausible = git.is_own || path != Path::new("");
         let found = names.find(file, &[path], |path| is_plausible && is_wanted(path));

@@ -1,11 +1,12 @@
 //! The `helm` options of an Argo CD source.
 
 use super::{Source, Target};
+use crate::coverage::Gap;
 use crate::repository::fields::{given, is_true, list, scalar, text};
 use crate::repository::helm::{Location, Release, Values};
 use crate::repository::{Build, paths};
 use crate::unknown;
-use object::Value;
+use object::{Map, Value};
 use std::path::Path;
 
 impl Source<'_> {
@@ -31,15 +32,32 @@ impl Source<'_> {
             }
         }
         for parameter in list(options, &["parameters"]) {
-            let flag = if is_true(parameter, &["forceString"]) { "--set-string" } else { "--set" };
+            let flag = if ["forceString", "forcestring"].iter().any(|key| is_true(parameter, &[key])) {
+                "--set-string"
+            } else {
+                "--set"
+            };
             let value = self.substitute(&scalar(parameter, &["value"]), &mut release);
             let is_list = value.starts_with('{') && value.ends_with('}');
             let value = if is_list { value } else { value.replace("\\,", ",").replace(',', "\\,") };
             release.flags.push(format!("{flag}={}={value}", text(parameter, &["name"])));
         }
         for parameter in list(options, &["fileParameters"]) {
-            let value = release.unknowns.placeholder(&format!("<{}>", text(parameter, &["path"])));
-            release.flags.push(format!("--set-string={}={value}", text(parameter, &["name"])));
+            let (key, name) = (text(parameter, &["name"]), text(parameter, &["path"]));
+            let file = release.directory().map(|chart| chart.join(name)).filter(|file| file.is_file());
+            match file.and_then(|file| std::fs::read_to_string(file).ok()).filter(|_| !key.contains(['[', '\\'])) {
+                Some(content) => {
+                    let values = key
+                        .rsplit('.')
+                        .fold(Value::from(content), |inner, step| Map::from_iter([(step, inner)]).into());
+                    release.add_values(Some(&values), self.owner.place("helm.fileParameters"));
+                }
+                None => {
+                    self.skip(Gap::PartialValues, "helm.fileParameters", &format!("the file parameter {key}"), build);
+                    let value = release.unknowns.placeholder(&format!("<{name}>"));
+                    release.flags.push(format!("--set-string={key}={value}"));
+                }
+            }
         }
         // Argo CD never runs test hooks.
         release.flags.push("--skip-tests".to_owned());
@@ -61,6 +79,10 @@ impl Source<'_> {
                     self.owner.fail(field, &format!("no source has the ref {alias}"), build);
                     return None;
                 };
+                if let Some(reason) = self.git(source).mismatch {
+                    self.skip(Gap::OtherRepository, field, reason, build);
+                    return None;
+                }
                 let top = self.context.names.top(self.owner.manifest.file()).unwrap_or_default();
                 match paths::expand(&top, path) {
                     files if is_optional || path.contains('*') && !files.is_empty() => {
@@ -82,7 +104,7 @@ impl Source<'_> {
             release.lacks_values = true;
             return (!is_known).then_some(());
         }
-        release.values.extend(files.into_iter().map(Values::File));
+        files.into_iter().for_each(|file| release.add_file(file, field, build));
         Some(())
     }
 

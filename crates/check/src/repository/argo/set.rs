@@ -51,8 +51,7 @@ pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut B
         let instantiate = |it: &Value| Ok(Application { value: instantiate(spec, &template, it, syntax)?, is_open });
         match parameters.and_then(|all| all.iter().map(instantiate).collect::<Result<Vec<_>, Unavailable>>()) {
             Ok(generated) => applications.extend(generated),
-            // Argo CD has a few functions that Sprig lacks.
-            Err(Unavailable::Template(error)) if !is_open && !error.to_string().ends_with("not defined") => {
+            Err(error) if !is_open && is_mistake(&error) => {
                 owner.fail("template", &format!("failed to generate Applications: {error}"), build);
             }
             Err(cause) => {
@@ -70,7 +69,35 @@ pub(super) fn generate(context: &Context<'_>, manifest: &Manifest, build: &mut B
             owner.finding(Severity::Note, "generators", format!("not checked with its parameters: {cause}")),
         );
     }
+    check_names(&owner, &applications, build);
     applications
+}
+
+/// Returns whether Argo CD would fail too. It has a few functions that are not available here.
+fn is_mistake(cause: &Unavailable) -> bool {
+    let lacks = |name: &&str| cause.to_string().ends_with(&format!("function {name:?} not defined"));
+    matches!(cause, Unavailable::Template(_) | Unavailable::Unreadable(_))
+        && !["normalize", "slugify", "fromYamlArray", "tpl"].iter().any(lacks)
+}
+
+fn check_names(owner: &Owner, applications: &[Application], build: &mut Build) {
+    let mut seen = std::collections::HashSet::new();
+    for name in applications.iter().filter(|it| !it.is_open).map(|it| it.value.name()) {
+        let fault = match object::names::dns1123_subdomain(name).is_empty() {
+            false => "is not a lowercase RFC 1123 subdomain",
+            true if seen.insert(name) => continue,
+            true => "is generated more than once",
+        };
+        owner.fail("template.metadata.name", &format!("the Application name {name:?} {fault}"), build);
+    }
+}
+
+/// Spells out Argo CD's `normalize` in a pipeline with the functions of Sprig.
+fn expand_normalize(text: &str) -> String {
+    let invalid = (' '..='~').filter(|c| !c.is_ascii_alphanumeric() && !"-.".contains(*c));
+    let steps: String = invalid.map(|c| format!("| replace {:?} \"-\" ", c.to_string())).collect();
+    let pipeline = format!("| lower {steps}| trunc 253 | trimAll \"-.\"");
+    text.replace("|normalize", "| normalize").replace("| normalize", &pipeline)
 }
 
 fn instantiate(spec: &Value, template: &Value, parameters: &Value, syntax: Syntax) -> Result<Value, Unavailable> {
@@ -110,8 +137,10 @@ impl Syntax {
         let lookup =
             |name: &str| Some(parameters.get(name).map_or_else(|| format!("{{{{{name}}}}}"), |it| scalar(it, &[])));
         match self {
-            Syntax::Go(missing_key) if text.contains("{{") => Template::parse("", text, Functions::Sprig)?
-                .render(&Data::from(parameters), &Settings { missing_key, ..Settings::default() }),
+            Syntax::Go(missing_key) if text.contains("{{") => {
+                Template::parse("", &expand_normalize(text), Functions::Sprig)?
+                    .render(&Data::from(parameters), &Settings { missing_key, ..Settings::default() })
+            }
             _ => Ok(template::fast::render(text, &lookup)),
         }
     }

@@ -43,6 +43,10 @@ fn check(users: &[&Manifest], known: &[&Manifest], installation: &Installation, 
     let is_variable = |text: &str| unknown::has_placeholder(text) || text.contains("${");
     let mut findings = Vec::new();
     for user in users {
+        if depends_on_itself(user, users) {
+            let message = "spec.dependsOn: the dependencies form a cycle, so Flux waits forever";
+            findings.push(user.finding(Diagnostic::new(installation.severity(user), "spec.dependsOn", message)));
+        }
         for (field, [kind, namespace, name]) in references(user) {
             let is_in_namespace = |it: &&&Manifest| {
                 let own = it.value.namespace();
@@ -54,8 +58,9 @@ fn check(users: &[&Manifest], known: &[&Manifest], installation: &Installation, 
                 continue;
             }
             let others = of_kind().filter(|it| it.value != user.value).map(|it| (distance(it.name(), name), it));
-            let similar =
-                others.filter(|(edits, _)| *edits <= (name.len() / 4).clamp(1, 2)).min_by_key(|(edits, _)| *edits);
+            let similar = others
+                .filter(|(edits, _)| *edits <= (name.len() / 4).clamp(1, 2))
+                .min_by_key(|(edits, it)| (*edits, !is_in_namespace(it)));
             // The source of a cluster's first Kustomization is often created by hand.
             let may_be_manual = field == "spec.sourceRef" || kind == "GitRepository";
             let may_be_generated =
@@ -77,6 +82,19 @@ fn check(users: &[&Manifest], known: &[&Manifest], installation: &Installation, 
         }
     }
     findings
+}
+
+fn depends_on_itself(start: &Manifest, all: &[&Manifest]) -> bool {
+    fn identity(manifest: &Manifest) -> Reference<'_> {
+        [manifest.kind(), manifest.value.namespace(), manifest.name()]
+    }
+    let (mut pending, mut reached) = (vec![start], HashSet::new());
+    while let Some(user) = pending.pop() {
+        for (_, wanted) in references(user).into_iter().filter(|(_, it)| it[0] == start.kind() && reached.insert(*it)) {
+            pending.extend(all.iter().copied().find(|it| identity(it) == wanted && it.scopes().eq(start.scopes())));
+        }
+    }
+    reached.contains(&identity(start))
 }
 
 fn qualified(namespace: &str, name: &str) -> String {

@@ -4,7 +4,7 @@ use super::{Kustomization, is_flux};
 use crate::finding::Severity;
 use crate::input::{Manifest, file, files};
 use crate::parallel;
-use crate::repository::fields::text;
+use crate::repository::fields::{is_true, text};
 use crate::repository::{Context, paths};
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -75,7 +75,7 @@ impl Installation {
             _ => !self.has_kustomizations,
         };
         match () {
-            () if manifest.delivery.lacks_values => Severity::Note,
+            () if manifest.delivery.lacks_values || is_true(&manifest.value, &["spec", "suspend"]) => Severity::Note,
             () if is_top || manifest.delivery.is_applied => Severity::Error,
             () if self.has_defaults || !self.outside.is_empty() => Severity::Note,
             () => Severity::Warning,

@@ -46,7 +46,8 @@ fn git_source(source_ref: &Value, user: &Manifest, references: &References, name
     let source = references.closest(wanted, user).pop().map_or(&Value::Null, |source| &source.value);
     let revision = entries(source, &["spec", "ref"]).find_map(|(_, it)| it.as_str()).unwrap_or_default();
     let git = GitSource::new(text(source, &["spec", "url"]), revision, user.file(), names);
-    GitSource { name: name.to_owned(), revision: git.revision, is_own: git.is_own || name == OWN_SOURCE }
+    let mismatch = git.mismatch.filter(|_| name != OWN_SOURCE);
+    GitSource { name: name.to_owned(), is_own: git.is_own || name == OWN_SOURCE, mismatch, ..git }
 }
 
 /// Returns the variables in the copies of a ConfigMap or Secret. Conflicting values are unknown.

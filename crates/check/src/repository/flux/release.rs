@@ -110,6 +110,11 @@ impl<'a> Reader<'a> {
         let is_plausible = source.is_own || path != Path::new("");
         let found =
             self.context.names.find(manifest.file(), &[path], |it| is_plausible && it.join("Chart.yaml").is_file());
+        if let Some(((_, directory), reason)) = found.as_ref().zip(source.mismatch) {
+            self.build.configured_charts.insert(directory.clone());
+            self.owner.skip(Gap::OtherRepository, "chart.spec.chart", reason, self.build);
+            return None;
+        }
         if found.is_none() && written.ends_with(".tgz") {
             self.owner.skip(
                 Gap::OtherTool,
@@ -121,7 +126,12 @@ impl<'a> Reader<'a> {
         }
         self.build.source_paths.push(match found {
             Some(_) => source.found(written),
-            None => source.missing(written, self.owner, "chart.spec.chart", Severity::Error),
+            None => source.missing(
+                &format!("{}/Chart.yaml", written.trim_end_matches('/')),
+                self.owner,
+                "chart.spec.chart",
+                Severity::Error,
+            ),
         });
         found
     }

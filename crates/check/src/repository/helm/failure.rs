@@ -35,11 +35,20 @@ pub(super) fn excuse(
         "interface conversion",
     ]);
     let is_caused_by = |key: &String| {
-        is_type_error || cause.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(|word| word == key)
+        // Any condition in a template can depend on the value.
+        is_type_error
+            || mentions(&["execution error at", "nil pointer"])
+            || cause.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(|word| word == key)
     };
+    let is_deliberate = mentions(&["execution error"]);
+    let needs_version = mentions(&["requires kubeVersion"]) || is_deliberate && follows(chart, cause, ".KubeVersion");
+    let needs_api = is_deliberate && (mentions(&[" CRD"]) || follows(chart, cause, ".APIVersions.Has"));
     match () {
+        () if chart.is_file() && !remote::is_intact(chart) => {
+            Some((Gap::ChartNotCached, "the cached chart is damaged"))
+        }
         () if is_syntax_error(cause) => None,
-        () if is_declared && mentions(&["requires kubeVersion"]) && context.sources.versions.is_empty() => {
+        () if is_declared && needs_version && context.sources.versions.is_empty() => {
             Some((Gap::KubernetesVersion, "the chart is for another Kubernetes version"))
         }
         () if !is_declared && demands_value && release.values.is_empty() => {
@@ -51,7 +60,7 @@ pub(super) fn excuse(
         {
             Some((Gap::UnknownValues, "helm failed without the values that are not in the repository"))
         }
-        () if is_declared && !violates_schema && inspects_cluster(chart, cause) => {
+        () if is_declared && !violates_schema && (needs_api || follows(chart, cause, "lookup ")) => {
             Some((Gap::UnknownValues, "the chart inspects the cluster"))
         }
         () => None,
@@ -72,8 +81,8 @@ pub(super) fn unknown_keys(release: &Release) -> Vec<String> {
     paths.chain(assigned.map(|(path, _)| path.to_owned())).filter_map(key).collect()
 }
 
-/// Returns whether the lines that lead to a failure look up an object or test for an API.
-fn inspects_cluster(chart: &Path, cause: &str) -> bool {
+/// Returns whether the lines that lead to a failure contain a phrase.
+fn follows(chart: &Path, cause: &str, phrase: &str) -> bool {
     const PRECEDING_LINES: usize = 8;
     let inspects = |position: &str| {
         let mut parts = position.split_once('/')?.1.split(':');
@@ -82,11 +91,8 @@ fn inspects_cluster(chart: &Path, cause: &str) -> bool {
             if chart.is_dir() { std::fs::read(chart.join(name)).ok() } else { remote::packed_file(chart, name) }?;
         let text = String::from_utf8_lossy(&text);
         let mut lines = text.lines().take(line).skip(line.saturating_sub(PRECEDING_LINES));
-        Some(lines.any(|line| {
-            line.contains("lookup ") || line.contains(".APIVersions.Has") && cause.contains("execution error")
-        }))
+        Some(lines.any(|line| line.contains(phrase)))
     };
     let mut positions = cause.split([' ', '(', ')']).filter(|word| word.contains("/templates/"));
-    cause.contains("execution error") && cause.contains(" CRD")
-        || positions.any(|position| inspects(position) == Some(true))
+    positions.any(|position| inspects(position) == Some(true))
 }

@@ -90,7 +90,9 @@ impl Owner {
 
     /// Returns a finding about a field below the declaration.
     pub fn finding(&self, severity: Severity, below: &str, message: impl Into<String>) -> Finding {
-        let field = format!("{}.{below}", self.field);
+        // The whole spec would be traced to the last patch that changes any part of it.
+        let field =
+            if self.field == "spec" && below.is_empty() { String::new() } else { format!("{}.{below}", self.field) };
         self.manifest.finding(Diagnostic::new(severity, field.trim_matches('.'), message))
     }
 
@@ -193,6 +195,20 @@ impl Release {
         })
     }
 
+    /// Adds the values file that a field of the owner names. Values that SOPS or git-crypt has encrypted are unknown.
+    pub fn add_file(&mut self, file: PathBuf, field: &str, build: &mut Build) {
+        let bytes = std::fs::read(&file).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let is_opaque = text.starts_with("\0GITCRYPT");
+        let Some(owner) = self.owner.as_ref().filter(|_| is_opaque || text.contains("ENC[AES256_GCM,")) else {
+            return self.values.push(Values::File(file));
+        };
+        build.gap(Gap::PartialValues, owner.finding(Severity::Note, field, "not checked: an encrypted values file"));
+        build.covered.insert(file);
+        let place = owner.place(field);
+        self.lacks_values |= is_opaque || !self.add_text(&text, &place);
+    }
+
     pub fn add_flag_if(&mut self, condition: bool, flag: &str) {
         self.flags.extend(condition.then(|| flag.to_owned()));
     }
@@ -252,6 +268,6 @@ impl Release {
 
     /// Returns the severity of missing coverage. `--strict` requires it only for a chart that is checked alone.
     fn gap_severity(&self) -> Severity {
-        if self.owner.is_some() || self.is_inferred { Severity::Note } else { Severity::Warning }
+        if self.owner.is_some() || self.lacks_values { Severity::Note } else { Severity::Warning }
     }
 }

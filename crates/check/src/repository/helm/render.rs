@@ -42,11 +42,19 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             &mut build.configured_charts
         };
         charts.extend(release.directory().cloned());
+    } else if !release.directory().is_some_and(|chart| is_library(chart)) {
+        let identity =
+            format!("{} {} {} {:?}", release.chart_name(context), release.name, release.namespace, release.label());
+        build.releases.insert(identity, manifests.is_some() && missing.is_empty());
     }
     if let Some(manifests) = manifests {
         locate::add(context, release, version, manifests, &mut build);
     }
     build
+}
+
+fn is_library(chart: &Path) -> bool {
+    stage::read(&chart.join("Chart.yaml")).str_at(&["type"]) == Some("library")
 }
 
 struct Rendering<'a> {
@@ -93,7 +101,7 @@ impl Rendering<'_> {
     /// Returns the chart's directory or archive.
     fn chart(&mut self) -> Option<PathBuf> {
         match &self.release.chart {
-            Location::Local(path) if stage::read(&path.join("Chart.yaml")).str_at(&["type"]) == Some("library") => {
+            Location::Local(path) if is_library(path) => {
                 self.report(Severity::Note, "skipped: a library chart renders no objects");
             }
             Location::Local(path) => return Some(path.clone()),

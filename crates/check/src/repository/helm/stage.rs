@@ -1,9 +1,11 @@
 //! Links a local chart and its dependencies into a temporary directory.
 
 use super::RemoteChart;
+use crate::coverage::Gap;
 use crate::input::files;
 use crate::repository::fields::{list, scalar, text};
 use crate::repository::{Build, Context, paths};
+use crate::{Finding, Severity};
 use object::{Value, yaml};
 use std::io;
 use std::os::unix::fs::symlink;
@@ -49,7 +51,20 @@ impl Stager<'_> {
         let mut kept = Vec::new();
         for dependency in listed {
             let name = text(dependency, &["name"]);
-            if present.iter().any(|path| provides(path, name)) || self.add(chart, dependency, &subcharts, &parents)? {
+            let copies: Vec<_> = present.iter().filter(|path| provides(path, name)).collect();
+            if let Some(copy) = copies.first().filter(|_| copies.iter().all(|path| is_outdated(path, dependency))) {
+                if self.add(chart, dependency, &subcharts, &parents)? {
+                    let links = copies.iter().map(|path| subcharts.join(files::name(path)));
+                    links.filter(|link| link.exists()).try_for_each(std::fs::remove_file)?;
+                } else {
+                    let message = "not checked: the version that Chart.yaml names; this archive was rendered instead";
+                    self.build.gap(
+                        Gap::ChartNotCached,
+                        Finding::in_file(Severity::Note, &self.context.names.of(copy), 0, message),
+                    );
+                }
+            }
+            if !copies.is_empty() || self.add(chart, dependency, &subcharts, &parents)? {
                 kept.push(dependency.clone());
             } else {
                 self.missing.push(name.to_owned());
@@ -90,10 +105,20 @@ impl Stager<'_> {
 
 /// Returns whether an entry of `charts/` is the chart of this name.
 fn provides(path: &Path, name: &str) -> bool {
-    let version = files::name(path).strip_prefix(name).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
-    version.is_some_and(|version| version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()))
+    archive_version(path, name).is_some()
         || files::name(path) == name
         || text(&read(&path.join("Chart.yaml")), &["name"]) == name
+}
+
+fn archive_version<'p>(path: &'p Path, name: &str) -> Option<&'p str> {
+    let version = files::name(path).strip_prefix(name)?.strip_prefix('-')?.strip_suffix(".tgz")?;
+    version.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()).then_some(version)
+}
+
+/// Returns whether an archive is left from another version of a dependency.
+fn is_outdated(path: &Path, dependency: &Value) -> bool {
+    let (version, range) = (archive_version(path, text(dependency, &["name"])), scalar(dependency, &["version"]));
+    !range.is_empty() && version.is_some_and(|it| template::internal::highest_in_range(&[it], &range).is_none())
 }
 
 fn children(directory: &Path) -> io::Result<Vec<PathBuf>> {

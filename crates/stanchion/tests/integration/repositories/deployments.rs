@@ -98,7 +98,12 @@ fn generated_applications_are_followed() {
     repository.reports(".", &["ConfigMap A:"]);
     let matrix = "{matrix: {generators: [{list: {elements: [{top: env}]}}, {git: {files: [{path: '{{.top}}/**/config.json'}]}}]}}";
     set(&format!("goTemplate: true, generators: [{matrix}]"), "{{.path.basename | lower}}-{{.team.id}}");
-    repository.reports(".", &["ConfigMap b-Y:"]);
+    repository.reports(".", &["name \"a\" is generated more than once", "ConfigMap b-Y:"]);
+    let list = "goTemplate: true, generators: [{list: {elements: [{team: _A_b}]}}]";
+    set(list, "X{{.team | normalize}}");
+    repository.reports(".", &["ConfigMap Xa-b:"]);
+    set(list, "{{team}}");
+    repository.reports("--exclude shop .", &["function \"team\" not defined"]);
     set("generators: [{pullRequest: {}}]", "{{branch}}");
     assert!(repository.reports(".", &[]).contains("not checked: 1 ApplicationSet"));
     repository.reports("--require-coverage .", &["the pullRequest generator needs more"]);
@@ -185,6 +190,7 @@ spec: {group: x.io, scope: Namespaced, names: {plural: gs, kind: G}, versions: [
     };
     repository.write("more/top/Chart.yaml", &dependent("1.0.0"));
     repository.write("more/top/values.yaml", "shop: {name: CHILD}");
+    repository.write("more/top/charts/shop-0.9.0.tgz", "outdated");
     let inflated = format!(
         "namePrefix: a-\nhelmCharts: [{{name: shop, repo: '{url}', version: 1.0.0, valuesInline: {{name: B}}}}]"
     );
@@ -249,6 +255,13 @@ fn the_check_fails_where_flux_fails() {
         ("  targetNamespace: a", &homeless, &[]),
         ("", &secret, &["error: Secret s: the Secret is SOPS encrypted"]),
         ("  decryption: {provider: sops}", &secret, &[]),
+        ("  dependsOn: [{name: apps}]", &settings(""), &["form a cycle"]),
+        ("  suspend: true", &homeless, &[]),
+        (
+            "  postBuild: {substituteFrom: [{kind: ConfigMap, name: setings}]}",
+            &settings(""),
+            &["did you mean settings?"],
+        ),
         ("  dependsOn: [{name: gone}]", &settings(""), &["error: Kustomization apps: spec.dependsOn[0]"]),
     ] {
         repository.write("cluster/apps.yaml", &flux("apps", "./apps", spec));
@@ -313,11 +326,12 @@ fn services_are_validated_for_the_given_network() {
 #[ignore = "needs kubectl"]
 fn helmfiles_and_unused_parts_of_overlays_are_no_errors() {
     let repository = Repository::new(&super::BASE);
-    repository.write("overlay/kustomization.yaml", "resources: [../base]");
+    repository.write("overlay/kustomization.yaml", "resources: [../base]\nbuildMetadata: [managedByLabel]");
+    repository.write("root.jsonnet", "{}");
     repository.write("overlay/controller.yaml", &object("apps/v1", "Deployment", "web", "spec: {replicas: 2}"));
     repository.write("extra/kustomization.yaml", "{kind: Component, metadata: {name: a}, namePrefix: a}");
     repository.write("helmfile.yaml", "releases:\n- apiVersion: v1\n  {{- range $key, $value := .a }}\n");
-    assert!(repository.reports(".", &[]).contains("1 input of a plugin or another tool"));
+    assert!(repository.reports(".", &[]).contains("2 inputs of a plugin or another tool"));
 }
 
 #[test]
@@ -334,4 +348,28 @@ fn a_flux_cluster_can_be_newer_and_enable_scaling_to_zero() {
     repository.reports(".", &["spec.minReplicas"]);
     repository.write("talos/machine.j2", "feature-gates: HPAScaleToZero=true");
     repository.reports("--kubernetes-version 1.33 .", &["no matches for kind"]);
+}
+
+#[test]
+#[ignore = "needs helm"]
+fn values_and_charts_that_the_checkout_lacks_cause_no_errors() {
+    let repository = Repository::new(&SHOP);
+    repository.write(".git/config", "url = https://git.example/fork/fleet");
+    repository.write("shop/sops.yaml", &format!("{{name: '{ENCRYPTED}', sops: {{mac: a}}}}"));
+    repository.write("shop/crypt.yaml", "\0GITCRYPT\0");
+    repository.write("shop/templates/mode.yaml", "{{ if .Values.mode }}{{ fail \"unsupported\" }}{{ end }}");
+    for (source, note) in [
+        ("repoURL: 'https://git.example/a/other'", "no Git remote"),
+        ("targetRevision: v1.0.0", "is pinned"),
+        ("helm: {valueFiles: [sops.yaml]}", "encrypted"),
+        ("helm: {valueFiles: [crypt.yaml]}", "encrypted"),
+        ("helm: {valuesObject: {mode: '${MODE}'}}", "helm failed without the values"),
+    ] {
+        repository.write("app.yaml", &argo("web", &format!("source: {{path: shop, {source}}}")));
+        assert!(repository.reports(".", &[]).contains(note), "{source}");
+    }
+    repository.write("app.yaml", &argo("web", "source: {path: shop, repoURL: 'https://git.example/a/fleet'}"));
+    repository.write("shop/.argocd-source-web.yaml", "helm: {fileParameters: [{name: name, path: name.txt}]}");
+    repository.write("shop/name.txt", "OVERRIDE");
+    repository.reports(".", &["ConfigMap OVERRIDE"]);
 }
