@@ -12,7 +12,7 @@ pub(crate) struct Reference {
     pub sequence: Sequence,
     /// At least one complete run.
     pub runs: RwLock<Vec<Recording>>,
-    /// For each step, a run without the changes that the next step replaces, once one was needed.
+    /// For each step, a run of its `alternative`, once one was needed.
     alternatives: Vec<Mutex<Option<Recording>>>,
 }
 
@@ -22,10 +22,9 @@ impl Reference {
         Reference { sequence, runs: RwLock::new(runs), alternatives }
     }
 
-    /// Returns what a perturbed run has to reach. If two steps overlap, the operator may never see the first, so the
-    /// result of leaving it out is valid too.
+    /// Returns what a perturbed run has to reach.
     pub fn guide(&self, runner: &Runner<'_>, perturbation: &Perturbation) -> Result<Guide, Error> {
-        let Some(actions) = perturbation.early_step.then(|| self.without_replaced(perturbation.step)).flatten() else {
+        let Some(actions) = perturbation.early_step.then(|| self.alternative(perturbation.step)).flatten() else {
             return Ok(guide(&self.runs.read(), None));
         };
         let mut alternative = self.alternatives[perturbation.step].lock();
@@ -44,13 +43,20 @@ impl Reference {
         Ok(())
     }
 
-    /// Returns the steps without the changes of `step` that the next one replaces, if there are any.
-    fn without_replaced(&self, step: usize) -> Option<Vec<Action>> {
+    /// Returns the steps as a correct operator may see them if the one after `step` comes early. It never sees a version
+    /// that was replaced, and it handles two objects of one kind in any order.
+    fn alternative(&self, step: usize) -> Option<Vec<Action>> {
         let runs = self.runs.read();
         let [own, next] = [step, step + 1].map(|it| runs[0].activities[it].user_writes.iter().map(|write| &write.id));
+        let kinds: BTreeSet<_> = own.clone().chain(next.clone()).map(|id| &id.kind).collect();
         let replaced = &own.collect::<BTreeSet<_>>() & &next.collect();
         let mut actions = self.sequence.actions.clone();
-        let action = actions.get_mut(step.checked_sub(1)?).filter(|_| !replaced.is_empty())?;
+        let pair = actions.get_mut(step.checked_sub(1)?..=step)?;
+        if replaced.is_empty() && kinds.len() == 1 && pair.iter().all(|it| matches!(it.step, Step::Apply(_))) {
+            pair.reverse();
+            return Some(actions);
+        }
+        let action = pair.first_mut().filter(|_| !replaced.is_empty())?;
         action.manifests.retain(|manifest| !replaced.iter().any(|id| manifest.declares(id)));
         if let Step::Run(command) = &mut action.step {
             command.clear();
@@ -64,6 +70,7 @@ pub(crate) fn guide(runs: &[Recording], alternative: Option<&Recording>) -> Guid
     let checkpoints: Vec<_> = runs.iter().map(|run| run.checkpoints.as_slice()).collect();
     Guide {
         baseline: Baseline::new(&checkpoints, alternative.map(|run| run.checkpoints.as_slice())),
+        secrets: runs[0].secrets.clone(),
         activities: runs[0].activities.clone(),
         longest_pause: runs.iter().map(|run| run.longest_pause).max().unwrap_or_default(),
     }

@@ -110,7 +110,7 @@ pub(crate) fn unusable(run: &Recording) -> Error {
     const PODS: &str = "Pods are simulated, so an operator that has to talk to its Pods cannot be explored";
     let mut reason = match run.symptoms.first() {
         None => "the operator changed nothing in any step.\nCheck that it watches the namespace of the manifests, \
-            or raise --settle if it reacts late"
+            and that --ignore does not cover its objects. Raise --settle if it reacts late"
             .to_owned(),
         Some(Symptom::Exited { status }) => match run.checkpoints.len() {
             0 => format!("the operator exited while it was starting ({status})"),
@@ -133,7 +133,7 @@ pub(crate) fn unusable(run: &Recording) -> Error {
     reason.extend(rejections(run).map(|requests| format!("\nThe server rejected {requests}.")));
     let output = match last_lines(&run.log(), 20).join("\n  ") {
         lines if lines.is_empty() => "The operator printed nothing.".to_owned(),
-        lines => format!("The operator's last output:\n  {lines}"),
+        lines => format!("The operator's last output:\n  {}", run.secrets.redact(&lines)),
     };
     Error::Undisturbed { reason, output }
 }

@@ -8,6 +8,7 @@ use crate::rig::{self, Activity, Cluster, Environment, Line, Process, StepError,
 use crate::scenario::{Action, Scenario};
 use crate::state::{Baseline, Checkpoint, Symptom};
 use crate::{Error, Timing};
+use confidential::Redactor;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -40,6 +41,7 @@ pub(crate) struct Guide {
     pub baseline: Baseline,
     pub activities: Vec<Activity>,
     pub longest_pause: Duration,
+    pub secrets: Redactor,
 }
 
 /// The perturbation of a run, which ends at its first symptom.
@@ -61,6 +63,7 @@ pub(crate) struct Recording {
     /// The longest quiet time that a change has ended.
     pub longest_pause: Duration,
     pub is_injected: bool,
+    pub secrets: Redactor,
     pub symptoms: Vec<Symptom>,
 }
 
@@ -95,12 +98,15 @@ impl Runner<'_> {
             };
             let outcome = run.execute().await;
             let mut state = run.cluster.interceptor.state();
-            let (symptoms, is_injected) = match outcome {
+            let (mut symptoms, is_injected) = match outcome {
                 Ok(()) => (Vec::new(), state.is_injected),
                 Err(Stop::Diverged(symptoms)) => (symptoms, state.is_injected),
                 Err(Stop::Inapplicable) => (Vec::new(), false),
                 Err(Stop::Failed(error)) => return Err(error),
             };
+            for secrets in guide.map(|guide| &guide.secrets).into_iter().chain([&state.journal.secrets]) {
+                symptoms.iter_mut().for_each(|symptom| symptom.redact(secrets));
+            }
             if !symptoms.is_empty() {
                 run.activities.push(std::mem::take(&mut state.activity));
             }
@@ -111,6 +117,7 @@ impl Runner<'_> {
                 history: state.journal.history(),
                 longest_pause: run.clock.longest_pause,
                 is_injected,
+                secrets: std::mem::take(&mut state.journal.secrets),
                 symptoms,
             })
         })

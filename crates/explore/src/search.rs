@@ -159,6 +159,11 @@ impl Search<'_> {
             if !self.report.lock().findings.is_empty() {
                 return Ok(());
             }
+            if !self.report.lock().inapplicable.is_empty() {
+                self.warn(format!(
+                    "the recorded case no longer occurs, so check that the operator still does this work: {recorded}"
+                ));
+            }
             let class = |it: &Perturbation| (it.step, it.early_step, discriminant(&it.fault));
             let has_similar = planned.iter().any(|(_, it)| class(it) == class(recorded));
             planned.retain(|(_, it)| {
@@ -222,7 +227,7 @@ impl Search<'_> {
         let runs = reference.runs.read();
         for (id, field) in reference::guide(&runs, None).baseline.masked() {
             match field {
-                Some(field) => _ = self.report.lock().masked.insert(format!("{}/{}:{field}", id.kind, id.path())),
+                Some(field) => _ = self.report.lock().masked.insert(id.pattern(Some(&field))),
                 None => self.warn(format!("the undisturbed runs disagree on the number of {id}, which may be a race")),
             }
         }
@@ -284,5 +289,7 @@ impl Search<'_> {
 fn group<'r>(report: &'r mut Report, perturbation: &Perturbation, symptom: &Symptom) -> Option<&'r mut Finding> {
     let is_alike = |other: &Perturbation| other.fault.is_stale_restart() == perturbation.fault.is_stale_restart();
     let mut alike = report.findings.iter_mut().filter(|finding| finding.replay.perturbation.iter().all(is_alike));
-    alike.find(|finding| finding.symptoms.first().is_some_and(|worst| worst.resembles(symptom)))
+    // Objects that were deleted together have one cause, whichever of them another run loses.
+    let harms = if symptom.is_final() { usize::MAX } else { 1 };
+    alike.find(|finding| finding.symptoms.iter().take(harms).any(|it| it.resembles(symptom)))
 }

@@ -1,7 +1,7 @@
 //! Rebuilds the final objects from traces, and compares them.
 
 use crate::Error;
-use crate::state::{Baseline, Checkpoint, Ignore, Object, Rules, Symptom, is_within, text};
+use crate::state::{Baseline, Checkpoint, Ignore, Object, Rules, Symptom, is_volatile, is_within, text};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,6 +12,8 @@ use trace::{Entry, Reader};
 
 /// The key that marks a map of which the trace has only some fields.
 const PARTIAL: &str = "<partial>";
+/// The key of the digest of such a map, which also covers the missing fields.
+const DIGEST: &str = "<digest>";
 /// The server writes no path with more segments.
 const MAX_DEPTH: usize = 256;
 
@@ -24,6 +26,8 @@ pub struct Comparison {
     pub differences: Vec<Symptom>,
     /// The kinds and fields that a trace has only in part. Only the recorded parts were compared.
     pub partial: BTreeSet<String>,
+    /// The objects and fields on which the references disagree.
+    pub masked: Vec<String>,
 }
 
 /// Compares a trace with references. What differs between the references is masked.
@@ -31,12 +35,17 @@ pub fn compare(references: &[PathBuf], trace: &Path, ignore: Vec<Ignore>) -> Res
     let rules = Rules { ignore, ..Rules::default() };
     let expected = references.iter().map(|path| read(path, &rules)).collect::<Result<Vec<_>, _>>()?;
     let actual = read(trace, &rules)?;
+    if references.iter().any(|path| path.canonicalize().ok() == trace.canonicalize().ok()) {
+        return Err(Error::Expected("a trace that is not among its own references"));
+    }
     let mut partial = BTreeSet::new();
     for object in expected.iter().chain([&actual]).flat_map(|it| &it.objects) {
         let parents = object.fields.keys().filter_map(|path| path.strip_suffix(PARTIAL)?.strip_suffix('.'));
         partial.extend(parents.map(|parent| format!("{}{parent}", object.id.kind)));
     }
-    let mut differences = Baseline::new(&expected.chunks(1).collect::<Vec<_>>(), None).compare(&actual);
+    let baseline = Baseline::new(&expected.chunks(1).collect::<Vec<_>>(), None);
+    let masked = baseline.masked().iter().map(|(id, field)| id.pattern(field.as_deref())).collect();
+    let mut differences = baseline.compare(&actual);
     differences.retain(|difference| match difference {
         Symptom::Field { object, field, actual, expected } if actual.is_none() || expected.is_none() => {
             !partial.iter().any(|parent| is_within(&format!("{}.{field}", object.kind), parent))
@@ -44,7 +53,7 @@ pub fn compare(references: &[PathBuf], trace: &Path, ignore: Vec<Ignore>) -> Res
         _ => true,
     });
     let objects = actual.mentioned().map(|object| &object.uid).collect::<BTreeSet<_>>().len();
-    Ok(Comparison { objects, differences, partial })
+    Ok(Comparison { objects, differences, partial, masked })
 }
 
 fn read(path: &Path, rules: &Rules) -> Result<Checkpoint, Error> {
@@ -92,8 +101,8 @@ fn rebuild(history: &[Effect], rules: &Rules) -> Option<Object> {
         }
     }
     let mut object = rules.reduce(object)?;
-    // A trace does not have the generation to compare it with.
-    object.fields.retain(|path, _| !path.ends_with(".observedGeneration"));
+    // A trace has no generation to compare with, and does not show whether the server has chosen a port.
+    object.fields.retain(|path, _| !path.ends_with(".observedGeneration") && !path.ends_with(".nodePort"));
     Some(object)
 }
 
@@ -102,7 +111,40 @@ fn parse(recorded: &str) -> Value {
     let mut parts = recorded.split("<masked ");
     let mut plain = parts.next().unwrap_or_default().to_owned();
     plain.extend(parts.flat_map(|part| ["<masked", part.trim_start_matches(|c: char| c.is_ascii_hexdigit())]));
-    serde_json::from_str(&plain).unwrap_or_else(|_| plain.into())
+    serde_json::from_str(&plain).ok().or_else(|| parse_cut(&plain)).unwrap_or_else(|| plain.into())
+}
+
+/// Returns the complete fields at the start of a map or a list that was cut.
+fn parse_cut(recorded: &str) -> Option<Value> {
+    let (start, digest) = recorded.rsplit_once("<cut ")?;
+    let (mut open, mut in_string, mut complete) = (String::new(), false, None);
+    let mut characters = start.char_indices();
+    while let Some((index, character)) = characters.next() {
+        match (character, in_string) {
+            ('\\', true) => _ = characters.next(),
+            ('"', _) => in_string = !in_string,
+            ('{', false) => open.push('}'),
+            ('[', false) => open.push(']'),
+            ('}' | ']', false) => _ = open.pop(),
+            (',', false) => complete = Some((index, open.chars().rev().collect::<String>())),
+            _ => {}
+        }
+    }
+    let (end, closing) = complete?;
+    let keyed = |(position, item): (usize, Value)| {
+        let key = item["name"].as_str().or(item["type"].as_str());
+        (key.map_or_else(|| position.to_string(), str::to_owned), item)
+    };
+    let mut fields = match serde_json::from_str(&format!("{}{closing}", &start[..end])).ok()? {
+        Value::Object(fields) => fields,
+        Value::Array(items) => items.into_iter().enumerate().map(keyed).collect(),
+        _ => return None,
+    };
+    fields.insert(PARTIAL.to_owned(), true.into());
+    if !is_volatile(start) && !start.contains("<masked") {
+        fields.insert(DIGEST.to_owned(), digest.trim_end_matches('>').into());
+    }
+    Some(fields.into())
 }
 
 enum Segment<'a> {
@@ -158,6 +200,7 @@ fn set(target: &mut Value, path: &[Segment<'_>], new: Option<Value>) -> Option<(
                 Segment::Position(position) => position.to_string(),
                 Segment::Item(_, id) => (*id).to_owned(),
             };
+            map.remove(DIGEST);
             return set(map.entry(key).or_insert(Value::Null), rest, new);
         }
         (Value::Array(list), Segment::Position(position)) => (list.len().min(*position), Value::Null, list),
@@ -203,6 +246,16 @@ mod tests {
         for (old, new) in specs.iter().flat_map(|old| specs.map(|new| (old, new))) {
             assert_eq!(rebuilt(&[old, new]), rebuilt(&[new]), "{old} to {new}");
         }
+    }
+
+    #[test]
+    fn a_uid_in_a_cut_value_neither_differs_nor_hides_other_fields() {
+        let job = |uid: u8, image: &str| {
+            let (uid, rest) = (format!("0000000{uid}-0000-4000-8000-000000000000"), "x".repeat(600));
+            rebuilt(&[&format!("{{template: {{a: {uid}, containers: [{{image: '{image}', z: {rest}}}]}}}}")])
+        };
+        assert_eq!(job(1, "a\",{"), job(2, "a\",{"));
+        assert_ne!(job(1, "right"), job(2, "wrong"));
     }
 
     #[test]

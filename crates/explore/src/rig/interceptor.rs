@@ -232,7 +232,7 @@ impl Handler for Interceptor {
         };
         let needs_container = matches!(info.subresource.as_str(), "exec" | "attach" | "portforward" | "proxy");
         // client-go tries a streaming list first, and falls back to an ordinary one.
-        let is_optional = info.resource == "events" || query.flag("sendInitialEvents");
+        let is_optional = info.resource == "events" || query.flag("sendInitialEvents") || query.get("dryRun").is_some();
         if !is_optional && (needs_container || matches!(response.status().as_u16(), 400 | 403 | 422)) {
             let request = format!("`{} {}` ({})", info.verb.name(), resource(&info), response.status());
             self.state().activity.rejected.insert(request);
@@ -256,8 +256,7 @@ impl State {
         let point = self.armed.as_ref().filter(|fault| !matches!(fault, Fault::Crash { .. }))?.trigger()?;
         let is_target = point.object.iter().all(|object| {
             let (namespace, name) = object.split_once('/').unwrap_or((&info.namespace, object));
-            // The name of a new object is in the body, as plain text in every encoding.
-            let is_created = info.name.is_empty() && memchr::memmem::find(body, name.as_bytes()).is_some();
+            let is_created = info.name.is_empty() && name_in(body).is_some_and(|it| it == name);
             namespace == info.namespace && (name == info.name || is_created || info.verb == Verb::DeleteCollection)
         });
         let is_due =
@@ -310,4 +309,34 @@ impl HeldWatch {
 
 fn resource(info: &RequestInfo) -> String {
     format!("{}/{}", info.resource, info.subresource).trim_end_matches('/').to_owned()
+}
+
+/// Returns the name in the body of a create.
+fn name_in(body: &[u8]) -> Option<String> {
+    let Some(envelope) = body.strip_prefix(b"k8s\0") else {
+        return Some(object::json::parse(body).ok().or_else(|| object::yaml::parse(body).ok())?.name().to_owned());
+    };
+    // The object follows its type. Its first field is the metadata, whose first field is the name.
+    let (object, _) = split_field(split_field(envelope)?.1)?;
+    String::from_utf8(split_field(split_field(object)?.0)?.0.to_vec()).ok()
+}
+
+/// Splits a protobuf message into the content of its first, length-delimited field, and the other fields.
+fn split_field(message: &[u8]) -> Option<(&[u8], &[u8])> {
+    let mut rest = message.get(1..)?;
+    let length = prost::decode_length_delimiter(&mut rest).ok()?;
+    rest.split_at_checked(length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_create_is_identified_by_its_own_name() {
+        let json = br#"{"data": {"name": "other"}, "metadata": {"name": "p"}}"#;
+        let protobuf = b"k8s\0\x0a\x04\x0a\x02v1\x12\x05\x0a\x03\x0a\x01p";
+        let names = [&json[..], protobuf, &protobuf[..14]].map(name_in);
+        assert_eq!(names.each_ref().map(Option::as_deref), [Some("p"), Some("p"), None]);
+    }
 }

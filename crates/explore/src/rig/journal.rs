@@ -4,6 +4,7 @@ use crate::perturbation::Point;
 use crate::state::{Checkpoint, Id, Object, Rules, differing, is_lock, items, text};
 use apiserver::registry::Stored;
 use bytes::Bytes;
+use confidential::Redactor;
 use futures_util::FutureExt;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +26,8 @@ pub(crate) struct Journal {
     pub commits: Vec<Commit>,
     /// The locks of leader elections.
     pub locks: BTreeSet<Key>,
+    /// The values of the Secrets, which other objects may copy.
+    pub secrets: Redactor,
     /// The steps, faults and failed writes.
     remarks: Vec<(Revision, Line)>,
 }
@@ -100,8 +103,8 @@ pub(crate) struct Activity {
 impl Journal {
     pub async fn open(store: &dyn Store, rules: Rules) -> Result<Journal, WatchError> {
         let watch = store.watch(&Range::prefix("/registry/"), store.revision()).await?;
-        let (objects, gone, stillborn, recent, commits, locks, remarks) = Default::default();
-        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, remarks })
+        let (objects, gone, stillborn, recent, commits, locks, secrets, remarks) = Default::default();
+        Ok(Journal { watch, rules, objects, gone, stillborn, recent, commits, locks, secrets, remarks })
     }
 
     /// Reads the writes since the last call. An error is permanent.
@@ -169,6 +172,11 @@ impl Journal {
         if event.value.is_none() {
             self.gone.insert(text(&value["metadata"]["uid"]).to_owned());
         }
+        if value["kind"] == "Secret"
+            && let Ok(secret) = object::json::parse(value.to_string().as_bytes())
+        {
+            self.secrets.note_secrets(&secret);
+        }
         let owners = items(&value["metadata"]["ownerReferences"]);
         let is_ownerless = !owners.is_empty() && owners.iter().all(|it| self.gone.contains(text(&it["uid"])));
         let Some(object) = self.rules.reduce(value).map(Arc::new) else { return };
@@ -182,6 +190,10 @@ impl Journal {
             Some(_) if event.value.is_none() => Effect::Deleted,
             Some(previous) if previous.fields == object.fields => return,
             Some(previous) => {
+                for (path, old, _) in differing(&previous.fields, &object.fields).filter(|_| !object.is_derived) {
+                    let old = old.and_then(Value::as_str);
+                    self.recent.replaced.extend(old.map(|old| (object.id.clone(), path.clone(), old.to_owned())));
+                }
                 let paths = differing(&object.fields, &previous.fields).map(|(path, ..)| &path[1..]);
                 Effect::Updated(paths.take(3).collect::<Vec<_>>().join(", "))
             }

@@ -1,9 +1,9 @@
 //! A shell command with all its descendants, and whether any of them wants a CPU.
 
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, kill_process_group, waitpid};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -11,6 +11,9 @@ use std::time::Duration;
 
 /// The unit of the times in `/proc`.
 const JIFFY: Duration = Duration::from_millis(10);
+
+/// Reads lists of processes. When its input ends, it kills those of the last list, and its own group.
+const GUARD: &str = "trap '' HUP INT TERM; pids=; while read line; do pids=$line; done; kill -9 $pids 0";
 
 /// A running command. Dropping it kills its process group and its descendants.
 pub(crate) struct Process {
@@ -21,6 +24,8 @@ pub(crate) struct Process {
     known: BTreeMap<i32, bool>,
     /// The newest process ID when `known` was updated.
     newest: Option<String>,
+    /// The members that the guard knows.
+    guarded: Vec<i32>,
     jiffies: u32,
 }
 
@@ -36,13 +41,16 @@ pub(crate) struct Load {
 impl Process {
     /// Starts a command whose output is appended to `log`.
     pub fn start(command: &str, kubeconfig: &Path, log: &Path) -> io::Result<Process> {
+        // The first process of a container may never reap the orphans of a killed shell.
+        #[cfg(target_os = "linux")]
+        rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
         let log = File::options().create(true).append(true).open(log)?;
         let shell = |script: &str, group: i32| {
             let mut shell = Command::new("/bin/sh");
             shell.args(["-c", script]).process_group(group).stdout(log.try_clone()?).stderr(log.try_clone()?);
             io::Result::Ok(shell)
         };
-        let guard = shell("trap '' HUP INT TERM; read _; kill -9 0", 0)?.stdin(Stdio::piped()).spawn()?;
+        let guard = shell(GUARD, 0)?.stdin(Stdio::piped()).spawn()?;
         let shell = shell(command, guard.id().cast_signed())?
             .stdin(Stdio::null())
             .env("KUBECONFIG", kubeconfig)
@@ -52,7 +60,7 @@ impl Process {
             .env_remove("KUBERNETES_SERVICE_HOST")
             .env_remove("KUBERNETES_SERVICE_PORT")
             .spawn()?;
-        Ok(Process { guard, shell, known: BTreeMap::new(), newest: None, jiffies: 0 })
+        Ok(Process { guard, shell, known: BTreeMap::new(), newest: None, guarded: Vec::new(), jiffies: 0 })
     }
 
     pub fn exit_status(&mut self) -> Option<ExitStatus> {
@@ -60,7 +68,12 @@ impl Process {
     }
 
     pub fn load(&mut self) -> Load {
-        let threads: Vec<Stat> = self.members().into_iter().flat_map(threads).collect();
+        let members = self.members();
+        if let Some(guard) = self.guard.stdin.as_mut().filter(|_| members != self.guarded) {
+            let _ = writeln!(guard, "{}", members.iter().map(i32::to_string).collect::<Vec<_>>().join(" "));
+        }
+        self.guarded = members;
+        let threads: Vec<Stat> = self.guarded.iter().copied().flat_map(threads).collect();
         let jiffies = threads.iter().map(|thread| thread.jiffies).sum();
         let previous = std::mem::replace(&mut self.jiffies, jiffies);
         let is_busy = threads.iter().any(|thread| matches!(thread.state, 'R' | 'D'));
@@ -99,6 +112,9 @@ impl Drop for Process {
             std::thread::sleep(JIFFY);
         }
         let _ = (self.shell.kill(), self.shell.wait(), self.guard.wait());
+        for orphan in self.members().into_iter().filter_map(Pid::from_raw) {
+            let _ = waitpid(Some(orphan), WaitOptions::NOHANG);
+        }
     }
 }
 

@@ -13,6 +13,8 @@ pub(crate) struct Checkpoint {
     pub objects: Vec<Arc<Object>>,
     pub created: Vec<Arc<Object>>,
     pub deleted: Vec<Arc<Object>>,
+    /// The strings that updates have replaced, with their objects and paths.
+    pub replaced: BTreeSet<(Id, String, String)>,
 }
 
 impl Checkpoint {
@@ -40,6 +42,7 @@ struct View {
     created: BTreeMap<Id, usize>,
     /// The deleted data-bearing objects.
     deleted: BTreeSet<Id>,
+    replaced: BTreeSet<(Id, String, String)>,
 }
 
 impl Baseline {
@@ -74,6 +77,7 @@ impl Baseline {
             let expected = self.runs.iter().map(created).max().unwrap_or_default();
             symptoms.extend((actual > expected).then(|| Symptom::Created { object: id.clone(), actual, expected }));
         }
+        symptoms.extend(self.unfinished(&steps, before, &actual));
         symptoms.extend(self.regenerated(steps, before, &actual));
         // A wrong status is usually the consequence of another symptom.
         let is_status = |it: &Symptom| matches!(it, Symptom::Field { field, .. } if is_within(field, "status"));
@@ -107,6 +111,32 @@ impl Baseline {
             }
         }
         masked
+    }
+
+    /// Finds the random strings that are empty, or still have a placeholder or an old value that every reference replaces.
+    fn unfinished(&self, steps: &Range<usize>, before: &Checkpoint, actual: &View) -> Vec<Symptom> {
+        let (before, mut symptoms) = (View::new(before, &self.names), Vec::new());
+        for (id, (path, value)) in actual.fields.iter().flat_map(|(id, fields)| fields.iter().map(move |it| (id, it))) {
+            let finals: BTreeSet<&str> =
+                self.runs.iter().filter_map(|run| run[steps.end - 1].get(id, path)?.as_str()).collect();
+            // A number may be a counter, which can stop at any value.
+            let Some(text) =
+                value.as_str().filter(|it| finals.len() > 1 && !finals.contains(it) && it.parse::<f64>().is_err())
+            else {
+                continue;
+            };
+            let entry = (id.clone(), path.clone(), text.to_owned());
+            let replaces = |run: &Vec<View>| run[..steps.end].iter().any(|view| view.replaced.contains(&entry));
+            let renews =
+                |run: &Vec<View>| run[steps.start.saturating_sub(1)].get(id, path) != run[steps.end - 1].get(id, path);
+            let is_old =
+                id.builtin_kind() == "Secret" && before.get(id, path) == Some(value) && self.runs.iter().all(renews);
+            if text.is_empty() || is_old || self.runs.iter().all(replaces) {
+                let (actual, expected) = (Some(value.to_string()), Some("a newly generated value".to_owned()));
+                symptoms.push(Symptom::Field { object: id.clone(), field: shown(path), actual, expected });
+            }
+        }
+        symptoms
     }
 
     /// Finds the values of Secrets that have changed during steps in which every reference keeps them.
@@ -154,6 +184,8 @@ impl View {
                 view.deleted.insert(id);
             }
         }
+        view.replaced =
+            checkpoint.replaced.iter().map(|(id, path, old)| (aliases.id(id), path.clone(), old.clone())).collect();
         view
     }
 
@@ -183,6 +215,8 @@ fn compare_objects(actual: &View, expected: &[&View]) -> Vec<Symptom> {
         let Some(first) = peers.first().filter(|_| peers.len() > 1 || expected.len() == 1) else { continue };
         for (path, actual, expected) in differing(fields, first) {
             let is_required = match actual {
+                // The references never finished the reconciliation that would also clear an earlier error.
+                _ if is_within(path, ".status.conditions") && expected.is_some_and(|it| it == "Unknown") => false,
                 None => peers.iter().all(|peer| peer.contains_key(path)),
                 Some(_) => peers.iter().all(|peer| peer.get(path) == expected),
             };
@@ -243,13 +277,15 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Parses words of the form `KIND/NAME=VALUE`. A leading `+` or `-` records a creation or a deletion instead.
+    /// Parses words of the form `KIND/NAME=VALUE`. A leading `+` or `-` records a creation or a deletion instead,
+    /// and `=NEW=OLD` an update.
     fn checkpoint(words: &str) -> Checkpoint {
         let mut checkpoint = Checkpoint::default();
         for word in words.split_whitespace() {
             let parts: Vec<&str> = word.trim_start_matches(['+', '-']).split(['/', '=']).collect();
             let metadata = json!({"name": parts[1], "uid": parts[1]});
             let object = json!({"kind": parts[0], "metadata": metadata, "data": {"key": parts.get(2)}});
+            checkpoint.replaced.extend(parts.get(3).map(|old| (Id::of(&object), ".data.key".into(), (*old).into())));
             let list = match &word[..1] {
                 "+" => &mut checkpoint.created,
                 "-" => &mut checkpoint.deleted,
@@ -275,8 +311,15 @@ mod tests {
             ("> Db/a=2020-01-01T00:00:00Z Event/a", "> Db/a=2021-01-01T00:00:00Z", ""),
             ("> Secret/db-#", "> Secret/db-# Secret/db-x", "Secret db-* exists twice instead of once"),
             ("> Secret/db-#", "> Secret/db-# +Secret/db-x -Secret/db-x", ""),
-            ("> Secret/db-# Db/a=db-#", "> Secret/db-# Db/a=db-x", r#"Db a has data.key: "db-x" instead of "db-*""#),
+            (
+                "> Secret/db-# Db/a=db-#",
+                "> Secret/db-# Db/a=db-x",
+                r#"Db a has data.key: "db-x" instead of the name of an existing "db-*""#,
+            ),
             ("> Secret/a=#", "> Secret/a", "Secret a lacks data.key"),
+            ("> Secret/a=#", "> Secret/a=", r#"Secret a has data.key: "" instead of a newly generated value"#),
+            ("> Db/a=#=todo", "> Db/a=todo", r#"Db a has data.key: "todo" instead of a newly generated value"#),
+            ("> Db/a=#=1", "> Db/a=1", ""),
             ("> Secret/a", ">", "Secret a is missing"),
             (">", "> Secret/a", "Secret a is left behind"),
             (">", "> +Secret/a -Secret/a", ""),
@@ -296,6 +339,22 @@ mod tests {
         let baseline = Baseline::new(&[&bad, &good, &good], None);
         assert_eq!(baseline.judge(0..1, &good[0], &bad[0])[0].to_string(), "Secret b is left behind");
         assert_eq!(baseline.masked().len(), 1);
+    }
+
+    #[test]
+    fn a_missed_rotation_is_found() {
+        let symptom = judge("Secret/a=# > Secret/a=new#", None, "Secret/a=# > Secret/a=#");
+        assert!(symptom.ends_with("instead of a newly generated value"), "{symptom}");
+    }
+
+    #[test]
+    fn a_condition_that_the_references_leave_unknown_is_not_required() {
+        let run = |status| {
+            let object = json!({"metadata": {}, "status": {"conditions": [{"type": "Ready", "status": status}]}});
+            [Checkpoint { objects: vec![Rules::default().reduce(object).unwrap().into()], ..Checkpoint::default() }]
+        };
+        let symptoms = |expected| Baseline::new(&[&run(expected)], None).compare(&run("False")[0]).len();
+        assert_eq!(["Unknown", "True"].map(symptoms), [0, 1]);
     }
 
     #[test]

@@ -31,7 +31,8 @@ const INCIDENTAL_PARTS: [&str; 6] =
 /// Matches UIDs and times.
 static VOLATILE: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let time = r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?";
-    Regex::new(&format!("(?-u)[0-9a-f]{{8}}(-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}|{time}")).ok()
+    let http_time = r"\w{3}, \d\d \w{3} \d{4} \d\d:\d\d(:\d\d)?";
+    Regex::new(&format!("(?-u)[0-9a-f]{{8}}(-[0-9a-f]{{4}}){{3}}-[0-9a-f]{{12}}|{time}|{http_time}")).ok()
 });
 /// The key of the digests that replace confidential values. It exists only in memory.
 static MASK_KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -55,6 +56,11 @@ impl Id {
     /// Returns `NAMESPACE/NAME`, or the name of a cluster-scoped object.
     pub(crate) fn path(&self) -> String {
         format!("{}/{}", self.namespace, self.name).trim_matches('/').to_owned()
+    }
+
+    /// Returns the object, or one of its fields, in the syntax of `--ignore`.
+    pub(crate) fn pattern(&self, field: Option<&str>) -> String {
+        format!("{}/{}{}", self.kind, self.path(), field.map(|field| format!(":{field}")).unwrap_or_default())
     }
 
     /// Returns the kind, or an empty string for a custom resource, which can have the name of a built-in kind.
@@ -147,6 +153,11 @@ pub(crate) fn is_lock(object: &Value) -> bool {
         || object["metadata"]["annotations"]["control-plane.alpha.kubernetes.io/leader"].is_string()
 }
 
+/// Returns whether a text contains a UID or a time.
+pub(crate) fn is_volatile(text: &str) -> bool {
+    VOLATILE.as_ref().is_some_and(|volatile| volatile.is_match(text))
+}
+
 fn is_derived(id: &Id, metadata: &Value) -> bool {
     let is_workload = |owner: &Value| matches!(text(&owner["apiVersion"]), "apps/v1" | "batch/v1");
     match id.builtin_kind() {
@@ -178,7 +189,10 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
                     ("observedGeneration", inner) if inner == place.generation => *inner = "current".into(),
                     // The reason and the message describe the last transition, which depends on history.
                     ("conditions", Value::Object(conditions)) if in_status => {
-                        conditions.values_mut().for_each(|condition| *condition = condition["status"].clone());
+                        conditions
+                            .values_mut()
+                            .filter(|it| it.is_object())
+                            .for_each(|condition| *condition = condition["status"].clone());
                     }
                     _ => {}
                 }
@@ -192,7 +206,7 @@ fn normalize(value: &mut Value, mut place: Place<'_>) {
                 list.sort_by_cached_key(Value::to_string);
             }
         }
-        Value::String(text) => {
+        Value::String(text) if !text.is_empty() => {
             if let Some(volatile) = VOLATILE.as_ref().filter(|_| text.len() > 18) {
                 *text = volatile.replace_all(text, "*").into_owned();
             }

@@ -1,6 +1,7 @@
 //! The ways in which a run can differ from its references.
 
 use super::Id;
+use confidential::Redactor;
 use serde::Serialize;
 use std::fmt;
 
@@ -38,6 +39,16 @@ impl Symptom {
         }
     }
 
+    /// Removes the values that were copied from Secrets.
+    pub(crate) fn redact(&mut self, secrets: &Redactor) {
+        let texts = match self {
+            Symptom::Field { actual, expected, .. } => [actual.as_mut(), expected.as_mut()],
+            Symptom::StepFailed { message, .. } => [Some(message), None],
+            _ => return,
+        };
+        texts.into_iter().flatten().for_each(|text| *text = secrets.redact(text));
+    }
+
     /// Returns whether waiting cannot repair it.
     pub(crate) fn is_final(&self) -> bool {
         matches!(self, Symptom::Deleted { .. } | Symptom::Created { .. })
@@ -70,6 +81,13 @@ impl fmt::Display for Symptom {
             }
             Symptom::Mismatch { object, field, other } => write!(f, "{object} disagrees with {other} about {field}"),
             Symptom::Field { object, field, actual, expected } => match (actual.as_deref(), expected.as_deref()) {
+                (Some(actual), Some(expected)) if expected.ends_with("-*\"") && !actual.contains('*') => {
+                    write!(
+                        f,
+                        "{object} has {field}: {} instead of the name of an existing {expected}",
+                        excerpt(actual, "")
+                    )
+                }
                 (Some(actual), Some(expected)) => {
                     let [actual, expected] = [excerpt(actual, expected), excerpt(expected, actual)];
                     write!(f, "{object} has {field}: {actual} instead of {expected}")

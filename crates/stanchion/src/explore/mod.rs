@@ -176,9 +176,17 @@ fn catch_signals() -> std::io::Result<tokio::runtime::Runtime> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_io().build()?;
     let _context = runtime.enter();
     crate::process::prepare()?;
-    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+    let hangup = (!ignores_hangup()).then(SignalKind::hangup);
+    for kind in [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::quit()].into_iter().chain(hangup) {
         let mut signal = signal(kind)?;
         runtime.spawn(async move { IS_INTERRUPTED.fetch_or(signal.recv().await.is_some(), Ordering::Relaxed) });
     }
     Ok(runtime)
+}
+
+/// Returns whether this process was started by `nohup`.
+fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    mask.is_some_and(|mask| mask & 1 == 1)
 }

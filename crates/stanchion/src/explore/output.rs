@@ -45,7 +45,10 @@ pub(super) fn publish(report: &Report, directory: &Path, format: Format) -> Resu
     for finding in &report.findings {
         let yaml = finding.replay.to_yaml()?;
         // An earlier replay file may have become a regression test, so it is never replaced.
-        let is_free = |path: &PathBuf| !path.exists() || fs::read_to_string(path).is_ok_and(|text| text == yaml);
+        let is_free = |path: &PathBuf| {
+            ["yaml", "html", "log"].iter().all(|it| !path.with_extension(it).exists())
+                || fs::read_to_string(path).is_ok_and(|text| text.ends_with(&yaml))
+        };
         let replay =
             (1..u32::MAX).map(|number| directory.join(format!("{number}.yaml"))).find(is_free).unwrap_or_default();
         let saved =
@@ -95,7 +98,13 @@ impl Saved<'_> {
             file.commit()
         };
         fs::create_dir_all(directory)?;
-        save(&self.replay, 0o644, yaml.as_bytes())?;
+        if !self.replay.exists() {
+            save(
+                &self.replay,
+                0o644,
+                format!("# {}\n{yaml}", self.finding.summary.replace(|c: char| !c.is_ascii_graphic(), " ")).as_bytes(),
+            )?;
+        }
         save(&self.log, 0o600, &fs::read(self.finding.log())?)?;
         Ok(save(&self.timeline, 0o600, console::saved_timeline(self.finding.trace())?.as_bytes())?)
     }

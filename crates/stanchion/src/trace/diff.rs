@@ -35,6 +35,12 @@ pub(super) fn run(args: Args) -> Result<bool, Failure> {
     if !comparison.partial.is_empty() {
         note!("warning: the traces have only parts of {}", joined(&comparison.partial, ", "));
     }
+    if !comparison.masked.is_empty() {
+        note!(
+            "masked {} between the references, which -o json lists",
+            counted(comparison.masked.len() as u64, "difference")
+        );
+    }
     if args.output == Output::Json {
         print_json(&comparison)?;
     } else {
