@@ -145,6 +145,7 @@ impl Walk<'_> {
                     return self.found.kustomizations.push(path);
                 }
                 Some(_) => {}
+                None if std::fs::read_to_string(&path).is_ok_and(|text| super::foreign::is_template(&text)) => {}
                 // Reading it as a manifest reports the syntax error.
                 None => is_optional = false,
             }

@@ -29,17 +29,19 @@ pub(super) fn files(
 fn partial_files(used: &HashSet<&Path>, manifests: &[&Manifest]) -> HashSet<PathBuf> {
     let located = manifests.iter().map(|manifest| (canonical(manifest.file()), *manifest));
     let (bases, mut others): (Vec<_>, Vec<_>) = located.partition(|(file, _)| used.contains(file.as_path()));
-    others.retain(|(file, _)| file.parent().and_then(kustomization_file).is_some());
-    let is_partial = |manifest: &Manifest| {
+    others.retain(|(file, _)| file.ancestors().skip(1).take(3).any(|it| kustomization_file(it).is_some()));
+    let is_partial = |file: &Path, manifest: &Manifest| {
+        let is_beside = file.parent().and_then(kustomization_file).is_some();
         let leaves = crate::field::leaves("", &manifest.value);
         let mut namesakes =
             bases.iter().filter(|(_, base)| (base.kind(), base.name()) == (manifest.kind(), manifest.name()));
         leaves.iter().any(|(path, _)| path.ends_with("$patch"))
             || ["Deployment", "StatefulSet", "DaemonSet"].contains(&manifest.kind())
                 && manifest.value.at(&["spec", "selector"]).is_none()
-            || namesakes.any(|(_, base)| crate::field::leaves("", &base.value).len() > leaves.len())
+                && (is_beside || manifest.value.at(&["spec", "template", "metadata", "labels"]).is_none())
+            || is_beside && namesakes.any(|(_, base)| crate::field::leaves("", &base.value).len() > leaves.len())
     };
-    others.into_iter().filter(|(_, manifest)| is_partial(manifest)).map(|(file, _)| file).collect()
+    others.into_iter().filter(|(file, manifest)| is_partial(file, manifest)).map(|(file, _)| file).collect()
 }
 
 /// Returns the files in lines such as `# - a.yaml` and `#- path: a.yaml`.

@@ -255,6 +255,9 @@ fn charts_are_rendered_with_their_values() {
     repository.expect("", 0, &["the chart needs values"]);
     repository.write("shop/templates/budget.yaml", "{{ .Values.imgae.tag }}");
     repository.expect("", 1, &["nil pointer"]);
+    repository.write("shop/values.yaml", "http: 80\nhost:");
+    repository.write("shop/templates/budget.yaml", "{{ upper .Values.host }}");
+    repository.expect("", 0, &["the chart needs values"]);
     repository.write("shop/templates/budget.yaml", "{{ if }}");
     repository.expect("", 1, &["error: helm failed: parse error"]);
 }

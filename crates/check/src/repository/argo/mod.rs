@@ -143,6 +143,7 @@ impl Source<'_> {
         let written = text(self.value, &["path"]);
         if let Some(reason) = self.git(self.value).mismatch {
             self.skip(Gap::OtherRepository, "path", reason, build);
+            build.releases.extend(path.join("Chart.yaml").is_file().then(|| (self.owner.identity(), false)));
             build.configured_charts.insert(path);
             return None;
         }

@@ -40,6 +40,7 @@ pub(super) fn excuse(
             || mentions(&["execution error at", "nil pointer"])
             || cause.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(|word| word == key)
     };
+    let is_absent = mentions(&["got interface {}", "invalid value; expected"]);
     let is_deliberate = mentions(&["execution error"]);
     let needs_version = mentions(&["requires kubeVersion"]) || is_deliberate && follows(chart, cause, ".KubeVersion");
     let needs_api = is_deliberate && (mentions(&[" CRD"]) || follows(chart, cause, ".APIVersions.Has"));
@@ -51,7 +52,7 @@ pub(super) fn excuse(
         () if is_declared && needs_version && context.sources.versions.is_empty() => {
             Some((Gap::KubernetesVersion, "the chart is for another Kubernetes version"))
         }
-        () if !is_declared && demands_value && release.values.is_empty() => {
+        () if !is_declared && (demands_value || is_absent && has_null_default(chart)) && release.values.is_empty() => {
             Some((Gap::UnknownValues, "the chart needs values; see --values"))
         }
         () if release.lacks_values && !has_wrong_value
@@ -65,6 +66,10 @@ pub(super) fn excuse(
         }
         () => None,
     }
+}
+
+fn has_null_default(chart: &Path) -> bool {
+    field::leaves("", &super::read(&chart.join("values.yaml"))).iter().any(|(_, value)| value.is_null())
 }
 
 /// Returns the keys of the values that are wholly unknown, so that even their type is.

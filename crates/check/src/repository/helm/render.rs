@@ -42,6 +42,9 @@ pub(in crate::repository) fn render(context: &Context<'_>, release: &Release, ve
             &mut build.configured_charts
         };
         charts.extend(release.directory().cloned());
+    } else if release.lacks_values && !release.is_inferred {
+        // The defaults only stand in for releases that are counted elsewhere.
+        build.gaps.clear();
     } else if !release.directory().is_some_and(|chart| is_library(chart)) {
         let identity =
             format!("{} {} {} {:?}", release.chart_name(context), release.name, release.namespace, release.label());

@@ -328,10 +328,12 @@ fn helmfiles_and_unused_parts_of_overlays_are_no_errors() {
     let repository = Repository::new(&super::BASE);
     repository.write("overlay/kustomization.yaml", "resources: [../base]\nbuildMetadata: [managedByLabel]");
     repository.write("root.jsonnet", "{}");
-    repository.write("overlay/controller.yaml", &object("apps/v1", "Deployment", "web", "spec: {replicas: 2}"));
+    repository.write("overlay/more/controller.yaml", &object("apps/v1", "Deployment", "web", "spec: {replicas: 2}"));
     repository.write("extra/kustomization.yaml", "{kind: Component, metadata: {name: a}, namePrefix: a}");
     repository.write("helmfile.yaml", "releases:\n- apiVersion: v1\n  {{- range $key, $value := .a }}\n");
     assert!(repository.reports(".", &[]).contains("2 inputs of a plugin or another tool"));
+    repository.write("skeleton/kustomization.yaml", "kind: Kustomization\nnamespace: {{ .name }}-system");
+    repository.reports(".", &["warning: not checked: a template"]);
 }
 
 #[test]
