@@ -17,12 +17,12 @@ use apiserver::webhooks::conversion::WebhookConverter;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::Client;
-use controllers::{Context, Running, Settings, Simulated};
+use controllers::{Context, InProcess, Running, Settings, Simulated};
 use http_body_util::BodyExt;
 use serde_json::json;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use store::{Embedded, Expect, Store, Write};
 use tokio::sync::watch;
@@ -49,7 +49,7 @@ pub(crate) struct Cluster {
     pub client: Client,
     pub operator_kubeconfig: PathBuf,
     pub user_kubeconfig: PathBuf,
-    _controllers: Vec<Running>,
+    _controllers: (Vec<Running>, Arc<InProcess>),
     _serving: watch::Sender<bool>,
 }
 
@@ -87,7 +87,9 @@ impl Cluster {
         let delay = Duration::from_millis(100);
         let simulated = Simulated { pod_start: delay, pod_run: delay, ..Simulated::default() };
         let settings = Settings { root_ca: environment.authority.clone(), simulated, ..Settings::default() };
-        let running = controllers::start(&Context::new(server.clone(), settings), |_| true);
+        let transport = Arc::new(InProcess::controller_manager(server.clone()));
+        let context = Context::new(server, settings).wrap_transport(|_| Arc::new(Borrowed(Arc::downgrade(&transport))));
+        let running = (controllers::start(&context, |_| true), transport);
         let user = UserInfo { name: USER.to_owned(), groups: vec![auth::MASTERS.to_owned()], ..UserInfo::default() };
         let client = Client::new(Arc::new(AsUser(interceptor.clone(), user.authenticated()))).with_user_agent(USER);
         Ok(Cluster {
@@ -98,6 +100,16 @@ impl Cluster {
             _controllers: running,
             _serving: serving,
         })
+    }
+}
+
+/// The transport of the controllers. Their caches refer to each other, and must not keep the server of a past run alive.
+struct Borrowed(Weak<InProcess>);
+
+impl client::Transport for Borrowed {
+    fn send(&self, request: http::Request<bytes::Bytes>) -> client::BoxFuture<'_, client::Result<client::Response>> {
+        let transport = self.0.upgrade().ok_or_else(|| client::Error::Transport("the run has ended".to_owned()));
+        Box::pin(async move { transport?.send(request).await })
     }
 }
 

@@ -25,15 +25,17 @@ impl Names {
     }
 
     pub fn aliases<'a>(&self, objects: impl Iterator<Item = &'a Object>) -> Aliases {
-        let mut aliases = BTreeMap::new();
+        let (mut aliases, mut generated) = (BTreeMap::new(), Vec::new());
         for object in objects {
             let unstable = self.unstable(&object.id);
             if self.patterns.contains(&unstable.id(&object.id)) {
                 aliases.extend(unstable.0);
-            } else if let Some(word) = words(&object.id).last().filter(|_| object.has_generated_name) {
-                aliases.insert(word.to_owned(), format!("{}*", &word[..word.len().saturating_sub(5)]));
+            }
+            if let Some(word) = words(&object.id).last().filter(|_| object.has_generated_name) {
+                generated.push((word.to_owned(), format!("{}*", &word[..word.len().saturating_sub(5)])));
             }
         }
+        aliases.extend(generated);
         Aliases(aliases)
     }
 
