@@ -1,6 +1,6 @@
 //! Namespaces of tenants: who may make them, whose they are, and what is in them.
 
-use crate::common::{Fixture, TR, tr};
+use crate::common::{Fixture, HELD, TR, tr};
 use client::Client;
 use object::{Value, map};
 
@@ -171,4 +171,21 @@ async fn a_new_namespace_gets_its_objects_and_nothing_else_is_looked_at() {
     let after = f.until(TR, "solar-a", "r", |o| o.is_some_and(|o| size(o) == Some(3))).await;
     assert_eq!(size(&before), Some(2));
     assert_eq!(after.at(&["status", "conditions"]), before.at(&["status", "conditions"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_create_is_rejected_if_its_namespace_is_deleted_during_admission() {
+    let f = Fixture::new().await;
+    make(&f.client, "brief", None).await.unwrap();
+    f.hold();
+    let late = format!(
+        "{{apiVersion: v1, kind: ConfigMap, metadata: {{name: late, namespace: brief, annotations: {{{HELD}: ''}}}}}}"
+    );
+    let (created, ()) = tokio::join!(f.try_apply(&late), async {
+        f.until_held(1).await;
+        f.delete("Namespace", "", "brief").await;
+        f.release();
+    });
+    assert!(created.unwrap_err().has_cause("NamespaceTerminating"));
+    assert_eq!(f.find("ConfigMap", "brief", "late").await, None);
 }

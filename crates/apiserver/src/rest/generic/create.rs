@@ -158,6 +158,8 @@ async fn store_named(
             let verdict = deadline::bound(request.admission.validate(attributes, Some(&sent), &mut warnings)).await;
             request.warnings.extend(warnings);
             verdict?;
+            // A webhook can outlast the deletion of the namespace, whose successor would then inherit the object.
+            write::check_namespace_accepts(request, &name).await?;
         }
         if attempt == 1 {
             let plugin_attributes = write::plugin_attributes(request, Part::Main, options.dry_run, None);
