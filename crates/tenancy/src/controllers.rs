@@ -113,6 +113,7 @@ impl Controllers {
             rules: Default::default(),
             account_locks: Default::default(),
             hostname_locks: Default::default(),
+            metadata_locks: Default::default(),
             ingresses: Default::default(),
             lacks_admission: false.into(),
             schema_warnings: Default::default(),

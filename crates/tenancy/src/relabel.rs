@@ -99,6 +99,7 @@ impl Relabeler {
         };
         let withdrawn = is_abandoned.then(|| Keys::unrecorded(namespace));
         if let Some(keys) = &withdrawn {
+            let _turn = self.shared.metadata_locks.lock(name).await;
             rule_status::update_objects(client, name, keys, &Tenant::default(), &[]).await?;
         }
         let finish = |latest: &Value| -> Result<Option<Patch>, Error> {

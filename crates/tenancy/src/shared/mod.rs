@@ -64,6 +64,8 @@ pub(crate) struct Shared {
     /// By the namespace of a ServiceAccount whose write waits for the caches.
     pub account_locks: Locks,
     pub hostname_locks: Locks,
+    /// Held, by namespace, while a Tenant's metadata is applied to the objects there or withdrawn from them.
+    pub metadata_locks: Locks,
     /// Opened by the first collision check. The number is the highest resource version that the cache has held.
     pub ingresses: OnceLock<(Arc<Cache>, Arc<AtomicU64>)>,
     /// Set when the API server is known not to call admission.

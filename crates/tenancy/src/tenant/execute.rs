@@ -116,6 +116,12 @@ impl<'a> Execution<'a> {
             None => configuration.namespace.clone(),
         };
         if let Some(publication) = &configuration.publication {
+            // The next Tenant of the namespace must not withdraw keys that this one is still about to apply.
+            let _turn = self.shared.metadata_locks.lock(namespace.name()).await;
+            if publication.updates_objects {
+                self.confirmed.remove(namespace.name());
+                self.confirm_namespace(namespace.name()).await?;
+            }
             publication.execute(self.shared, &self.kinds.rule_statuses, self.tenant).await?;
         }
         self.annotated.extend(configuration.is_annotated.then_some(namespace));
