@@ -98,6 +98,8 @@ pub struct History {
     pub retained_claims: BTreeSet<String>,
     /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
     unowned: BTreeSet<String>,
+    /// The Applications whose labels have changed since their spec last did. That creates no version.
+    relabelled: BTreeSet<String>,
 }
 
 /// The annotation that requests the RoleBindings of a tenant's user, as a path in a view.
@@ -112,10 +114,18 @@ impl History {
         }
     }
 
-    /// Notes the namespaces that get no owner reference. They outlive their Tenant as orphaned ones do.
+    /// Notes relabelled Applications, and the namespaces that get no owner reference. Those outlive their Tenant as orphaned ones do.
     pub fn note_commit(&mut self, state: &State, Commit { id, before, after }: &Commit) {
         let [old, new] = [before, after].map(|object| object.as_deref().map_or("", |it| label(it, TENANT)));
-        if id.kind == "Namespace" && old != new {
+        if id.kind == "Application" {
+            let changes =
+                |path| before.as_deref().map(|it| it.pointer(path)) != after.as_deref().map(|it| it.pointer(path));
+            if changes("/spec") {
+                self.relabelled.remove(&id.name);
+            } else if changes("/metadata/labels/release") {
+                self.relabelled.insert(id.name.clone());
+            }
+        } else if id.kind == "Namespace" && old != new {
             self.unowned.remove(&id.name);
             if !new.is_empty() && state.get(&Id::new("Tenant", new)).is_none_or(is_terminating) {
                 self.unowned.insert(id.name.clone());
@@ -156,6 +166,12 @@ impl History {
         if !is_requested(fresh) {
             let users: Vec<Value> = actual.values_mut().filter_map(|fields| fields.remove(TENANT_USER)).collect();
             actual.retain(|id, fields| id.kind != "RoleBinding" || !fields.values().any(|it| users.contains(it)));
+        }
+        for fields in actual.values_mut().chain(fresh.values_mut()) {
+            let application = fields.get(".labels.app.oam.dev/name").and_then(Value::as_str);
+            if application.is_some_and(|name| self.relabelled.contains(name)) {
+                fields.remove(".labels.release");
+            }
         }
         for name in &self.unowned {
             if let Some(fields) = fresh.get_mut(&Id::new("Namespace", name)) {
