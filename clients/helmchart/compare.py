@@ -34,6 +34,7 @@ DIFFERENCES = {
     "interrupted": "Helm is killed. Its user has to remove the pending revision; the manager marks it as failed by itself.",
     "reinstalled": "An installation fails before it writes an object. `helm upgrade --install` would skip its hooks; the manager installs again.",
     "never installed": "Such a release is deleted. Helm runs its delete hooks; Stanchion does not.",
+    "restored": "A rollback names the version that an atomic upgrade has just restored. Helm runs its hooks again; Stanchion does not.",
     "hook claim": "An installation is repeated. Helm deletes and recreates a claim that is a hook; Stanchion retains it.",
 }
 SERVER = ["--in-memory", "--workloads=simulated", "--simulated-pod-start=20ms", "--simulated-pod-run=50ms"]
@@ -193,6 +194,7 @@ class Sequence:
         self.exists = self.has_failed = False
         # The claims and Secrets that only Helm has deleted.
         self.spared: set[str] = set()
+        self.restored: Success | None = None
         for side in [self.ours, self.theirs]:
             side.cluster.apply(new("Namespace", namespace))
 
@@ -256,12 +258,15 @@ class Sequence:
             self.counts["spared"] += len(dropped - self.spared)
             self.spared |= dropped
         self.exists = True
+        self.restored = self.successes[-1] if deploy.is_atomic else None
         self.conclude(self.theirs.start(*command), deploy.fault in ("", "kill"), is_repeated)
 
     def roll_back(self, target: Success) -> None:
         self.note("rollback", target)
         self.ours.run(stanchion(), "app", "rollback", "app", f"--to={target.app_revision}")
-        self.conclude(self.theirs.start(os.environ["HELM"], "rollback", "shop", str(target.helm_revision)), True)
+        is_restored, self.restored = target == self.restored, None
+        self.counts["restored"] += is_restored
+        self.conclude(self.theirs.start(os.environ["HELM"], "rollback", "shop", str(target.helm_revision), *["--no-hooks"] * is_restored), True)
 
     def delete(self) -> None:
         self.note("deletion", "")
