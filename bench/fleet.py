@@ -312,8 +312,8 @@ def server(binary: str) -> Iterator[Cluster]:
             with socket.socket() as probe:
                 return kubeconfig.exists() and probe.connect_ex(("127.0.0.1", port)) == 0
 
-        # The requests of built-in controllers would count as the manager's.
-        flags = ["--in-memory", f"--data-dir={directory}", f"--listen=127.0.0.1:{port}", "--controllers=namespace-controller"]
+        # The requests of built-in controllers would count as the manager's. A confined replication needs the aggregated roles.
+        flags = ["--in-memory", f"--data-dir={directory}", f"--listen=127.0.0.1:{port}", "--controllers=namespace-controller,clusterrole-aggregation-controller"]
         with running(binary, "server", *flags):
             until("the server", is_listening, seconds=60)
             yield Cluster(kubeconfig)
