@@ -31,7 +31,7 @@ const CHANGING: [&str; 3] = ["/registry/pods/", "/registry/services/", "/registr
 
 /// Counts for quotas; the keys are theirs.
 pub struct ResourceQuotas {
-    context: Context,
+    context: Arc<Context>,
     /// The quotas of which less was counted than they say: in which version, and since when.
     doubted: Mutex<HashMap<String, (String, Instant)>>,
     /// Follows all writes while there are quotas.
@@ -44,13 +44,15 @@ impl Controller for ResourceQuotas {
     fn new(wiring: &mut Wiring) -> Self {
         let quotas = wiring.cache(&RESOURCE_QUOTAS);
         let following: Arc<Mutex<Option<Running>>> = Arc::default();
-        let context = wiring.context().clone();
+        let context = Arc::new(wiring.context().clone());
+        // The handler outlives the controller, and must not keep the server alive.
+        let borrowed = Arc::downgrade(&context);
         let (slot, held) = (Arc::downgrade(&following), quotas.clone());
         wiring.on(&quotas, move |change, queue| {
             if !change.is_deletion() {
                 queue.add(change.key());
             }
-            let Some(slot) = slot.upgrade() else { return };
+            let Some((slot, context)) = slot.upgrade().zip(borrowed.upgrade()) else { return };
             let mut slot = slot.lock();
             if held.is_empty() {
                 *slot = None;
@@ -58,7 +60,7 @@ impl Controller for ResourceQuotas {
                 *slot = Some(follow(&context, &held, queue));
             }
         });
-        ResourceQuotas { context: wiring.context().clone(), doubted: Mutex::default(), _following: following }
+        ResourceQuotas { context, doubted: Mutex::default(), _following: following }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
