@@ -10,6 +10,7 @@ mod id;
 mod known;
 mod oracle;
 mod outcome;
+mod output;
 mod run;
 mod scenario;
 mod session;
@@ -20,10 +21,11 @@ mod world;
 
 use clap::Parser;
 use outcome::Outcome;
+use output::Output;
 use scenario::{Scenario, Step};
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// A failure of the simulator itself, which is only printed.
@@ -59,8 +61,8 @@ enum Command {
 #[derive(clap::Args)]
 struct Sweep {
     /// Number of seeds
-    #[arg(long, default_value_t = 100)]
-    seeds: usize,
+    #[arg(long, default_value = "100")]
+    seeds: NonZeroUsize,
     /// First seed
     #[arg(long, value_name = "SEED", default_value_t = 0)]
     from: u64,
@@ -78,13 +80,6 @@ struct Sweep {
     jobs: Option<NonZeroUsize>,
     #[command(flatten)]
     output: Output,
-}
-
-#[derive(clap::Args)]
-struct Output {
-    /// Directory for scenarios and traces
-    #[arg(long = "output", value_name = "DIR", default_value = "target/simulator")]
-    directory: PathBuf,
 }
 
 fn main() -> ExitCode {
@@ -108,16 +103,17 @@ fn execute(command: Command) -> Result<bool, Error> {
             if let Some(violation) = violations.iter().find(|violation| violation.signature.contains(&signature)) {
                 scenario = shrunk(scenario, &violation.signature)?;
             }
-            output.explain(&scenario, &format!("seed-{seed}"))
+            output.save(scenario)
         }
-        Command::Replay { file, output } => {
-            let read = || Ok::<Scenario, Error>(serde_json::from_slice(&std::fs::read(&file)?)?);
-            let scenario = read().map_err(|error| format!("failed to read {}: {error}", file.display()))?;
-            output.explain(&scenario, "replay")
-        }
+        Command::Replay { file, output } => output.replay(&file),
         Command::Child { trace } => {
             if let Ok(filter) = std::env::var("SIMULATOR_LOG") {
-                tracing_subscriber::fmt().with_env_filter(filter).without_time().with_writer(std::io::stderr).init();
+                tracing_subscriber::fmt()
+                    .with_env_filter(filter)
+                    .without_time()
+                    .with_ansi(false)
+                    .with_writer(std::io::stderr)
+                    .init();
             }
             child::serve(&trace).map(|()| true)
         }
@@ -128,7 +124,7 @@ impl Sweep {
     fn run(&self) -> Result<bool, Error> {
         let jobs = self.jobs.map_or_else(std::thread::available_parallelism, Ok)?.get();
         let is_selected = |(name, _): &(&str, Scenario)| self.workload.as_deref().is_none_or(|wanted| wanted == *name);
-        let scenarios = (self.from..=u64::MAX).map(generate::scenario).filter(is_selected).take(self.seeds);
+        let scenarios = (self.from..=u64::MAX).map(generate::scenario).filter(is_selected).take(self.seeds.get());
         let runs = child::in_parallel(jobs, scenarios, |(workload, scenario)| {
             let mut outcome = child::run(&scenario)?;
             if self.twice && child::run(&scenario)?.digest != outcome.digest {
@@ -148,7 +144,7 @@ impl Sweep {
         let failures: Vec<_> = failures.collect();
         if let Some((seed, violation)) = failures.first().filter(|_| !self.no_shrink) {
             let scenario = shrunk(generate::scenario(*seed).1, &violation.signature)?;
-            self.output.explain(&scenario, &format!("seed-{seed}"))?;
+            self.output.save(scenario)?;
         }
         let clean = runs.iter().filter(|(.., outcome)| outcome.violations.is_empty()).count();
         let known = runs.len() - clean - failures.len();
@@ -192,25 +188,4 @@ fn shrunk(scenario: Scenario, signature: &str) -> Result<Scenario, Error> {
         Ok(outcome.violations.iter().any(|violation| violation.signature == signature))
     };
     Ok(Scenario { steps: shrink::shrink(scenario.steps.clone(), fails)?, ..scenario })
-}
-
-impl Output {
-    /// Runs a scenario, saves it with its trace, and prints both with the violations. Returns whether there is none.
-    fn explain(&self, scenario: &Scenario, name: &str) -> Result<bool, Error> {
-        let (file, trace) = (self.directory.join(format!("{name}.json")), self.directory.join(format!("{name}.trace")));
-        recreate(&trace).map_err(|error| format!("failed to create {}: {error}", trace.display()))?;
-        std::fs::write(&file, scenario.to_text())?;
-        let violations = child::run_with_trace(scenario, &trace)?.violations;
-        print!("{}", scenario.to_text());
-        violations.iter().for_each(|violation| println!("violation: {violation}"));
-        println!("scenario: {}\ntrace:    {}", file.display(), trace.display());
-        Ok(violations.is_empty())
-    }
-}
-
-fn recreate(directory: &Path) -> std::io::Result<()> {
-    if directory.exists() {
-        std::fs::remove_dir_all(directory)?;
-    }
-    std::fs::create_dir_all(directory)
 }

@@ -13,6 +13,8 @@ pub struct Outcome {
     /// A hash of the whole trace.
     pub digest: u64,
     pub counters: BTreeMap<String, u64>,
+    /// The rejected operations, the waits that held no write, and the kinds of fault that never hit.
+    pub ineffective: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +44,10 @@ impl Report {
     /// Counts an operation that was accepted, a fault that hit, or a case that an invariant judged.
     pub fn count(&self, name: impl Into<String>) {
         *self.0.lock().counters.entry(name.into()).or_default() += 1;
+    }
+
+    pub fn note_ineffective(&self, reason: String) {
+        self.0.lock().ineffective.push(reason);
     }
 
     pub fn violate(&self, signature: impl Into<String>, detail: impl fmt::Display) {

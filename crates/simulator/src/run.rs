@@ -4,10 +4,11 @@ use crate::Error;
 use crate::id::{Id, text};
 use crate::oracle::convergence::compare;
 use crate::outcome::{Outcome, Report};
-use crate::scenario::{Choice, Operation, Scenario, Topology, User, Wait};
+use crate::scenario::{Choice, Fault, Operation, Scenario, Step, Topology, User, Wait, variant};
 use crate::session::{IDLE, Session};
 use crate::world::World;
 use apiserver::internal::Tracer;
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hasher};
 use std::path::Path;
 use trace::record::Run;
@@ -49,6 +50,7 @@ async fn simulate(scenario: &Scenario, trace: &Path, report: &Report) -> Result<
         session.execute(step).await?;
     }
     session.wait(Wait::Recovery).await?;
+    note_missed_faults(scenario, report);
     session.approve_workflows().await?;
     let recovered = session.view().await?;
 
@@ -61,6 +63,18 @@ async fn simulate(scenario: &Scenario, trace: &Path, report: &Report) -> Result<
     session.history.remove_from(session.state(), &mut actual, &mut fresh);
     compare("differs from a fresh installation", &actual, &fresh, report);
     Ok(())
+}
+
+fn note_missed_faults(scenario: &Scenario, report: &Report) {
+    let injected = scenario.steps.iter().filter_map(|step| match step {
+        Step::Inject(Fault::LateWatch { expires: true, .. }) => Some("fault ExpiredWatch".to_owned()),
+        Step::Inject(fault) => Some(format!("fault {}", variant(fault))),
+        _ => None,
+    });
+    let counters = report.outcome().counters;
+    for name in injected.filter(|name| !counters.contains_key(name)).collect::<BTreeSet<_>>() {
+        report.note_ineffective(format!("the {name} never hit"));
+    }
 }
 
 /// Installs the final specs of a session on a new cluster, without faults.

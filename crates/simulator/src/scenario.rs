@@ -12,15 +12,20 @@ pub struct Scenario {
     pub topology: Topology,
     /// Whose requests the faults and the waits concern.
     pub target: Actor,
+    /// How many steps may have no effect. With more, a replay no longer tests what was saved.
+    #[serde(default)]
+    pub ineffective: usize,
     pub steps: Vec<Step>,
 }
 
 impl Scenario {
     /// Returns the scenario as JSON with one step per line.
     pub fn to_text(&self) -> String {
-        let Scenario { seed, topology, target, steps } = self;
+        let Scenario { seed, topology, target, ineffective, steps } = self;
         let steps: Vec<String> = steps.iter().map(|step| format!("  {}", serde_json::json!(step))).collect();
-        let head = format!(r#""seed": {seed}, "topology": "{topology:?}", "target": "{target:?}""#);
+        let head = format!(
+            r#""seed": {seed}, "topology": "{topology:?}", "target": "{target:?}", "ineffective": {ineffective}"#
+        );
         format!("{{{head}, \"steps\": [\n{}\n]}}\n", steps.join(",\n"))
     }
 }
@@ -95,6 +100,7 @@ pub enum Choice {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub enum Fault {
     /// The held request is executed, and its sender gets a timeout.
     LoseResponse,

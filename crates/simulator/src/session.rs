@@ -84,8 +84,9 @@ impl Session {
         self.observe().await?;
         let accepted = match timeout(USER_TIMEOUT, user::perform(&self.world.client(user), operation)).await {
             Ok(Ok(accepted)) => accepted,
-            Ok(Err(_)) => {
-                self.report.count("operations rejected");
+            Ok(Err(error)) => {
+                self.report.count(format!("rejected {} {}", variant(operation), id.kind));
+                self.report.note_ineffective(format!("{} {id} was rejected: {error}", variant(operation)));
                 return Ok(false);
             }
             Err(_) => return Err(format!("the server did not respond to an operation on {id}").into()),
@@ -186,6 +187,8 @@ impl Session {
         self.held = timeout(PATIENCE, self.world.network.hold(point, nth)).await.ok().and_then(Result::ok);
         if self.held.is_some() {
             self.report.count("writes held");
+        } else {
+            self.report.note_ineffective(format!("write {nth} was not sent, so none was held"));
         }
     }
 

@@ -65,7 +65,7 @@ pub fn scenario(seed: u64) -> (&'static str, Scenario) {
         generator.add_operation();
         generator.add_wait();
     }
-    (workload.name, Scenario { seed, topology, target: workload.target, steps: generator.steps })
+    (workload.name, Scenario { seed, topology, target: workload.target, ineffective: 0, steps: generator.steps })
 }
 
 #[derive(Clone, Copy, PartialEq)]
