@@ -98,7 +98,7 @@ pub struct History {
     pub retained_claims: BTreeSet<String>,
     /// The namespaces that were labelled with a Tenant that did not exist or was being deleted. No Tenant adopts them.
     unowned: BTreeSet<String>,
-    /// The Applications whose labels have changed since their spec last did. That creates no version.
+    /// The Applications whose labels last changed apart from their spec. Labels alone create no version.
     relabelled: BTreeSet<String>,
 }
 
@@ -120,10 +120,10 @@ impl History {
         if id.kind == "Application" {
             let changes =
                 |path| before.as_deref().map(|it| it.pointer(path)) != after.as_deref().map(|it| it.pointer(path));
-            if changes("/spec") {
-                self.relabelled.remove(&id.name);
-            } else if changes("/metadata/labels/release") {
-                self.relabelled.insert(id.name.clone());
+            match (changes("/spec"), changes("/metadata/labels/release")) {
+                (true, true) => _ = self.relabelled.remove(&id.name),
+                (false, false) => {}
+                _ => _ = self.relabelled.insert(id.name.clone()),
             }
         } else if id.kind == "Namespace" && old != new {
             self.unowned.remove(&id.name);
