@@ -184,7 +184,8 @@ impl<'a> Execution<'a> {
         for namespace in owned.iter().filter(|namespace| !is_deleted(namespace)) {
             result = result.and(namespace.delete(Some(Propagation::Background)).await);
         }
-        if !owned.is_empty() {
+        // A prune that has failed is repeated only while the Tenant exists.
+        if !owned.is_empty() || !self.errors.is_empty() {
             return result;
         }
         // Nobody would release a namespace that has just left, or revoke its RoleBindings, once the Tenant is gone.

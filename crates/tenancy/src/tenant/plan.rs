@@ -142,6 +142,11 @@ pub fn plan<'a>(tenant: &Tenant, observed: &Observed<'a>) -> Plan<'a> {
         records(tenant, &kinds.rule_statuses).into_iter().partition(|(name, _)| members.contains(name.as_str()));
     plan.steps.extend(left.into_iter().map(|(name, applied)| Step::Release(name, applied)));
     if tenant.is_deleted() {
+        // After `--cascade=orphan`, the garbage collector does not remove these from a namespace that has left.
+        for kind in [&kinds.limit_ranges, &kinds.network_policies, &kinds.resource_quotas] {
+            let stray = kind.surplus(tenant.name(), &[]).into_iter().filter(|it| !members.contains(it.namespace()));
+            plan.steps.extend(stray.map(|it| Step::Prune(kind, it)));
+        }
         plan.steps.extend((!tenant.is_orphaning()).then_some(Step::Finalize(kept)));
     } else if !needs_finalizer && tenant.has_finalizer(FINALIZER) {
         plan.steps.push(Step::SetFinalizer(false));
