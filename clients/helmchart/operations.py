@@ -48,8 +48,10 @@ def test_a_rollback_restores_the_revision_without_the_repository(e: Environment)
     release.wait()
     password, claim = release.password(), release.get("PersistentVolumeClaim", "data")["metadata"]["uid"]
     e.allowed.publish("restore", "1.1.0", *hooks)
+    # The first version would deploy a change of its source by itself, so that changes only after the upgrade.
+    e.cluster.apply(new("ConfigMap", "restore/later", data={"values.yaml": "color: green"}))
+    release.deploy(valuesFrom=[{"kind": "ConfigMap", "name": "later"}])
     e.cluster.apply(new("ConfigMap", "restore/values", data={"values.yaml": "color: green"}))
-    release.deploy(values={"unused": 1})
     assert release.settings() == {"chart": "restore", "version": "1.1.0", "color": "green"}
     del e.allowed.files["/restore-1.0.0.tgz"]
     assert e.cluster.delete("ConfigMap", "restore/pre-upgrade").ok
@@ -60,7 +62,7 @@ def test_a_rollback_restores_the_revision_without_the_repository(e: Environment)
     e.cluster.apply(new("Namespace", "restore-late"))
     run(release, "restart")
     release.wait()
-    assert (release.settings(), release.password()) == ({"chart": "restore", "version": "1.0.0", "color": "red"}, password)
+    assert (release.settings(), release.password()) == ({"chart": "restore", "version": "1.0.0", "color": "red"}, password), release.helm("history")
     assert release.names() & {"pre-upgrade", "pre-rollback"} == {"pre-rollback"}
     assert release.helm("history")[-1]["description"] == "Rollback to 1"
     assert release.get("PersistentVolumeClaim", "data")["metadata"]["uid"] == claim
