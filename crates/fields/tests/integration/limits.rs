@@ -42,14 +42,17 @@ fn items(n: usize, v: &str) -> Value {
     any(&format!(r#"{{"l":[{}]}}"#, (0..n).map(item).collect::<Vec<_>>().join(",")))
 }
 
-/// Seconds of one apply that changes each of n items, the best of three.
+/// Returns the seconds of one apply that changes each of n items, the best of three samples. Each sample covers about
+/// as many items, because a short one would escape the preemption that a long one meets on a busy machine.
 fn apply_time(endpoint: &FieldManager, n: usize) -> f64 {
     let live = endpoint.apply(None, &items(n, "1"), "alice", false, 1).unwrap();
-    let config = items(n, "2");
+    let (config, rounds) = (items(n, "2"), 8000_usize.div_ceil(n));
     let once = || {
         let start = Instant::now();
-        endpoint.apply(Some(&live), &config, "bob", true, 2).unwrap();
-        start.elapsed().as_secs_f64()
+        for _ in 0..rounds {
+            endpoint.apply(Some(&live), &config, "bob", true, 2).unwrap();
+        }
+        start.elapsed().as_secs_f64() / rounds as f64
     };
     once().min(once()).min(once())
 }
