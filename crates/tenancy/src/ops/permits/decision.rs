@@ -57,9 +57,10 @@ pub async fn decide(client: &Client, permit: &Reviewed, verdict: Verdict, messag
     let handle = Handle::new(&api, api.get(&permit.namespace, &permit.name).await?);
     let was_granted = [Phase::Approved, Phase::Active].iter().any(|phase| phase.name() == permit.phase);
     let build = |live: &Value| {
-        let is_revocation = verdict == Verdict::Expire && was_granted && phase(live) != Phase::Expired;
-        let is_covered = is_revocation || live.meta_str("resourceVersion") == permit.resource_version;
-        if live.meta_str("uid") != permit.uid || !is_covered {
+        let live = summary(live);
+        let is_revocation = verdict == Verdict::Expire && was_granted && live.phase != Phase::Expired;
+        let is_covered = is_revocation || live.resource_version == permit.resource_version;
+        if live.uid != permit.uid || !is_covered {
             let resource = Qualified { group: GROUP, name: &PERMITS.plural };
             let message = "the permit has changed since the review; review it again";
             return Err(Error::from(Status::conflict(resource, &permit.name, message)).into());
