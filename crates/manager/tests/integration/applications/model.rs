@@ -89,7 +89,7 @@ async fn supervise(inner: Arc<dyn Transport>, log: Arc<Mutex<Log>>, crashes: boo
         let (inner, log) = (inner.clone(), log.clone());
         let connection =
             Arc::new(Crashing { inner, log, crashes, is_dead: false.into(), died: Notify::new(), turn: ().into() });
-        let options = Options { revision_limit: 100, ..Options::default() };
+        let options = Options { revision_limit: 100, resync: Duration::from_secs(86_400), ..Options::default() };
         tokio::select! {
             () = Controller::new(&Client::new(connection.clone()), options).run() => {}
             () = connection.died.notified() => {}
@@ -216,6 +216,8 @@ impl World {
                 "third-party edit"
             }
             (Some(deployed), 7) => {
+                // Corrections within a minute of each other back off, up to five minutes. The model has no such conflict.
+                tokio::time::sleep(Duration::from_secs(70)).await;
                 f.delete(&CONFIG_MAPS, &if deployed.has_extra { format!("{name}-extra") } else { "shared".to_owned() })
                     .await;
                 "third-party delete"
