@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints the sizing table of docs/sizing.md: what fleets of Applications and tenants cost a separate `stanchion manager`.
+"""Prints the table of fleets in docs/performance.md: what fleets of Applications and tenants cost a separate `stanchion manager`.
 
 Each fleet gets a new in-memory server, and is created without a rate limit. The manager is then restarted with the chart's limit of 400
 requests per second. An Application has 8 objects. A tenant has 3 namespaces, a quota and a TenantResource.

@@ -55,7 +55,7 @@ def orphans(spec: Json, kind: str) -> bool:
 
 
 class Comparison:
-    """The results of one sequence. docs/compatibility.md describes each class of difference."""
+    """The results of one sequence. docs/evidence.md describes each class of difference."""
 
     def __init__(self, sequence: Sequence, results: list[Result]) -> None:
         self.sequence, self.stanchion = sequence, results
