@@ -45,6 +45,9 @@ pub mod internal {
         pub use crate::api::simulated::{DOMAIN, LOG, NODE_LABEL, PREVIOUS_LOG, is_simulated};
     }
     pub use crate::api::tracer::{IsEncrypted, Tracer};
+    pub use crate::auth::bootstrap_token::BootstrapToken;
+    pub use crate::auth::node::NodeAuthorizer;
     pub use crate::filters::faults::{Faults, InvalidFaults};
+    pub use crate::rest::kubelets::{KubeletOptions, Kubelets};
     pub use crate::server::listener::finishing::Finishing;
 }

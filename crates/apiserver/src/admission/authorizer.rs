@@ -5,6 +5,7 @@ use crate::auth::authorize::{Attributes, Authorizer, Decision};
 use cel::interpret::{ExternalFunction, Functions};
 use cel::value::{Error, Opaque, Result, Value};
 use futures_util::FutureExt;
+use object::selector::{FieldTerm, Fields};
 use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
@@ -23,8 +24,8 @@ impl Requester {
         Requester { authorizer, user }
     }
 
-    fn ask(&self, attributes: Attributes<'_>) -> CheckResult {
-        let mut pending = self.authorizer.evaluate(attributes);
+    fn ask(&self, attributes: Attributes<'_>, fields: &[FieldTerm]) -> CheckResult {
+        let mut pending = self.authorizer.evaluate_selection(attributes, fields);
         // CEL is evaluated synchronously, so a webhook authorizer is awaited while other tasks move to another thread.
         let evaluation = (&mut pending).now_or_never().or_else(|| {
             let runtime = Handle::try_current().ok().filter(|r| r.runtime_flavor() == RuntimeFlavor::MultiThread)?;
@@ -51,6 +52,7 @@ pub(crate) struct Check {
     subresource: String,
     namespace: String,
     name: String,
+    fields: Fields,
 }
 
 impl Check {
@@ -64,6 +66,7 @@ impl Check {
             subresource: empty(),
             namespace: empty(),
             name: empty(),
+            fields: Fields::default(),
         }
     }
 
@@ -76,7 +79,7 @@ impl Check {
     }
 
     fn ask(&self, verb: &str) -> CheckResult {
-        self.requester.ask(Attributes {
+        let attributes = Attributes {
             user: &self.requester.user,
             verb,
             group: &self.group,
@@ -86,7 +89,8 @@ impl Check {
             name: &self.name,
             namespace: &self.namespace,
             path: "",
-        })
+        };
+        self.requester.ask(attributes, self.fields.terms())
     }
 }
 
@@ -163,8 +167,11 @@ pub(super) fn functions() -> Functions {
         ("subresource", |args| Some(Value::opaque(Check { subresource: text(args, 1)?, ..on::<Check>(args)? }))),
         ("namespace", |args| Some(Value::opaque(Check { namespace: text(args, 1)?, ..on::<Check>(args)? }))),
         ("name", |args| Some(Value::opaque(Check { name: text(args, 1)?, ..on::<Check>(args)? }))),
-        // No authorizer here uses selectors, so the check applies to the whole collection.
-        ("fieldSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
+        ("fieldSelector", |args| {
+            let fields = Fields::parse(&text(args, 1)?).unwrap_or_default();
+            Some(Value::opaque(Check { fields, ..on::<Check>(args)? }))
+        }),
+        // No authorizer uses label selectors, so the check applies to the whole collection.
         ("labelSelector", |args| Some(Value::opaque(on::<Check>(args)?))),
         ("check", |args| Some(Value::opaque(ask(args)?))),
         ("allowed", |args| Some(Value::Bool(on::<CheckResult>(args)?.allowed))),
@@ -205,7 +212,7 @@ fn ask(args: &[Value<'_>]) -> Option<CheckResult> {
         namespace: "",
         path: &path,
     };
-    Some(requester.ask(attributes))
+    Some(requester.ask(attributes, &[]))
 }
 
 fn service_account(requester: &Requester, namespace: &str, name: &str) -> Requester {

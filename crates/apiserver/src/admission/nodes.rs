@@ -2,20 +2,21 @@
 //! own objects and the pods that it runs.
 
 mod audiences;
+mod certificates;
 
 use super::plugins::Plugin;
 use super::{Admit, Attributes, Context, Phase, Step, forbidden};
 use crate::api::response::{Failure, Outcome};
-use crate::auth::UserInfo;
 use crate::auth::authorize::{self, Decision};
+use crate::auth::node::node_name;
+use crate::auth::node::references::{self, Kind, MIRROR};
 use crate::registry::catalogue::Resource;
 use crate::registry::{self, Stored};
+use kinds::read::Read;
+use object::internal::version;
 use object::status::Qualified;
 use object::{Map, Status, Value, go, json};
 use std::collections::BTreeSet;
-
-const USER: &str = "system:node:";
-const GROUP: &str = "system:nodes";
 
 /// Restricts nodes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,7 +31,7 @@ impl Admit for NodeRestriction {
         _warnings: &'a mut Vec<String>,
     ) -> Step<'a, bool> {
         Box::pin(async move {
-            if let Some(node) = node(attributes.user) {
+            if let Some(node) = node_name(attributes.user) {
                 let request = NodeRequest { context, attributes, object: object.as_deref(), node };
                 request.check().await?;
             }
@@ -46,15 +47,12 @@ impl Admit for NodeRestriction {
         matches!(
             (resource.group.as_str(), resource.plural.as_str()),
             ("", "pods" | "nodes" | "persistentvolumeclaims" | "serviceaccounts")
+                | ("certificates.k8s.io", "certificatesigningrequests" | "podcertificaterequests")
+                | ("resource.k8s.io", "resourceslices")
                 | ("coordination.k8s.io", "leases")
                 | ("storage.k8s.io", "csinodes")
         )
     }
-}
-
-/// Returns the node name of a user that is a node. It is empty if the user name contains none.
-fn node(user: &UserInfo) -> Option<&str> {
-    user.name.strip_prefix(USER).filter(|_| user.in_group(GROUP))
 }
 
 /// A request of a node.
@@ -72,6 +70,7 @@ impl NodeRequest<'_> {
             let user = go::quote(&attributes.user.name);
             return self.forbid(&format!("could not determine node from user {user}"));
         }
+        let (operation, spec) = (attributes.operation, self.object.unwrap_or(&Value::Null).sub("spec"));
         match (attributes.resource.plural.as_str(), attributes.subresource) {
             ("pods", "") => self.check_pod().await,
             ("pods", "status") => self.check_pod_status(),
@@ -83,7 +82,7 @@ impl NodeRequest<'_> {
             ("nodes", _) => self.check_node(),
             ("persistentvolumeclaims", "status") => self.check_claim_status(),
             ("persistentvolumeclaims", _) => self.forbid("may only update PVC status"),
-            ("serviceaccounts", "token") if attributes.operation == "CREATE" => self.check_token().await,
+            ("serviceaccounts", "token") if operation == "CREATE" => self.check_token().await,
             ("leases", _) if attributes.namespace != "kube-node-lease" => {
                 self.forbid("can only access leases in the \"kube-node-lease\" system namespace")
             }
@@ -93,8 +92,30 @@ impl NodeRequest<'_> {
             ("csinodes", _) if self.name() != self.node => {
                 self.forbid("can only access CSINode with the same name as the requesting node")
             }
+            ("resourceslices", _) => self.check_resource_slice(),
+            ("certificatesigningrequests", _) if operation == "CREATE" => self.check_signing_request(spec),
+            ("podcertificaterequests", "") if operation == "CREATE" => self.check_pod_certificate_request(spec).await,
+            ("podcertificaterequests", _) => self.forbid(&format!("unexpected operation {operation}")),
             _ => Ok(()),
         }
+    }
+
+    /// Returns whether the node has a permission in the group and namespace of the request.
+    async fn is_allowed(&self, verb: &str, resource: &str, name: &str) -> bool {
+        let Attributes { user, namespace, .. } = self.attributes;
+        let group = &self.attributes.resource.group;
+        let permission = authorize::Attributes {
+            user,
+            verb,
+            group,
+            version: "v1",
+            resource,
+            subresource: "",
+            name,
+            namespace,
+            path: "",
+        };
+        matches!(self.context.authorizer.authorize(permission).await, Decision::Allow(_))
     }
 
     fn forbid(&self, why: &str) -> Outcome<()> {
@@ -139,7 +160,6 @@ impl NodeRequest<'_> {
 
     /// Checks that a pod which a node creates is a mirror pod.
     async fn check_mirror(&self, pod: &Value) -> Outcome<()> {
-        const MIRROR: &str = "kubernetes.io/config.mirror";
         if pod.at(&["metadata", "annotations", MIRROR]).is_none() {
             let (mirror, node) = (go::quote(MIRROR), go::quote(self.node));
             let why = format!("pod does not have {mirror} annotation, node {node} can only create mirror pods");
@@ -170,16 +190,16 @@ impl NodeRequest<'_> {
         if message != uid {
             return self.forbid(&format!("node {} UID mismatch: expected {message} got {uid}", self.node));
         }
-        if pod.str_at(&["spec", "serviceAccountName"]).is_some_and(|name| !name.is_empty()) {
-            return self.deny("can not create pods that reference a service account");
-        }
-        let spec = pod.get("spec").unwrap_or(&Value::Null);
-        for (keys, what) in REFERENCES {
-            if mentions(spec, keys) {
-                return self.deny(&format!("can not create pods that reference {what}"));
-            }
-        }
-        Ok(())
+        referenced_resource(pod).map_or(Ok(()), |what| self.deny(&format!("can not create pods that reference {what}")))
+    }
+
+    fn check_resource_slice(&self) -> Outcome<()> {
+        let verb = match (self.attributes.operation, self.object, self.attributes.old) {
+            ("CREATE", Some(slice), _) if !runs_on(slice, self.node) => "create",
+            ("DELETE", _, Some(slice)) if !runs_on(slice, self.node) => "delete",
+            _ => return Ok(()),
+        };
+        self.forbid(&format!("can only {verb} ResourceSlice with the same NodeName as the requesting node"))
     }
 
     fn check_pod_status(&self) -> Outcome<()> {
@@ -192,10 +212,16 @@ impl NodeRequest<'_> {
         if !modified_labels(old, new).is_empty() {
             return self.deny("cannot update labels through pod status");
         }
-        const CLAIMS: [&str; 2] = ["status", "resourceClaimStatuses"];
-        let list = |pod: &Value| pod.at(&CLAIMS).and_then(Value::as_array).unwrap_or_default().to_vec();
-        if list(old) != list(new) {
-            return self.deny("cannot update resource claim statues");
+        for (field, what) in [
+            ("resourceClaimStatuses", "resource claim statues"),
+            ("extendedResourceClaimStatus", "extended resource claim status"),
+            ("nodeAllocatableResourceClaimStatuses", "node allocatable resource claim statuses"),
+        ] {
+            let [old, new] = [old, new].map(|pod| pod.sub("status").sub(field));
+            let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(<[Value]>::is_empty);
+            if old != new && !(is_empty(old) && is_empty(new)) {
+                return self.deny(&format!("cannot update {what}"));
+            }
         }
         Ok(())
     }
@@ -308,22 +334,10 @@ impl NodeRequest<'_> {
             Ok(false) => {}
             Err(why) => return self.forbid(&format!("error validating audience {shown}: {why}")),
         }
-        let user = self.attributes.user;
-        let right = authorize::Attributes {
-            user,
-            verb: "request-serviceaccounts-token-audience",
-            group: "",
-            version: "",
-            resource: audience,
-            subresource: "",
-            name: self.name(),
-            namespace: self.attributes.namespace,
-            path: "",
-        };
-        if matches!(self.context.authorizer.authorize(right).await, Decision::Allow(_)) {
+        if self.is_allowed("request-serviceaccounts-token-audience", audience, self.name()).await {
             return Ok(());
         }
-        let (name, why) = (&user.name, "is not authorized to request tokens for this audience");
+        let (name, why) = (&self.attributes.user.name, "is not authorized to request tokens for this audience");
         self.forbid(&format!("audience {shown} not found in pod spec volume, {name} {why}"))
     }
 }
@@ -332,33 +346,30 @@ fn runs_on(pod: &Value, node: &str) -> bool {
     pod.str_at(&["spec", "nodeName"]) == Some(node)
 }
 
-/// The fields, at any depth, by which a pod spec refers to other objects.
-const REFERENCES: [(&[&str], &str); 4] = [
-    (
-        &[
-            "imagePullSecrets",
-            "secret",
-            "secretName",
-            "secretRef",
-            "secretKeyRef",
-            "controllerPublishSecretRef",
-            "nodeStageSecretRef",
-            "nodePublishSecretRef",
-        ],
-        "secrets",
-    ),
-    (&["configMap", "configMapRef", "configMapKeyRef"], "configmaps"),
-    (&["clusterTrustBundle"], "clustertrustbundles"),
-    (&["persistentVolumeClaim"], "persistentvolumeclaims"),
-];
-
-/// Returns whether a value contains one of the fields at any depth, which the kind's schema bounds.
-fn mentions(value: &Value, keys: &[&str]) -> bool {
-    match value {
-        Value::Object(members) => members.iter().any(|(key, value)| keys.contains(&key) || mentions(value, keys)),
-        Value::Array(items) => items.iter().any(|item| mentions(item, keys)),
-        _ => false,
+/// Returns the first resource that a Pod refers to, as kube-apiserver's message names it.
+fn referenced_resource(pod: &Value) -> Option<&'static str> {
+    const SOURCES: [(&str, &str); 7] = [
+        ("csi", "csidrivers (via CSI volumes)"),
+        ("glusterfs", "endpoints (via glusterFS volumes)"),
+        ("persistentVolumeClaim", "persistentvolumeclaims"),
+        ("ephemeral", "persistentvolumeclaims (via ephemeral volumes)"),
+        ("serviceAccountToken", "serviceaccounts (via projected volumes)"),
+        ("clusterTrustBundle", "clustertrustbundles"),
+        ("podCertificate", "podcertificates"),
+    ];
+    let (spec, used, is_1_33) = (pod.sub("spec"), references::of_pod(pod), version::selected().minor() == 33);
+    let account = if is_1_33 { "a service account" } else { "serviceaccounts" };
+    let named = [(Kind::ServiceAccount, account), (Kind::Secret, "secrets"), (Kind::ConfigMap, "configmaps")];
+    if let Some((_, what)) = named.into_iter().find(|(kind, _)| used.iter().any(|it| it.kind == *kind)) {
+        return Some(what);
     }
+    if !spec.list("resourceClaims").is_empty() {
+        return Some("resourceclaims");
+    }
+    let volumes = spec.list("volumes").iter();
+    let mut sources = volumes.flat_map(|volume| volume.sub("projected").list("sources").iter().chain([volume]));
+    let is_checked = |key: &str| !is_1_33 || matches!(key, "persistentVolumeClaim" | "clusterTrustBundle");
+    sources.find_map(|source| SOURCES.into_iter().find(|(key, _)| source.has(key) && is_checked(key))).map(|it| it.1)
 }
 
 /// The labels that differ.

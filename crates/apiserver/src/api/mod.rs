@@ -5,6 +5,7 @@ pub mod codec;
 pub(crate) mod conditions;
 pub(crate) mod generated;
 pub(crate) mod metrics;
+pub(crate) mod relay;
 pub(crate) mod request;
 pub(crate) mod response;
 mod scan;

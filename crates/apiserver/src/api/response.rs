@@ -270,6 +270,8 @@ pub(crate) enum Messages {
     Lines,
     /// Bytes, each with its length before it, in four bytes with the highest first.
     Counted,
+    /// Bytes without framing, such as a log. Each chunk is a message.
+    Chunks,
 }
 
 #[cfg(test)]

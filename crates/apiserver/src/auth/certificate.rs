@@ -1,9 +1,12 @@
 //! The users of client certificates.
 
 use super::UserInfo;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use ring::digest::{SHA256, digest};
 use std::fmt::Write;
 use x509_parser::asn1_rs::Tag;
+use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::oid_registry::{OID_X509_COMMON_NAME, OID_X509_ORGANIZATION_NAME};
 use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate, X509Name};
 
@@ -64,6 +67,13 @@ impl Subject {
         }
         Some(Subject { common_name, organizations })
     }
+}
+
+/// Returns the subject in the `spec.request` of a CertificateSigningRequest, or `None` if it cannot be parsed.
+pub(crate) fn requested_subject(request: &str) -> Option<Subject> {
+    let (_, pem) = x509_parser::pem::parse_x509_pem(&STANDARD.decode(request).ok()?).ok()?;
+    let (_, request) = X509CertificationRequest::from_der(&pem.contents).ok()?;
+    Subject::of(&request.certification_request_info.subject)
 }
 
 /// The text of an attribute, if it is one of its type.

@@ -1,17 +1,21 @@
 //! Authentication with client certificates and tokens, impersonation, and authorization.
 
 pub(crate) mod authorize;
+pub(crate) mod bootstrap_token;
 mod certificate;
 mod certificate_request;
+mod followed;
 pub mod impersonation;
 mod issued_certificates;
 mod jose;
+pub(crate) mod node;
 mod oidc;
 pub(crate) mod rbac;
 pub(crate) mod request;
 mod service_accounts;
 mod tokens;
 
+pub(crate) use certificate::requested_subject;
 pub use certificate::{Certified, Subject, user_of_certificate};
 pub use certificate_request::{check_request, request_der};
 pub(crate) use issued_certificates::check_certificates;
@@ -108,8 +112,17 @@ impl Tokens {
     /// Returns the user of a token, or why it is invalid. Empty `audiences` mean the server's own.
     pub async fn authenticate(&self, token: &str, audiences: &[String]) -> Result<Found, String> {
         let wanted = if audiences.is_empty() { &self.audiences } else { audiences };
-        if let Some(user) = self.fixed.find(token) {
-            // A static token is good for the server only.
+        let mut user = self.fixed.find(token);
+        if user.is_none()
+            && let Some(store) = self.fixed.bootstrap_store()
+            && let Some((id, secret)) = bootstrap_token::split(token)
+        {
+            // The reason is only logged, because a TokenReview would show which tokens exist.
+            let found = Box::pin(bootstrap_token::authenticate(store, id, secret)).await;
+            user = found.inspect_err(|why| log_rejection(&format!("bootstrap token {id}: {why}"))).ok();
+        }
+        if let Some(user) = user {
+            // Static and bootstrap tokens are valid only for the server.
             let audiences = self.shared(wanted);
             if audiences.is_empty() && !wanted.is_empty() {
                 return Err(INVALID.to_owned());

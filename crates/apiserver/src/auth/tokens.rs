@@ -3,10 +3,17 @@
 use super::UserInfo;
 use arc_swap::ArcSwap;
 use std::collections::HashMap;
+use std::panic::AssertUnwindSafe;
+use std::sync::{Arc, OnceLock};
+use store::Store;
 
 /// The users of a token file, by the SHA-256 of their token, so that looking one up does not compare secrets byte by byte.
 #[derive(Default)]
-pub struct StaticTokens(ArcSwap<Users>);
+pub struct StaticTokens {
+    users: ArcSwap<Users>,
+    /// The store of bootstrap tokens, if they are accepted. It is here because the fields of `Tokens` are released.
+    bootstrap: OnceLock<AssertUnwindSafe<Arc<dyn Store>>>,
+}
 
 type Users = HashMap<[u8; 32], UserInfo>;
 
@@ -21,7 +28,7 @@ pub struct TokenFileError {
 
 impl std::fmt::Debug for StaticTokens {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "StaticTokens({})", self.0.load().len())
+        write!(f, "StaticTokens({})", self.users.load().len())
     }
 }
 
@@ -48,21 +55,29 @@ impl StaticTokens {
             let user = UserInfo { name: name.clone(), uid: uid.clone(), groups, ..UserInfo::default() };
             users.insert(digest(token), user);
         }
-        Ok(StaticTokens(ArcSwap::from_pointee(users)))
+        Ok(StaticTokens { users: ArcSwap::from_pointee(users), bootstrap: OnceLock::new() })
     }
 
     /// Replaces the tokens with those of another file.
     pub fn replace(&self, other: StaticTokens) {
-        self.0.store(other.0.into_inner());
+        self.users.store(other.users.into_inner());
     }
 
     /// The user with this token.
     pub fn find(&self, token: &str) -> Option<UserInfo> {
-        self.0.load().get(&digest(token)).cloned()
+        self.users.load().get(&digest(token)).cloned()
+    }
+
+    pub(crate) fn accept_bootstrap_tokens(&self, store: Arc<dyn Store>) {
+        self.bootstrap.get_or_init(|| AssertUnwindSafe(store));
+    }
+
+    pub(super) fn bootstrap_store(&self) -> Option<&dyn Store> {
+        self.bootstrap.get().map(|store| &*store.0)
     }
 }
 
-fn digest(token: &str) -> [u8; 32] {
+pub(super) fn digest(token: &str) -> [u8; 32] {
     let mut out = [0; 32];
     out.copy_from_slice(ring::digest::digest(&ring::digest::SHA256, token.as_bytes()).as_ref());
     out

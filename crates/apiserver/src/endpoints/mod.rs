@@ -56,7 +56,12 @@ pub(crate) async fn handle(
     let offer = Offer { custom, watch: info.verb == Verb::Watch, protobuf: !custom };
     // Resources that are only created are not stored and have no columns.
     let offers = |shape| shape != Shape::Table || resource.verbs != ["create"];
-    let form = match negotiate_among(&parts.headers, query, offer, offers) {
+    let negotiated = match info.subresource.as_str() {
+        // The Accept header is meant for the proxied server.
+        "proxy" if !custom => negotiate(&http::HeaderMap::new(), query, offer),
+        _ => negotiate_among(&parts.headers, query, offer, offers),
+    };
+    let form = match negotiated {
         Ok(form) => form,
         Err(failure) => return (Err(failure), Warnings::default()),
     };
@@ -143,6 +148,10 @@ fn check_builtin(resource: &Resource, hooks: &dyn Hooks, info: &RequestInfo, nam
     if !info.rest.is_empty() && info.subresource != "proxy" {
         return Err(Failure::no_such_resource());
     }
+    // The permission to watch must not open a stream.
+    if info.watch_path && info.is_stream() {
+        return Err(Failure::no_such_resource());
+    }
     let verbs: &[&str] = match info.subresource.as_str() {
         // A create-only resource has no named objects.
         "" if resource.verbs == ["create"] && !info.name.is_empty() => return Err(Failure::no_such_resource()),
@@ -156,7 +165,7 @@ fn check_builtin(resource: &Resource, hooks: &dyn Hooks, info: &RequestInfo, nam
     let method = &info.method;
     let collection = info.name.is_empty() || !named;
     let allowed = match info.verb {
-        _ if method == http::Method::HEAD => false,
+        _ if matches!(*method, http::Method::HEAD | http::Method::OPTIONS) => named && info.subresource == "proxy",
         Verb::Other => false,
         Verb::Get | Verb::List | Verb::Watch if collection => has("list") || has("watch"),
         Verb::Get | Verb::Watch | Verb::List => has("get"),

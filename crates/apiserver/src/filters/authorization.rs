@@ -2,11 +2,12 @@
 
 use crate::api::annotations;
 use crate::api::metrics::Metrics;
-use crate::api::request::RequestInfo;
+use crate::api::request::{Query, RequestInfo};
 use crate::api::response::{Failure, Outcome};
 use crate::auth::UserInfo;
 use crate::auth::authorize::{Authorizer, Decision};
 use crate::auth::request::{attributes, forbidden};
+use object::selector::Fields;
 use std::borrow::Cow;
 
 /// Returns the verb for which a request is authorized.
@@ -19,11 +20,15 @@ pub(super) async fn authorize(
     authorizer: &dyn Authorizer,
     metrics: &Metrics,
     info: &RequestInfo,
+    query: &Query,
     user: &UserInfo,
 ) -> Outcome<()> {
     let verb = verb(info);
     let attributes = attributes(info, user, &verb);
-    let evaluation = authorizer.evaluate(attributes).await;
+    // A selector does not restrict a request for a named object.
+    let selector = query.get("fieldSelector").filter(|_| !info.names_object && !info.watch_path);
+    let fields = selector.and_then(|text| Fields::parse(text).ok()).unwrap_or_default();
+    let evaluation = authorizer.evaluate_selection(attributes, fields.terms()).await;
     match evaluation.decision {
         Decision::Allow(reason) => {
             metrics.identity.authorized(true);

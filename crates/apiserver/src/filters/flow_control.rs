@@ -121,7 +121,7 @@ fn is_exempt(info: &RequestInfo, user: &UserInfo) -> bool {
 
 /// Returns whether a request is a watch or another stream without a natural end.
 pub(super) fn is_long_running(info: &RequestInfo) -> bool {
-    let is_stream = matches!(info.subresource.as_str(), "attach" | "exec" | "proxy" | "log" | "portforward");
+    let is_stream = info.is_stream();
     is_stream || info.verb == Verb::Watch && info.is_resource
 }
 

@@ -144,7 +144,7 @@ impl Filters {
     /// Applies impersonation, waits for a seat and authorizes the request. Returns the effective user.
     async fn enter(
         &self,
-        Head { parts, info, .. }: Head<'_>,
+        Head { parts, query, info, .. }: Head<'_>,
         sender: UserInfo,
         impersonated: Option<&Impersonation>,
     ) -> Outcome<(UserInfo, Seat)> {
@@ -163,7 +163,7 @@ impl Filters {
         }
         recording::effective_user(&user);
         let seat = self.flow_control.enter(info, &user).await.ok_or(Failure::Busy)?;
-        authorization::authorize(&*self.authorizer, self.metrics(), info, &user).await?;
+        authorization::authorize(&*self.authorizer, self.metrics(), info, query, &user).await?;
         Ok((user, seat))
     }
 

@@ -36,6 +36,8 @@ pub(crate) struct Registry {
     pub shared: bool,
     /// Overrides the lifetime of objects that expire. Zero retains them indefinitely.
     pub event_ttl: Option<Duration>,
+    /// The number of Pods at which further ones are refused.
+    pub pod_limit: OnceLock<u64>,
     pub metrics: Metrics,
     pub tracer: OnceLock<Arc<Tracer>>,
     pub shutdown: Shutdown,
@@ -60,6 +62,7 @@ impl Registry {
             converter,
             shared,
             event_ttl,
+            pod_limit: OnceLock::new(),
             metrics: Metrics::default(),
             tracer: OnceLock::new(),
             shutdown: Shutdown::default(),

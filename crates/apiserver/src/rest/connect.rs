@@ -3,6 +3,7 @@
 
 use super::Request;
 use crate::admission::Attributes;
+use crate::api::request::Query;
 use crate::api::response::Outcome;
 use crate::registry::catalogue::Subresource;
 use object::{Map, Value, map};
@@ -60,7 +61,7 @@ fn parameters(request: &Request<'_>, subresource: &Subresource) -> Value {
         }
         "attach" => set_flags(&mut options),
         "portforward" => {
-            let ports: Vec<Value> = query.all("ports").filter_map(|p| p.parse::<i64>().ok()).map(Value::Int).collect();
+            let ports: Vec<Value> = ports(query).filter_map(|p| p.parse::<i64>().ok()).map(Value::Int).collect();
             if !ports.is_empty() {
                 options.insert("ports", ports);
             }
@@ -75,8 +76,13 @@ fn parameters(request: &Request<'_>, subresource: &Subresource) -> Value {
     Value::Object(options)
 }
 
-/// The path behind `proxy`.
-fn path(request: &Request<'_>) -> String {
+/// Returns the ports of a `portforward` request.
+pub(super) fn ports(query: &Query) -> impl Iterator<Item = &str> {
+    query.all("ports").flat_map(|ports| ports.split(',')).filter(|port| !port.is_empty())
+}
+
+/// Returns the path after `proxy`.
+pub(super) fn path(request: &Request<'_>) -> String {
     let mut path = String::new();
     for part in request.info.rest.iter() {
         path.push('/');

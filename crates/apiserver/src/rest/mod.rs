@@ -13,6 +13,7 @@ pub(crate) mod crd;
 mod device_claims;
 pub(crate) mod generic;
 pub(crate) mod hooks;
+pub(crate) mod kubelets;
 mod minor;
 mod namespace;
 mod pod;
@@ -34,6 +35,7 @@ use crate::registry::catalogue::Resource;
 use apiservice::Backends;
 use config::{FrontProxy, PortRange, ServiceCidrs};
 use hooks::{Hooks, NoHooks};
+use kubelets::Kubelets;
 use std::sync::Arc;
 
 /// The configuration of [`Rest`].
@@ -42,6 +44,7 @@ pub(crate) struct RestOptions {
     pub service_cidrs: ServiceCidrs,
     pub node_ports: PortRange,
     pub front_proxy: FrontProxy,
+    pub kubelets: Option<Kubelets>,
     pub role_aggregation: bool,
 }
 
@@ -53,13 +56,14 @@ pub(crate) struct Rest {
     pub tokens: Arc<Tokens>,
     pub crds: Arc<crd::Controller>,
     pub backends: Arc<Backends>,
+    kubelets: Option<Kubelets>,
     services: Arc<service::Services>,
     cluster_roles: rbac::ClusterRoles,
 }
 
 impl Rest {
     pub fn new(admission: admission::Context, options: RestOptions) -> Self {
-        let RestOptions { tokens, service_cidrs, node_ports, front_proxy, role_aggregation } = options;
+        let RestOptions { tokens, service_cidrs, node_ports, front_proxy, kubelets, role_aggregation } = options;
         let (registry, loopback) = (admission.registry.clone(), admission.loopback.clone());
         Rest {
             crds: Arc::new(crd::Controller::new(registry.clone())),
@@ -70,6 +74,7 @@ impl Rest {
             registry,
             admission,
             tokens,
+            kubelets,
         }
     }
 
@@ -105,7 +110,8 @@ impl Rest {
     /// `client_ca` the bundle that is published for extension API servers.
     pub async fn bootstrap(&self, advertised: &str, client_ca: &str) -> Outcome<()> {
         namespace::bootstrap(&self.registry).await?;
-        self.cluster_roles.bootstrap(&self.registry).await?;
+        let kubelet_client = self.kubelets.as_ref().filter(|it| it.options.binds_user).map(|_| Kubelets::USER);
+        self.cluster_roles.bootstrap(&self.registry, kubelet_client).await?;
         service::bootstrap(&self.services, advertised).await?;
         bootstrap::ensure(&self.registry, client_ca, &self.backends.front_proxy).await
     }

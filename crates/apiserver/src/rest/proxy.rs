@@ -1,112 +1,182 @@
-//! The `proxy` subresource of pods, Services and nodes. The target is resolved and then reported as unreachable,
-//! because this server opens no connection on a client's behalf.
+//! The `proxy` subresource of Pods, Services and Nodes.
 
 use super::hooks::Handler;
-use super::pod::node_address;
+use super::kubelets::{Channel, Target};
 use super::{Request, connect};
-use crate::api::response::{Outcome, Response};
-use crate::registry::{self, Stored};
+use crate::api::relay;
+use crate::api::response::{Failure, Outcome, Response, plain};
+use crate::registry;
+use http::{HeaderValue, Method, header};
+use kinds::read::Read;
 use object::status::Qualified;
 use object::{Status, Value, go};
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use std::fmt::Display;
 use std::net::IpAddr;
+use url::{Position, Url};
 
-/// Resolves the target of a proxy request.
+/// The characters that are escaped in a path.
+const ESCAPED: &AsciiSet =
+    &CONTROLS.add(b' ').add(b'"').add(b'#').add(b'%').add(b'<').add(b'>').add(b'?').add(b'\\').add(b'^').add(b'`');
+
+/// Returns the handler of the `proxy` subresource, if the request is for it.
+pub(super) fn handler(request: &Request<'_>) -> Option<Handler> {
+    (request.info.subresource == "proxy").then_some(|request| Box::pin(handle(request)))
+}
+
 async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     connect::admit(request).await?;
-    let target = match request.resource.plural.as_str() {
-        "nodes" => node(request).await?,
-        "services" => service(request).await?,
-        _ => pod(request).await?,
+    let (request, kind) = (&*request, request.resource.kind.to_lowercase());
+    let invalid = || Status::bad_request(format!("invalid {kind} request {}", go::quote(&request.info.name)));
+    let id = Id::parse(&request.info.name).ok_or_else(invalid)?;
+    let target = match kind.as_str() {
+        "node" => node(request, id).await?,
+        "service" => service(request, id).await?,
+        _ => pod(request, id).await?,
     };
-    let why = format!("error trying to reach service: dial tcp {target}: proxying to pods and nodes is not supported");
-    Err(Status::new(503, "ServiceUnavailable", why).into())
+    let Some(kubelets) = &request.rest.kubelets else {
+        let why = "proxying to pods and nodes is not supported without --enable-kubelet-access";
+        return Err(unreachable(format!("dial tcp {target}: {why}")));
+    };
+    let target = checked(request, target).await?;
+    let (parts, prefix, path) = (request.parts, prefix(request), escape(&connect::path(request)));
+    let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    // The relative links of a page need the trailing slash.
+    if path.is_empty() && matches!(parts.method, Method::GET | Method::HEAD) && relay::upgrade(parts).is_none() {
+        let mut response = plain(301, "");
+        response.headers_mut().insert(header::LOCATION, header_value(format!("{prefix}/{query}"))?);
+        return Ok(response);
+    }
+    let path = if path.is_empty() { "/" } else { &path };
+    let mut headers = request.rest.backends.forwarded_headers(parts);
+    headers.insert("x-forwarded-uri", header_value(format!("{prefix}{path}"))?);
+    let mut response =
+        kubelets.forward(request, &target, &format!("{path}{query}"), headers).await.map_err(unreachable)?;
+    let is_redirect = response.status().is_redirection();
+    if let Some(location) = response.headers().get(header::LOCATION) {
+        match location.to_str().ok().and_then(|location| path_on_target(&target, path, location)) {
+            Some(path) => drop(response.headers_mut().insert(header::LOCATION, header_value(prefix + &path)?)),
+            None if is_redirect => return Err(relay::forbidden_redirect()),
+            None => {}
+        }
+    }
+    target.respond(request, response)
+}
+
+/// `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`.
+#[derive(Clone, Copy)]
+struct Id<'a> {
+    channel: Channel,
+    name: &'a str,
+    port: &'a str,
+}
+
+impl<'a> Id<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let (channel, name, port) = match text.split(':').collect::<Vec<_>>()[..] {
+            [name] => (Channel::Http, name, ""),
+            [name, port] | ["" | "http", name, port] => (Channel::Http, name, port),
+            ["https", name, port] => (Channel::Https, name, port),
+            _ => return None,
+        };
+        (!name.is_empty()).then_some(Id { channel, name, port })
+    }
+
+    fn port_number(self) -> Outcome<Option<u16>> {
+        let invalid =
+            |_| Status::bad_request(format!("invalid port {}: must be a number", go::quote(self.port))).into();
+        (!self.port.is_empty()).then(|| self.port.parse().map_err(invalid)).transpose()
+    }
+}
+
+async fn node(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
+    let kubelet = Target::kubelet(request, &find(request, "nodes", id.name).await?)?;
+    Ok(match id.port_number()? {
+        Some(port) if port != kubelet.port => Target { channel: id.channel, port, ..kubelet },
+        _ => kubelet,
+    })
+}
+
+async fn pod(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
+    let pod = find(request, "pods", id.name).await?;
+    let host = pod.sub("status").text("podIP");
+    check_address(request, host.parse().ok())?;
+    let first = pod.sub("spec").list("containers").iter().find_map(|container| container.list("ports").first());
+    let port = id.port_number()?.or_else(|| first?.int("containerPort").try_into().ok());
+    let port = port.unwrap_or(if id.channel == Channel::Https { 443 } else { 80 });
+    Ok(Target { channel: id.channel, host: host.to_owned(), port })
+}
+
+/// Selects a ready endpoint at random.
+async fn service(request: &Request<'_>, id: Id<'_>) -> Outcome<Target> {
+    let no_endpoints = |name| unavailable(format!("no endpoints available for service {}", go::quote(name)));
+    let service = find(request, "services", id.name).await?;
+    let mut port_name = id.port;
+    if let Ok(number) = id.port.parse::<i64>() {
+        let declared = service.sub("spec").list("ports").iter().find(|port| port.int("port") == number);
+        let missing = || unavailable(format!("no service port {number} found for service {}", go::quote(id.name)));
+        port_name = declared.ok_or_else(missing)?.text("name");
+    }
+    let endpoints = find(request, "endpoints", id.name).await?;
+    if endpoints.list("subsets").is_empty() {
+        return Err(no_endpoints(id.name));
+    }
+    let mut candidates = Vec::new();
+    for subset in endpoints.list("subsets") {
+        let port = subset.list("ports").iter().find(|port| port.text("name") == port_name);
+        if let Some(port) = port.and_then(|port| u16::try_from(port.int("port")).ok()) {
+            candidates.extend(subset.list("addresses").iter().map(|address| (address, port)));
+        }
+    }
+    let start = getrandom::u32().unwrap_or_default() as usize % candidates.len().max(1);
+    candidates.rotate_left(start);
+    for (address, port) in candidates {
+        if belongs_to_pod(request, address).await {
+            return Ok(Target { channel: id.channel, host: address.text("ip").to_owned(), port });
+        }
+    }
+    Err(no_endpoints(&request.info.name))
+}
+
+/// Returns whether an endpoint has the address of the Pod that it names. Otherwise anyone who can write Endpoints could
+/// reach any host through this server.
+async fn belongs_to_pod(request: &Request<'_>, endpoint: &Value) -> bool {
+    let Ok(pod) = find(request, "pods", endpoint.sub("targetRef").text("name")).await else { return false };
+    pod.sub("status").list("podIPs").iter().any(|address| address.text("ip") == endpoint.text("ip"))
 }
 
 /// Reads a core object in the request's namespace, or returns 404.
 async fn find(request: &Request<'_>, plural: &str, name: &str) -> Outcome<Value> {
-    let resource = request.catalogue.resource("", "v1", plural);
-    let found = match resource {
-        Some(resource) => {
-            let key = registry::key(resource, &request.info.namespace, name);
-            request.registry.store.get(&key, None).await.map_err(registry::read_failure)?
-        }
-        None => None,
-    };
-    let object = found.and_then(|e| Stored::read(e.value)).map(|s| s.value(0));
-    object.ok_or_else(|| Status::not_found(Qualified { group: "", name: plural }, name).into())
+    let missing = || Status::not_found(Qualified { group: "", name: plural }, name);
+    let resource = request.catalogue.resource("", "v1", plural).ok_or_else(missing)?;
+    let key = registry::key(resource, &request.info.namespace, name);
+    let entry = request.registry.store.get(&key, None).await.map_err(registry::read_failure)?;
+    Ok(registry::stored(&entry.ok_or_else(missing)?)?.value(0))
 }
 
-/// `NAME`, `NAME:PORT` or `SCHEME:NAME:PORT`, as name and port.
-fn split(id: &str) -> Option<(&str, &str)> {
-    let parts: Vec<&str> = id.split(':').collect();
-    match parts.as_slice() {
-        [name] => Some((*name, "")),
-        [name, port] => Some((*name, *port)),
-        ["" | "http" | "https", name, port] => Some((*name, *port)),
-        _ => None,
+/// Checks the addresses of a target, and replaces its name with one of them, so that a second lookup cannot return
+/// another. A kubelet keeps its name, which its certificate is verified against.
+async fn checked(request: &Request<'_>, mut target: Target) -> Outcome<Target> {
+    let found = tokio::net::lookup_host((target.host.clone(), target.port)).await;
+    let found = found.map_err(|_| unreachable(format!("dial tcp: lookup {}: no such host", target.host)))?;
+    let addresses: Vec<IpAddr> = found.map(|address| address.ip()).collect();
+    addresses.iter().try_for_each(|address| check_address(request, Some(*address)))?;
+    if let Some(address) = addresses.iter().min().filter(|_| target.channel != Channel::Kubelet) {
+        target.host = address.to_string();
     }
-    .filter(|(name, _)| !name.is_empty())
+    Ok(target)
 }
 
-async fn node(request: &Request<'_>) -> Outcome<String> {
-    let Some((name, port)) = split(&request.info.name) else {
-        return Err(Status::bad_request(format!("invalid node request {}", go::quote(&request.info.name))).into());
-    };
-    let node = find(request, "nodes", name).await?;
-    node_address(&node, port).map_err(|why| Status::unknown(why).into())
-}
-
-async fn pod(request: &Request<'_>) -> Outcome<String> {
-    let Some((name, port)) = split(&request.info.name) else {
-        return Err(Status::bad_request(format!("invalid pod request {}", go::quote(&request.info.name))).into());
-    };
-    let pod = find(request, "pods", name).await?;
-    let address = pod.str_at(&["status", "podIP"]).unwrap_or_default();
-    if !address.parse::<IpAddr>().is_ok_and(is_global_unicast) {
-        return Err(Status::bad_request("address not allowed").into());
+fn check_address(request: &Request<'_>, address: Option<IpAddr>) -> Outcome<()> {
+    let allows_loopback = request.rest.kubelets.as_ref().is_some_and(|it| it.options.proxies_to_loopback);
+    match address {
+        Some(address) if is_global_unicast(address) || allows_loopback && address.is_loopback() => Ok(()),
+        _ => Err(Status::bad_request("address not allowed").into()),
     }
-    let containers = pod.at(&["spec", "containers"]).and_then(Value::as_array).unwrap_or_default();
-    let ports = containers.iter().filter_map(|c| c.get("ports").and_then(Value::as_array)).flatten();
-    let first = ports.filter_map(|p| p.get("containerPort").and_then(Value::as_int)).next();
-    let first = first.map(|p| p.to_string()).unwrap_or_default();
-    Ok(host(address, if port.is_empty() { &first } else { port }))
-}
-
-async fn service(request: &Request<'_>) -> Outcome<String> {
-    let id = request.info.name.as_str();
-    let unavailable = |why: String| Status::new(503, "ServiceUnavailable", why).into();
-    let Some((name, port)) = split(id) else {
-        return Err(Status::bad_request(format!("invalid service request {}", go::quote(id))).into());
-    };
-    let mut port = port.to_owned();
-    let service = find(request, "services", name).await?;
-    if let Ok(number) = port.parse::<i64>() {
-        let ports = service.at(&["spec", "ports"]).and_then(Value::as_array).unwrap_or_default();
-        let declared = ports.iter().find(|p| p.get("port").and_then(Value::as_int) == Some(number));
-        let Some(declared) = declared else {
-            let name = go::quote(name);
-            return Err(unavailable(format!("no service port {number} found for service {name}")));
-        };
-        port = declared.str_at(&["name"]).unwrap_or_default().to_owned();
-    }
-    let endpoints = find(request, "endpoints", name).await?;
-    let subsets = endpoints.get("subsets").and_then(Value::as_array).unwrap_or_default();
-    if subsets.is_empty() {
-        return Err(unavailable(format!("no endpoints available for service {}", go::quote(name))));
-    }
-    let reached = subsets.iter().find_map(|subset| {
-        let list = |key: &str| subset.get(key).and_then(Value::as_array).unwrap_or_default();
-        let found = list("ports").iter().find(|p| p.str_at(&["name"]).unwrap_or_default() == port)?;
-        // Only pods are proxied to.
-        let pods = list("addresses").iter().filter(|a| a.str_at(&["targetRef", "kind"]) == Some("Pod"));
-        let address = pods.filter_map(|a| a.str_at(&["ip"])).next()?;
-        let number = found.get("port").and_then(Value::as_int).unwrap_or(0);
-        Some(host(address, &number.to_string()))
-    });
-    reached.ok_or_else(|| unavailable(format!("no endpoints available for service {}", go::quote(id))))
 }
 
 fn is_global_unicast(address: IpAddr) -> bool {
+    let address = address.to_canonical();
     let link_local = match address {
         IpAddr::V4(v4) => v4.is_link_local() || v4.is_broadcast(),
         IpAddr::V6(v6) => v6.is_unicast_link_local(),
@@ -114,19 +184,35 @@ fn is_global_unicast(address: IpAddr) -> bool {
     !(address.is_loopback() || address.is_multicast() || address.is_unspecified() || link_local)
 }
 
-/// A host and port as Go joins them.
-fn host(address: &str, port: &str) -> String {
-    match (address.contains(':'), port.is_empty()) {
-        (true, true) => format!("[{address}]"),
-        (true, false) => format!("[{address}]:{port}"),
-        (false, true) => address.to_owned(),
-        (false, false) => format!("{address}:{port}"),
-    }
+/// Returns the request's path up to and including `/proxy`.
+fn prefix(request: &Request<'_>) -> String {
+    let info = request.info;
+    let namespace = if info.namespace.is_empty() { String::new() } else { format!("/namespaces/{}", info.namespace) };
+    escape(&format!("/api/v1{namespace}/{}/{}/proxy", info.resource, info.name))
 }
 
-/// Returns the handler of the `proxy` subresource, if the request is for it.
-pub(super) fn handler(request: &Request<'_>) -> Option<Handler> {
-    (request.info.subresource == "proxy").then_some(|request| Box::pin(handle(request)))
+/// Resolves the `Location` of a response from `path`. Returns `None` if it is on another server.
+fn path_on_target(target: &Target, path: &str, location: &str) -> Option<String> {
+    let scheme = if target.channel == Channel::Http { "http" } else { "https" };
+    let base = Url::parse(&format!("{scheme}://{target}{path}")).ok()?;
+    let resolved = base.join(location).ok().filter(|resolved| resolved.origin() == base.origin())?;
+    Some(resolved[Position::BeforePath..].to_owned())
+}
+
+fn escape(path: &str) -> String {
+    utf8_percent_encode(path, ESCAPED).to_string()
+}
+
+fn header_value(text: String) -> Outcome<HeaderValue> {
+    Ok(HeaderValue::try_from(text).map_err(Status::internal)?)
+}
+
+fn unavailable(message: String) -> Failure {
+    Status::new(503, "ServiceUnavailable", message).into()
+}
+
+fn unreachable(cause: impl Display) -> Failure {
+    unavailable(format!("error trying to reach service: {cause}"))
 }
 
 #[cfg(test)]
@@ -144,16 +230,29 @@ mod tests {
             ("a:b:c:d", None),
             (":1", None),
         ] {
-            assert_eq!(split(id), wanted, "{id}");
+            assert_eq!(Id::parse(id).map(|id| (id.name, id.port)), wanted, "{id}");
         }
     }
 
     #[test]
-    fn addresses_of_machines_themselves_are_not_reached() {
-        for (address, allowed) in
-            [("10.0.0.1", true), ("127.0.0.1", false), ("169.254.169.254", false), ("fe80::1", false)]
-        {
-            assert_eq!(is_global_unicast(address.parse().unwrap()), allowed, "{address}");
+    fn local_addresses_are_not_global() {
+        assert!(is_global_unicast("10.0.0.1".parse().unwrap()));
+        for address in ["127.0.0.1", "::ffff:127.0.0.1", "0.0.0.0", "169.254.0.1", "fe80::1"] {
+            assert!(!is_global_unicast(address.parse().unwrap()), "{address}");
+        }
+    }
+
+    #[test]
+    fn a_location_stays_on_its_target() {
+        let target = Target { channel: Channel::Http, host: "10.0.0.1".to_owned(), port: 80 };
+        for (location, wanted) in [
+            ("c?d", Some("/a/c?d")),
+            ("http://10.0.0.1/c", Some("/c")),
+            ("/../%2e%2e/c", Some("/c")),
+            ("http://10.0.0.1:81/", None),
+            ("//other.invalid/", None),
+        ] {
+            assert_eq!(path_on_target(&target, "/a/b", location).as_deref(), wanted, "{location}");
         }
     }
 }

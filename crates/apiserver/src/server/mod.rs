@@ -46,6 +46,12 @@ impl Server {
         &self.options.tokens
     }
 
+    /// Refuses new Pods while this many exist. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn limit_pods(&self, limit: u64) {
+        _ = self.registry.pod_limit.set(limit);
+    }
+
     /// Returns the store.
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.registry.store

@@ -2,6 +2,7 @@
 
 use crate::admission::plugins;
 use crate::rest::config::{FrontProxy, PortRange, RuntimeConfig, ServiceCidrs};
+use crate::rest::kubelets::Kubelets;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -28,6 +29,12 @@ pub struct Settings {
     /// The flags and values that `/flagz` shows.
     #[doc(hidden)]
     pub flags: BTreeMap<String, String>,
+    /// The client for kubelets and Pods. Without it, the server connects to neither.
+    #[doc(hidden)]
+    pub kubelets: Option<Kubelets>,
+    /// Whether bootstrap tokens are accepted.
+    #[doc(hidden)]
+    pub bootstrap_tokens: bool,
 }
 
 /// The default size of the cache of encoded list items, in MiB.

@@ -73,6 +73,9 @@ impl Server {
 
     /// Builds the layers from the bottom up. Nothing is read from the store yet.
     fn assemble(store: Arc<dyn Store>, options: Options, settings: Settings, loopback: Loopback) -> Self {
+        if settings.bootstrap_tokens {
+            options.tokens.fixed.accept_bootstrap_tokens(store.clone());
+        }
         let catalogue = builtin::restrict(builtin::catalogue(&options.optional), &settings.apis);
         let registry_options = RegistryOptions {
             clock: options.clock.clone(),
@@ -98,6 +101,7 @@ impl Server {
             service_cidrs: settings.service_cidrs,
             node_ports: settings.node_ports,
             front_proxy: settings.front_proxy,
+            kubelets: settings.kubelets,
             role_aggregation: options.role_aggregation,
         };
         let rest = Arc::new(Rest::new(admission, rest_options));

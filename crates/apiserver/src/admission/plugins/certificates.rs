@@ -3,14 +3,11 @@
 use super::{Plugin, RequestAttributes};
 use crate::api::response::Outcome;
 use crate::auth::authorize::{Attributes, Decision};
-use crate::auth::{MASTERS, Subject};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use crate::auth::{MASTERS, requested_subject};
 use object::Status;
 use object::field::{FieldError, Path};
 use object::status::Qualified;
 use object::{Value, go};
-use x509_parser::prelude::{FromDer, X509CertificationRequest};
 
 /// The signer whose certificates are users of this server.
 const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
@@ -92,20 +89,12 @@ fn check_subject(attributes: RequestAttributes<'_>, request: &Value) -> Outcome<
     if signer != CLIENT_SIGNER || !attributes.creates() || !attributes.has(Plugin::CertificateSubjectRestriction) {
         return Ok(());
     }
-    let text = STANDARD.decode(request.str_at(&["spec", "request"]).unwrap_or_default()).unwrap_or_default();
-    match organizations(&text) {
+    match requested_subject(request.str_at(&["spec", "request"]).unwrap_or_default()) {
         None => Err(attributes.forbid(request, "failed to parse CSR: malformed certificate request")),
-        Some(all) if all.iter().any(|o| o == MASTERS) => {
+        Some(subject) if subject.organizations.iter().any(|o| o == MASTERS) => {
             let why = format!("use of {signer} signer with {MASTERS} group is not allowed");
             Err(attributes.forbid(request, &why))
         }
         Some(_) => Ok(()),
     }
-}
-
-/// Returns the subject's organizations in a PEM certificate request, or `None` if it cannot be parsed.
-fn organizations(pem: &[u8]) -> Option<Vec<String>> {
-    let (_, pem) = x509_parser::pem::parse_x509_pem(pem).ok()?;
-    let (_, request) = X509CertificationRequest::from_der(&pem.contents).ok()?;
-    Subject::of(&request.certification_request_info.subject).map(|subject| subject.organizations)
 }

@@ -11,8 +11,6 @@ use tokio::time::Instant;
 
 /// kube-apiserver's limit for a write of one object.
 const WRITE_LIMIT: Duration = Duration::from_secs(34);
-/// Subresources that stream, and therefore have no deadline.
-const LONG_RUNNING: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
 
 tokio::task_local! {
     static DEADLINE: Option<Instant>;
@@ -23,7 +21,7 @@ tokio::task_local! {
 /// # Errors
 /// 400 if `timeout` is not a duration.
 pub fn timeout(info: &RequestInfo, query: &Query) -> Outcome<Option<Duration>> {
-    if info.verb == Verb::Watch || LONG_RUNNING.contains(&info.subresource.as_str()) {
+    if info.verb == Verb::Watch || info.is_stream() {
         return Ok(None);
     }
     let limit = matches!(info.verb, Verb::Create | Verb::Update | Verb::Patch | Verb::Delete).then_some(WRITE_LIMIT);

@@ -166,6 +166,11 @@ impl RequestInfo {
         self.is_resource && !matches!(self.verb, Verb::Get | Verb::List | Verb::Watch)
     }
 
+    /// Returns whether the subresource is one that another server streams.
+    pub(crate) fn is_stream(&self) -> bool {
+        matches!(self.subresource.as_str(), "attach" | "exec" | "log" | "portforward" | "proxy")
+    }
+
     /// Returns [`MUTATING`] or [`READING`].
     pub(crate) fn class(&self) -> &'static str {
         if self.is_mutating() { MUTATING } else { READING }

@@ -11,6 +11,7 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
+use socket2::{SockRef, TcpKeepalive};
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
@@ -25,6 +26,9 @@ use tokio_rustls::TlsConnector;
 const IDLE: usize = 32;
 /// How long an unused connection stays in the pool (Go's default).
 const IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+/// Ends an idle stream, such as a followed log, whose peer has lost power.
+const KEEPALIVE: TcpKeepalive =
+    TcpKeepalive::new().with_time(Duration::from_secs(30)).with_interval(Duration::from_secs(15));
 
 /// The destination of a request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -49,6 +53,7 @@ impl Peer {
 pub(crate) struct Transport {
     /// `None` for plain HTTP.
     tls: Option<Arc<ClientConfig>>,
+    connect_timeout: Option<Duration>,
     idle: Mutex<HashMap<Route, Vec<(Sender, Instant)>>>,
 }
 
@@ -62,12 +67,17 @@ pub(crate) struct Connection(Route, Sender);
 
 impl Transport {
     pub fn new(tls: Arc<ClientConfig>) -> Self {
-        Transport { tls: Some(tls), idle: Mutex::default() }
+        Transport { tls: Some(tls), connect_timeout: None, idle: Mutex::default() }
     }
 
     /// Creates a pool of unencrypted connections.
     pub fn plain() -> Self {
-        Transport { tls: None, idle: Mutex::default() }
+        Transport { tls: None, connect_timeout: None, idle: Mutex::default() }
+    }
+
+    /// Limits the time to connect and the time for the TLS handshake. Zero sets no limit.
+    pub fn with_connect_timeout(self, timeout: Duration) -> Self {
+        Transport { connect_timeout: Some(timeout).filter(|timeout| !timeout.is_zero()), ..self }
     }
 
     /// Sends a request and returns the response head. Errors use Go's wording. Pass the connection to
@@ -99,9 +109,12 @@ impl Transport {
                     Err(error) => return Err(text(error.error())),
                 }
             }
-            match dial(&route.1.0, route.1.1).await {
+            let (host, port) = &route.1;
+            let dialed = self.in_time(dial(host, *port)).await;
+            match dialed.unwrap_or_else(|| Err(format!("dial tcp {host}:{port}: i/o timeout"))) {
                 Ok(stream) => {
-                    let mut sender = self.open(stream, &peer.name()).await?;
+                    let opened = self.in_time(self.open(stream, &peer.name())).await;
+                    let mut sender = opened.ok_or("net/http: TLS handshake timeout")??;
                     let response = sender.send_request(request.clone()).await.map_err(|e| text(&e))?;
                     return Ok((response, Connection(route, sender)));
                 }
@@ -129,8 +142,16 @@ impl Transport {
         idle.get_mut(route)?.pop().map(|(sender, _)| sender)
     }
 
+    async fn in_time<T>(&self, step: impl Future<Output = T>) -> Option<T> {
+        match self.connect_timeout {
+            Some(timeout) => tokio::time::timeout(timeout, step).await.ok(),
+            None => Some(step.await),
+        }
+    }
+
     async fn open(&self, stream: TcpStream, host: &str) -> Result<Sender, String> {
         let _ = stream.set_nodelay(true);
+        let _ = SockRef::from(&stream).set_tcp_keepalive(&KEEPALIVE);
         let Some(config) = &self.tls else { return start_http(stream).await };
         let name = ServerName::try_from(host.to_owned()).map_err(|e| format!("x509: {e}"))?;
         let stream = TlsConnector::from(config.clone()).connect(name, stream).await;

@@ -7,6 +7,7 @@ pub use webhook::{ReviewClient, WebhookAuthorizer, WebhookOptions};
 use super::rbac::{Granted, Rule};
 use super::{MASTERS, UserInfo};
 use object::go;
+use object::selector::FieldTerm;
 use std::borrow::Cow;
 use std::fmt;
 use std::future::Future;
@@ -140,6 +141,13 @@ pub trait Authorizer: Send + Sync + 'static {
         Box::pin(async move { self.authorize(attributes).await.into() })
     }
 
+    /// Like [`Authorizer::evaluate`], for a request whose field selector has the terms `fields`.
+    #[doc(hidden)]
+    fn evaluate_selection<'a>(&'a self, attributes: Attributes<'a>, fields: &'a [FieldTerm]) -> Answer<'a, Evaluation> {
+        let _ = fields;
+        self.evaluate(attributes)
+    }
+
     /// The rules of a user in a namespace, and in the cluster.
     fn rules<'a>(&'a self, user: &'a UserInfo, namespace: &'a str) -> Answer<'a, Resolved> {
         let _ = (user, namespace);
@@ -203,13 +211,17 @@ impl Authorizer for Union {
     }
 
     fn evaluate<'a>(&'a self, attributes: Attributes<'a>) -> Answer<'a, Evaluation> {
+        self.evaluate_selection(attributes, &[])
+    }
+
+    fn evaluate_selection<'a>(&'a self, attributes: Attributes<'a>, fields: &'a [FieldTerm]) -> Answer<'a, Evaluation> {
         Box::pin(async move {
             if attributes.user.in_group(MASTERS) {
                 return Decision::Allow(Reason::NONE).into();
             }
             let (mut reasons, mut error) = (Vec::new(), None);
             for authorizer in &self.0 {
-                match authorizer.evaluate(attributes).await {
+                match authorizer.evaluate_selection(attributes, fields).await {
                     Evaluation { decision: Decision::Deny(reason), denied: false, error: failure } => {
                         reasons.extend(Some(reason).filter(|reason| !reason.is_empty()));
                         error = error.or(failure);

@@ -2,15 +2,12 @@
 
 use super::index::Index;
 use super::rule::Rule;
-use crate::api::codec::Stored;
 use crate::auth::UserInfo;
 use crate::auth::authorize::{Answer, Attributes, Authorizer, Decision, Resolved};
-use parking_lot::RwLock;
+use crate::auth::followed::{Follow, Followed};
+use object::Value;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll, Waker};
-use store::{ListOptions, Range, ReadError, Revision, Store, Watch};
-use tokio::sync::Mutex;
+use store::{ReadError, Store};
 
 /// The four RBAC kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,77 +40,24 @@ impl Kind {
             Kind::RoleBinding => "/registry/rolebindings/",
         }
     }
-
-    fn is_namespaced(self) -> bool {
-        matches!(self, Kind::Role | Kind::RoleBinding)
-    }
 }
 
-/// Authorizes by the roles and bindings in a store. A change takes effect when its write returns, because pending watch
-/// events are applied before each decision.
+/// Authorizes by the roles and bindings in a store. A change takes effect when its write returns.
 pub struct Rbac {
-    store: Arc<dyn Store>,
-    index: RwLock<Index>,
-    /// The store's revision up to which the index is complete.
-    seen: AtomicU64,
-    feed: Mutex<Vec<Feed>>,
-}
-
-/// The changes of one kind.
-struct Feed {
-    kind: Kind,
-    watch: Watch,
+    index: Followed<Index>,
 }
 
 impl Rbac {
     /// Reads the roles and bindings of a store.
     pub async fn open(store: Arc<dyn Store>) -> Result<Arc<Self>, ReadError> {
-        let (index, feeds, revision) = read(&*store).await?;
-        let (index, feed) = (RwLock::new(index), Mutex::new(feeds));
-        Ok(Arc::new(Rbac { store, index, seen: AtomicU64::new(revision), feed }))
+        Ok(Arc::new(Rbac { index: Followed::open(store).await? }))
     }
 
-    /// Updates the index from the store.
+    /// Updates the index. If the store fails, the last known roles stay in effect.
     async fn refresh(&self) {
-        let now = self.store.revision();
-        if self.seen.load(Ordering::Acquire) >= now {
-            return;
+        if let Err(error) = self.index.refresh().await {
+            tracing::error!(%error, "failed to load RBAC roles");
         }
-        let mut feeds = self.feed.lock().await;
-        if !self.drain(&mut feeds) {
-            // The watch fell behind the store's history, or the store is closed.
-            match read(&*self.store).await {
-                Ok((index, new, _)) => {
-                    *self.index.write() = index;
-                    *feeds = new;
-                }
-                Err(error) => {
-                    tracing::error!(%error, "failed to load RBAC roles");
-                    return;
-                }
-            }
-        }
-        self.seen.fetch_max(now, Ordering::AcqRel);
-    }
-
-    /// Applies the pending events. Returns false if a watch has failed.
-    fn drain(&self, feeds: &mut [Feed]) -> bool {
-        let mut context = Context::from_waker(Waker::noop());
-        for feed in feeds {
-            loop {
-                match feed.watch.poll_next(&mut context) {
-                    Poll::Pending => break,
-                    Poll::Ready(Err(_)) => return false,
-                    Poll::Ready(Ok(batch)) => {
-                        let mut index = self.index.write();
-                        for event in batch.events.iter() {
-                            put(&mut index, feed.kind, &event.key, event.value.as_ref());
-                        }
-                    }
-                }
-            }
-        }
-        true
     }
 }
 
@@ -147,50 +91,27 @@ impl Authorizer for Rbac {
     }
 }
 
-/// Lists all objects and starts the watches. Returns the revision up to which the index is complete.
-async fn read(store: &dyn Store) -> Result<(Index, Vec<Feed>, Revision), ReadError> {
-    let mut index = Index::default();
-    let mut feeds = Vec::new();
-    let mut complete = Revision::MAX;
-    for kind in Kind::ALL {
-        let range = Range::prefix(kind.prefix());
-        loop {
-            let page = store.list(&range, ListOptions::default()).await?;
-            match store.watch(&range, page.revision).await {
-                Ok(watch) => {
-                    for entry in &page.entries {
-                        put(&mut index, kind, &entry.key, Some(&entry.value));
-                    }
-                    complete = complete.min(page.revision);
-                    feeds.push(Feed { kind, watch });
-                    break;
-                }
-                // The listed revision is already compacted, so list again.
-                Err(store::WatchError::Compacted { .. } | store::WatchError::Lagged { .. }) => {}
-                Err(error) => return Err(ReadError::Unavailable(error.to_string())),
-            }
-        }
-    }
-    Ok((index, feeds, complete))
-}
+impl Follow for Index {
+    type Kind = Kind;
 
-/// Adds an object to the index, or removes it.
-fn put(index: &mut Index, kind: Kind, key: &str, value: Option<&bytes::Bytes>) {
-    let Some(place) = key.strip_prefix(kind.prefix()) else { return };
-    let (namespace, name) =
-        if kind.is_namespaced() { place.split_once('/').unwrap_or(("", place)) } else { ("", place) };
-    let object = value.and_then(|v| Stored::read(v.clone())).map(|stored| stored.value(0));
-    match (kind, object) {
-        (Kind::ClusterRole | Kind::Role, Some(role)) => index.put_role(namespace, name, &role),
-        (Kind::ClusterRole | Kind::Role, None) => index.remove_role(namespace, name),
-        (_, Some(binding)) => index.put_binding(namespace, name, &binding),
-        (_, None) => index.remove_binding(namespace, name),
+    fn sources() -> Vec<(Kind, &'static str)> {
+        Kind::ALL.map(|kind| (kind, kind.prefix())).into()
+    }
+
+    fn update(&mut self, kind: Kind, namespace: &str, name: &str, object: Option<&Value>) {
+        match (kind, object) {
+            (Kind::ClusterRole | Kind::Role, Some(role)) => self.put_role(namespace, name, role),
+            (Kind::ClusterRole | Kind::Role, None) => self.remove_role(namespace, name),
+            (_, Some(binding)) => self.put_binding(namespace, name, binding),
+            (_, None) => self.remove_binding(namespace, name),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::codec::Stored;
     use object::json;
     use store::{Embedded, Expect, Options, Write};
 

@@ -127,7 +127,7 @@ fn alter_watch(rule: &Rule, registry: &Arc<Registry>, head: Head<'_>, response: 
     let encoding = match response.extensions().get() {
         Some(Messages::Lines) => Encoding::Json,
         Some(Messages::Counted) => Encoding::Protobuf,
-        None => return false,
+        Some(Messages::Chunks) | None => return false,
     };
     let body = std::mem::replace(response.body_mut(), Body::Whole(Bytes::new()));
     if rule.fault.kind == FaultKind::LateWatch {

@@ -2,16 +2,17 @@
 
 mod binding;
 mod eviction;
+mod limit;
 mod log_options;
 mod simulated_log;
 mod streams;
 
-pub(super) use streams::node_address;
-
-use super::hooks::{Handler, Hooks};
+use super::hooks::{Handler, Hooks, Pending};
 use super::{Request, proxy};
 use crate::api::request::Verb;
+use crate::api::response::Outcome;
 use crate::registry::strategy::Part;
+use object::Value;
 
 pub(super) struct Pods;
 
@@ -23,6 +24,16 @@ impl Hooks for Pods {
             "log" | "exec" | "attach" | "portforward" => Some(|request| Box::pin(streams::handle(request))),
             _ => proxy::handler(request),
         }
+    }
+
+    fn authorize_write<'a>(
+        &'a self,
+        request: &'a Request<'_>,
+        old: Option<&'a Value>,
+        new: &'a Value,
+    ) -> Pending<'a, Outcome<()>> {
+        let refusal = old.is_none().then(|| limit::refusal(request, new))??;
+        Some(Box::pin(async { Err(refusal.into()) }))
     }
 
     fn part(&self, subresource: &str) -> Option<Part> {

@@ -1,22 +1,31 @@
-//! The pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`. This server connects to no
-//! node, so it returns only the responses that need none, and the logs of simulated Pods.
+//! The Pod subresources that a kubelet serves: `log`, `exec`, `attach` and `portforward`.
+//!
+//! An upgraded connection is relayed byte by byte, so the client and the node negotiate the protocol.
 
 use super::log_options::LogOptions;
 use super::simulated_log;
-use crate::api::response::{Body, Outcome, Response};
+use crate::api::relay;
+use crate::api::response::{Body, Failure, Messages, Outcome, Response};
 use crate::api::simulated::is_simulated;
 use crate::auth::authorize::Decision;
 use crate::auth::request::attributes;
 use crate::registry;
 use crate::rest::generic::encode;
 use crate::rest::generic::read::read;
+use crate::rest::kubelets::{Channel, Kubelets, Target};
 use crate::rest::{Request, connect};
 use bytes::Bytes;
+use http::{HeaderMap, HeaderValue, header};
+use http_body_util::{BodyExt, Limited};
 use object::internal::version::gate_enabled;
 use object::status::Qualified;
-use object::{Status, Value};
+use object::{Status, Value, go};
+use url::form_urlencoded::Serializer;
 
-/// Responds for an unscheduled Pod and with a simulated log. Otherwise reports the node as unreachable.
+/// The longest error message that is read from a kubelet, in bytes.
+const MAX_MESSAGE: usize = 50_000;
+
+/// Finds the Pod's node and relays the request to it. The log of a simulated Pod is served here.
 pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     let subresource = request.info.subresource.as_str();
     let log_options = (subresource == "log").then(|| LogOptions::of(request)).transpose()?;
@@ -25,9 +34,7 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
         authorize_creation(request).await?;
     }
     let pod = encode::external(request, &read(request).await?).await?;
-    if subresource != "portforward" {
-        check_container(&pod, request.text("container"))?;
-    }
+    let container = if subresource == "portforward" { "" } else { container(&pod, request.text("container"))? };
     let node = pod.str_at(&["spec", "nodeName"]).unwrap_or_default();
     if node.is_empty() {
         if subresource == "log" {
@@ -41,21 +48,103 @@ pub(crate) async fn handle(request: &mut Request<'_>) -> Outcome<Response> {
     };
     let node = registry::stored(&entry)?.value(0);
     if let Some(options) = log_options.filter(|_| is_simulated(&node)) {
-        let only = pod.at(&["spec", "containers"]).and_then(|all| all.as_array()?.first()?.str_at(&["name"]));
-        let container = Some(request.text("container")).filter(|name| !name.is_empty()).or(only);
-        return simulated_log::respond(request, &pod, container.unwrap_or_default(), options).await;
+        return simulated_log::respond(request, &pod, container, options).await;
     }
-    let address = node_address(&node, "").map_err(Status::unknown)?;
-    let why = format!("dial tcp {address}: connecting to nodes is not supported");
-    if subresource == "log" {
-        let container = request.text("container");
-        let place = format!("{}/{}/{container}", request.info.namespace, pod.name());
-        return Err(Status::unknown(format!("Get \"https://{address}/containerLogs/{place}\": {why}")).into());
-    }
-    if !request.parts.headers.contains_key(http::header::UPGRADE) {
+    let (target, path) = (Target::kubelet(request, &node)?, kubelet_path(request, &pod, container)?);
+    if subresource != "log" && !request.parts.headers.contains_key(header::UPGRADE) {
         return Err(Status::bad_request("Upgrade request required").into());
     }
-    Err(Status::unknown(format!("error dialing backend: {why}")).into())
+    let condition = match &request.rest.kubelets {
+        _ if is_simulated(&node) => "when they are simulated",
+        None => "without --enable-kubelet-access",
+        Some(kubelets) if subresource == "log" => return log(request, kubelets, target, &path).await,
+        Some(kubelets) => return stream(request, kubelets, &target, &path).await,
+    };
+    let why = format!("dial tcp {target}: connecting to nodes is not supported {condition}");
+    Err(unreachable(request, &target, &path, why))
+}
+
+async fn log(request: &Request<'_>, kubelets: &Kubelets, mut target: Target, path: &str) -> Outcome<Response> {
+    if request.query.flag("insecureSkipTLSVerifyBackend") {
+        target.channel = Channel::UnverifiedKubelet;
+    }
+    let sent = kubelets.forward(request, &target, path, HeaderMap::new()).await;
+    let response = sent.map_err(|why| unreachable(request, &target, path, why))?;
+    if response.status().is_informational() || response.status().is_redirection() {
+        return Err(relay::forbidden_redirect());
+    }
+    let mut response = target.respond(request, response)?;
+    let status = response.status();
+    if status.is_success() {
+        *response.headers_mut() =
+            HeaderMap::from_iter([(header::CONTENT_TYPE, HeaderValue::from_static("text/plain"))]);
+        response.extensions_mut().insert(Messages::Chunks);
+        return Ok(response);
+    }
+    let body = Limited::new(response.into_body(), MAX_MESSAGE).collect().await.map(|body| body.to_bytes());
+    let message = String::from_utf8_lossy(&body.unwrap_or_default()).trim_end().to_owned();
+    Err(Failure::from(match status.as_u16() {
+        400 => Status::bad_request(message),
+        404 => Status::new(404, "NotFound", message),
+        500 => Status::internal(message),
+        _ => Status::unknown(format!("the kubelet at {target} responded with {status}: {message}")),
+    }))
+}
+
+async fn stream(request: &Request<'_>, kubelets: &Kubelets, target: &Target, path: &str) -> Outcome<Response> {
+    let mut headers = relay::request_headers(request.parts);
+    for name in request.parts.headers.keys().map(|name| name.as_str()) {
+        let is_needed =
+            matches!(name, "connection" | "upgrade" | "origin" | "user-agent" | "x-stream-protocol-version");
+        if !is_needed && !name.starts_with("sec-websocket-") {
+            headers.remove(name);
+        }
+    }
+    let sent = kubelets.forward(request, target, path, headers).await;
+    let response = sent.map_err(|why| unreachable(request, target, path, why))?;
+    if let code @ 200..400 = response.status().as_u16() {
+        return Err(Status::unknown(format!("invalid upgrade response: status code {code}")).into());
+    }
+    target.respond(request, response)
+}
+
+fn unreachable(request: &Request<'_>, target: &Target, path: &str, why: impl std::fmt::Display) -> Failure {
+    Failure::from(Status::unknown(match request.info.subresource.as_str() {
+        "log" => format!("Get \"https://{target}{path}\": {why}"),
+        _ => format!("error dialing backend: {why}"),
+    }))
+}
+
+/// Returns the path and query in the kubelet's API. Other parameters are dropped, because admission has not seen them.
+fn kubelet_path(request: &Request<'_>, pod: &Value, container: &str) -> Outcome<String> {
+    let (given, mut query) = (request.query, Serializer::new(String::new()));
+    let pod = format!("{}/{}", pod.namespace(), pod.name());
+    let path = match request.info.subresource.as_str() {
+        "log" => {
+            let flags = ["follow", "previous", "timestamps"].into_iter().filter(|name| given.flag(name));
+            query.extend_pairs(flags.map(|name| (name, "true")));
+            let limits =
+                ["limitBytes", "sinceSeconds", "sinceTime", "tailLines"].map(|name| (name, request.text(name)));
+            query.extend_pairs(limits.iter().filter(|(_, value)| !value.is_empty()));
+            format!("/containerLogs/{pod}/{container}")
+        }
+        "portforward" => {
+            let ports: Vec<&str> = connect::ports(given).collect();
+            if let Some(port) = ports.iter().find(|port| port.parse::<u16>().is_err()) {
+                return Err(Status::bad_request(format!("invalid port {}", go::quote(port))).into());
+            }
+            query.extend_pairs((!ports.is_empty()).then(|| ("port", ports.join(","))));
+            format!("/portForward/{pod}")
+        }
+        action => {
+            query.extend_pairs(given.all("command").filter(|_| action == "exec").map(|word| ("command", word)));
+            let streams = [("stderr", "error"), ("stdin", "input"), ("stdout", "output"), ("tty", "tty")];
+            query.extend_pairs(streams.into_iter().filter(|(name, _)| given.flag(name)).map(|(_, name)| (name, "1")));
+            format!("/{action}/{pod}/{container}")
+        }
+    };
+    let query = query.finish();
+    Ok(if query.is_empty() { path } else { format!("{path}?{query}") })
 }
 
 /// Requires the `create` permission for a stream that a WebSocket client opens with GET.
@@ -70,39 +159,19 @@ async fn authorize_creation(request: &Request<'_>) -> Outcome<()> {
     }
 }
 
-/// Returns the address of a node's kubelet, or upstream's error. An empty port selects the node's own.
-pub(crate) fn node_address(node: &Value, port: &str) -> Result<String, String> {
-    // In the order of `--kubelet-preferred-address-types`.
-    const PREFERRED: [&str; 5] = ["Hostname", "InternalDNS", "InternalIP", "ExternalDNS", "ExternalIP"];
-    let addresses = node.at(&["status", "addresses"]).and_then(Value::as_array).unwrap_or_default();
-    let of = |ty: &&str| addresses.iter().find(|a| a.str_at(&["type"]) == Some(ty));
-    let found = PREFERRED.iter().find_map(of).and_then(|a| a.str_at(&["address"]));
-    let Some(address) = found else {
-        let known = addresses.iter().map(|a| {
-            let text = |key: &str| a.str_at(&[key]).unwrap_or_default();
-            format!("{{{} {}}}", text("type"), text("address"))
-        });
-        let known: Vec<String> = known.collect();
-        return Err(format!("no preferred addresses found; known addresses: [{}]", known.join(" ")));
-    };
-    let own = node.at(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]).and_then(Value::as_int);
-    let own = own.filter(|p| *p != 0).unwrap_or(10250).to_string();
-    Ok(format!("{address}:{}", if port.is_empty() { &own } else { port }))
-}
-
-/// Returns 400 unless the request identifies one container.
-fn check_container(pod: &Value, name: &str) -> Outcome<()> {
+/// Returns the name of the container that a request identifies, or 400.
+fn container<'a>(pod: &'a Value, name: &'a str) -> Outcome<&'a str> {
     let of = |list: &str| pod.at(&["spec", list]).and_then(Value::as_array).unwrap_or_default();
     let lists = ["initContainers", "containers", "ephemeralContainers"];
     let names: Vec<&str> = lists.iter().flat_map(|l| of(l)).filter_map(|c| c.str_at(&["name"])).collect();
     let pod_name = pod.name();
-    let why = match (name, of("containers").len()) {
-        ("", 1) => return Ok(()),
-        ("", 0) => format!("a container name must be specified for pod {pod_name}"),
+    let why = match (name, of("containers")) {
+        ("", [only]) => return Ok(only.str_at(&["name"]).unwrap_or_default()),
+        ("", []) => format!("a container name must be specified for pod {pod_name}"),
         ("", _) => {
             format!("a container name must be specified for pod {pod_name}, choose one of: [{}]", names.join(" "))
         }
-        (name, _) if names.contains(&name) => return Ok(()),
+        (name, _) if names.contains(&name) => return Ok(name),
         (name, _) => format!("container {name} is not valid for pod {pod_name}"),
     };
     Err(Status::bad_request(why).into())
@@ -111,11 +180,10 @@ fn check_container(pod: &Value, name: &str) -> Outcome<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::response::Failure;
     use object::json;
 
     fn rejection(pod: &str, container: &str) -> String {
-        match check_container(&json::parse(pod.as_bytes()).unwrap(), container) {
+        match super::container(&json::parse(pod.as_bytes()).unwrap(), container) {
             Err(Failure::Status(status)) => status.message,
             _ => String::new(),
         }

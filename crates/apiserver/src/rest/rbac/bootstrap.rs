@@ -30,8 +30,11 @@ struct Wanted {
 }
 
 /// Creates the missing roles and bindings, restores lost permissions, and brings aggregated roles up to date.
-pub(crate) async fn ensure(registry: &Registry, aggregates: bool) -> Outcome<()> {
-    let wanted = policy(version::selected()).map_err(Status::internal)?;
+pub(crate) async fn ensure(registry: &Registry, aggregates: bool, kubelet_client: Option<&str>) -> Outcome<()> {
+    let mut wanted = policy(version::selected()).map_err(Status::internal)?;
+    if let Some(user) = kubelet_client {
+        wanted.extend(binding("", user, "ClusterRole", "system:kubelet-api-admin", &[&format!("User:{user}")]));
+    }
     let mut there: HashMap<Arc<str>, store::Entry> = HashMap::new();
     for kind in Kind::ALL {
         let page = registry.store.list(&Range::prefix(kind.prefix()), ListOptions::default()).await;

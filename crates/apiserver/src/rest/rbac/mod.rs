@@ -42,9 +42,9 @@ impl ClusterRoles {
         ClusterRoles { aggregator: aggregates.then(Mutex::default) }
     }
 
-    /// Creates or repairs the default roles and bindings.
-    pub async fn bootstrap(&self, registry: &Registry) -> Outcome<()> {
-        bootstrap::ensure(registry, self.aggregator.is_some()).await
+    /// Creates or repairs the default roles and bindings. The user `kubelet_client` gets access to the kubelets' API.
+    pub async fn bootstrap(&self, registry: &Registry, kubelet_client: Option<&str>) -> Outcome<()> {
+        bootstrap::ensure(registry, self.aggregator.is_some(), kubelet_client).await
     }
 }
 

@@ -175,7 +175,7 @@ async fn access(request: &Request<'_>, mut object: Value) -> Value {
             path: "",
         }
     };
-    let evaluation = request.rest.authorizer.evaluate(attributes).await;
+    let evaluation = request.rest.authorizer.evaluate_selection(attributes, &validation::field_terms(&object)).await;
     let (allowed, reason) = match evaluation.decision {
         Decision::Allow(reason) => (true, reason.to_string()),
         Decision::Deny(reason) => (false, reason),

@@ -2,7 +2,7 @@
 
 use super::texts;
 use object::field::{FieldError, Path, Shown};
-use object::selector::{Fields, Labels};
+use object::selector::{FieldTerm, Fields, Labels};
 use object::{Map, Value, go, names};
 
 /// The selectors of a question, and whether they are those of labels.
@@ -178,6 +178,18 @@ pub(super) fn ignored_selectors(object: &Value) -> String {
         }
     }
     out.join("; ")
+}
+
+/// Returns the terms of a review's field selector, without those that [`ignored_selectors`] reports.
+pub(super) fn field_terms(object: &Value) -> Vec<FieldTerm> {
+    let Some(selector) = selector(object, "fieldSelector") else { return Vec::new() };
+    let raw = Fields::parse(selector.str_at(&["rawSelector"]).unwrap_or_default()).unwrap_or_default();
+    let listed = requirements(selector).iter().filter(|it| is_understood(it, false)).map(|requirement| FieldTerm {
+        field: requirement.str_at(&["key"]).unwrap_or_default().to_owned(),
+        value: texts(requirement.get("values")).concat(),
+        equal: requirement.str_at(&["operator"]) == Some("In"),
+    });
+    raw.terms().iter().cloned().chain(listed).collect()
 }
 
 /// Whether upstream understands a requirement: of fields only that they have one value, or have it not.

@@ -1,6 +1,7 @@
-//! Watches over WebSockets (RFC 6455), for clients such as browsers that cannot read a streamed response. Each event is
-//! one message.
+//! Watches and logs over WebSockets (RFC 6455), for clients such as browsers that cannot read a streamed response. Each
+//! event is one message.
 
+use crate::api::relay::{self, TOKEN_PROTOCOL as TOKEN};
 use crate::api::response::Messages;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -21,8 +22,9 @@ use tokio_tungstenite::tungstenite::{self, Message};
 
 /// The GUID that the protocol appends to the client's key.
 const SALT: &str = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
-/// The prefix of the subprotocol in which a browser, which cannot set other headers, sends its token.
-const TOKEN: &str = "base64url.bearer.authorization.k8s.io.";
+/// The subprotocols for logs.
+const BINARY: &str = "binary.k8s.io";
+const BASE64: &str = "base64.binary.k8s.io";
 /// The maximum size of a client's message in bytes. The content is ignored.
 const LARGEST: usize = 64 * 1024;
 
@@ -30,6 +32,7 @@ impl Messages {
     /// Removes the first message from the buffer, if it is complete.
     fn next(self, buffer: &mut BytesMut) -> Option<Bytes> {
         match self {
+            Messages::Chunks => (!buffer.is_empty()).then(|| buffer.split().freeze()),
             Messages::Lines => {
                 let end = memchr::memchr(b'\n', buffer)? + 1;
                 Some(buffer.split_to(end).freeze())
@@ -64,10 +67,10 @@ impl UpgradeRequest {
         let connection = parts.extensions.get::<OnUpgrade>()?.clone();
         let key = headers.get(header::SEC_WEBSOCKET_KEY)?.to_str().ok()?;
         let accept = HeaderValue::try_from(accept(key)).ok()?;
-        // Several are for the server to choose from; upstream has none of them for watches.
+        let offered: Vec<&str> = relay::items(headers, header::SEC_WEBSOCKET_PROTOCOL).collect();
         let protocol =
-            headers.get(header::SEC_WEBSOCKET_PROTOCOL).filter(|p| !p.is_empty() && !p.as_bytes().contains(&b','));
-        Some(UpgradeRequest { connection, accept, protocol: protocol.cloned() })
+            offered.iter().find(|name| !name.is_empty() && offered.len() == 1 || [BINARY, BASE64].contains(name));
+        Some(UpgradeRequest { connection, accept, protocol: protocol.and_then(|name| name.parse().ok()) })
     }
 
     /// Sends the response body as messages, and returns the handshake response.
@@ -83,12 +86,13 @@ impl UpgradeRequest {
         headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
         headers.insert(header::SEC_WEBSOCKET_ACCEPT, self.accept);
+        let is_base64 = self.protocol.as_ref().is_some_and(|protocol| protocol == BASE64);
         if let Some(protocol) = self.protocol {
             headers.insert(header::SEC_WEBSOCKET_PROTOCOL, protocol);
         }
         tokio::spawn(async move {
             let sent = match self.connection.await {
-                Ok(connection) => converse(TokioIo::new(connection), response.into_body(), messages).await,
+                Ok(connection) => converse(TokioIo::new(connection), response.into_body(), messages, is_base64).await,
                 Err(error) => Err(std::io::Error::other(error).into()),
             };
             if let Err(error) = sent {
@@ -133,7 +137,7 @@ fn accept(key: &str) -> String {
 }
 
 /// Sends the messages of a body until it ends or the client closes the connection.
-async fn converse<S, B>(stream: S, body: B, messages: Messages) -> tungstenite::Result<()>
+async fn converse<S, B>(stream: S, body: B, messages: Messages, is_base64: bool) -> tungstenite::Result<()>
 where
     S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin,
     B: Body<Data = Bytes>,
@@ -153,7 +157,8 @@ where
                 while let Some(content) = messages.next(&mut pending) {
                     let message = match messages {
                         Messages::Lines => Message::Text(content.try_into()?),
-                        Messages::Counted => Message::Binary(content),
+                        Messages::Chunks if is_base64 => Message::text(STANDARD.encode(content)),
+                        Messages::Counted | Messages::Chunks => Message::Binary(content),
                     };
                     socket.feed(message).await?;
                 }
@@ -232,7 +237,7 @@ mod tests {
             let (mut client, server) = tokio::io::duplex(1024);
             client.write_all(frame).await.unwrap();
             let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>());
-            assert!(converse(server, body, Messages::Lines).await.is_err(), "{frame:?}");
+            assert!(converse(server, body, Messages::Lines, false).await.is_err(), "{frame:?}");
         }
     }
 
@@ -241,7 +246,7 @@ mod tests {
         let (mut client, server) = tokio::io::duplex(1024);
         let pieces = ["one\ntw", "o\n"].map(|piece| Ok::<_, Infallible>(Frame::data(Bytes::from(piece))));
         let body = StreamBody::new(stream::iter(pieces));
-        let conversation = tokio::spawn(converse(server, body, Messages::Lines));
+        let conversation = tokio::spawn(converse(server, body, Messages::Lines, false));
         let mut seen = Vec::new();
         client.read_to_end(&mut seen).await.unwrap();
         assert_eq!(seen, [&b"\x81\x04one\n"[..], b"\x81\x04two\n", b"\x88\x02\x03\xe8"].concat());
@@ -252,7 +257,7 @@ mod tests {
     async fn clients_get_replies_and_may_close() {
         let (mut client, server) = tokio::io::duplex(1024);
         let body = StreamBody::new(stream::pending::<Result<Frame<Bytes>, Infallible>>());
-        let conversation = tokio::spawn(converse(server, body, Messages::Lines));
+        let conversation = tokio::spawn(converse(server, body, Messages::Lines, false));
         client
             .write_all(&[masked(PING, b"?"), masked(TEXT, b"nobody listens"), masked(CLOSE, b"")].concat())
             .await

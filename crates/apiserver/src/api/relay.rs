@@ -1,0 +1,150 @@
+//! Relays a request to another server: headers, streamed responses and protocol upgrades.
+
+use super::response::{Body, Completion, Failure, Response};
+use super::shutdown::Shutdown;
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use http::header::{self, HeaderMap, HeaderValue};
+use http::request::Parts;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::Incoming;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use std::pin::pin;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+/// The prefix of the WebSocket subprotocol in which a browser, which cannot set other headers, sends its token.
+pub(crate) const TOKEN_PROTOCOL: &str = "base64url.bearer.authorization.k8s.io.";
+/// Headers that apply to a single connection (RFC 9110, section 7.6.1).
+const HOP_BY_HOP: [&str; 7] =
+    ["connection", "keep-alive", "proxy-authorization", "proxy-connection", "te", "transfer-encoding", "upgrade"];
+/// How long one direction of a tunnel may continue after the other has ended.
+const LINGER: Duration = Duration::from_secs(60);
+
+/// Returns the client's connection, if it requests a protocol upgrade.
+pub(crate) fn upgrade(parts: &Parts) -> Option<&OnUpgrade> {
+    parts.extensions.get().filter(|_| parts.headers.contains_key(header::UPGRADE))
+}
+
+/// Returns the headers to forward, without the client's credentials and any identity that it claims.
+pub(crate) fn request_headers(parts: &Parts) -> HeaderMap {
+    let mut headers = end_to_end(&parts.headers);
+    for name in parts.headers.keys().map(|name| name.as_str()) {
+        let is_identity = name == "authorization" || name.starts_with("x-remote-") || name.starts_with("impersonate-");
+        if is_identity || matches!(name, "host" | "accept-encoding" | "content-length" | "expect") {
+            headers.remove(name);
+        }
+    }
+    headers.remove(header::SEC_WEBSOCKET_PROTOCOL);
+    let offered = items(&parts.headers, header::SEC_WEBSOCKET_PROTOCOL);
+    let protocols: Vec<&str> = offered.filter(|protocol| !protocol.starts_with(TOKEN_PROTOCOL)).collect();
+    if let Some(protocols) = HeaderValue::try_from(protocols.join(", ")).ok().filter(|value| !value.is_empty()) {
+        headers.insert(header::SEC_WEBSOCKET_PROTOCOL, protocols);
+    }
+    if let Some(protocol) = upgrade(parts).and(parts.headers.get(header::UPGRADE)) {
+        headers.insert(header::UPGRADE, protocol.clone());
+        headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
+    }
+    headers
+}
+
+/// Returns the comma-separated items in all values of a header.
+pub(crate) fn items(headers: &HeaderMap, name: header::HeaderName) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).map(str::trim)
+}
+
+/// Returns the error for a redirect. A client that followed it could send its credentials wherever the backend points.
+pub(crate) fn forbidden_redirect() -> Failure {
+    Failure::Text(502, "the backend attempted to redirect this request, which is not permitted".to_owned())
+}
+
+/// Streams a backend's response, and calls `on_end` when its body is fully read. If the backend fails or this server
+/// shuts down, the client sees a broken response.
+pub(crate) fn response(
+    response: http::Response<Incoming>,
+    shutdown: &Shutdown,
+    on_end: impl FnOnce() + Send + 'static,
+) -> Response {
+    let ((head, body), completion) = (response.into_parts(), Completion::default());
+    let state = (body, Some(on_end), completion.clone());
+    let frames = stream::unfold(state, |(mut body, mut on_end, completion)| async move {
+        let frame = body.frame().await.transpose().ok()?;
+        // A body of known length is not polled again after its last frame.
+        if let Some(on_end) = on_end.take_if(|_| frame.is_none() || hyper::body::Body::is_end_stream(&body)) {
+            completion.complete();
+            on_end();
+        }
+        Some((Ok(frame?), (body, on_end, completion)))
+    });
+    let mut stop = shutdown.signal();
+    let frames = frames.take_until(async move { stop.wait_for(|stop| *stop).await.is_ok() });
+    let mut response = Response::new(Body::stream(StreamBody::new(frames)));
+    (*response.status_mut(), *response.headers_mut()) = (head.status, end_to_end(&head.headers));
+    response.extensions_mut().insert(completion);
+    response
+}
+
+/// Connects a client to a backend that has responded with 101, and returns that response.
+pub(crate) fn tunnel(client: OnUpgrade, mut response: http::Response<Incoming>) -> Response {
+    let backend = hyper::upgrade::on(&mut response);
+    tokio::spawn(async move {
+        if let Ok((client, backend)) = tokio::try_join!(client, backend) {
+            splice(TokioIo::new(client), TokioIo::new(backend)).await;
+        }
+    });
+    response.map(|_| Body::Whole(Bytes::new()))
+}
+
+/// Copies in both directions. Unlike in `copy_bidirectional`, a failure of one does not discard the data of the other:
+/// a command can exit without reading its input, and its output and exit code must still arrive.
+async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite) {
+    let ((from_client, to_client), (from_backend, to_backend)) = (tokio::io::split(client), tokio::io::split(backend));
+    let mut input = pin!(async {
+        let mut from_client = from_client;
+        copy(&mut from_client, to_backend).await;
+        // Closing a socket with unread input resets it, which discards the output that is still in transit.
+        copy(from_client, tokio::io::sink()).await;
+    });
+    let mut output = pin!(copy(from_backend, to_client));
+    let _ = tokio::select! {
+        () = &mut input => tokio::time::timeout(LINGER, output).await,
+        () = &mut output => tokio::time::timeout(LINGER, input).await,
+    };
+}
+
+/// Copies until either side ends or fails, and then closes the writer.
+async fn copy(mut reader: impl AsyncRead + Unpin, mut writer: impl AsyncWrite + Unpin) {
+    let mut buffer = vec![0; 16 * 1024];
+    while let Ok(count @ 1..) = reader.read(&mut buffer).await {
+        if writer.write_all(&buffer[..count]).await.is_err() || writer.flush().await.is_err() {
+            return;
+        }
+    }
+    let _ = writer.shutdown().await;
+}
+
+fn end_to_end(headers: &HeaderMap) -> HeaderMap {
+    let mut kept = headers.clone();
+    for name in items(headers, header::CONNECTION).chain(HOP_BY_HOP) {
+        kept.remove(name);
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn output_arrives_although_the_backend_has_stopped_reading() {
+        let ((mut client, near), (mut backend, far)) = (tokio::io::duplex(16), tokio::io::duplex(100_000));
+        backend.write_all(&[7; 50_000]).await.unwrap();
+        drop(backend);
+        let tunnel = tokio::spawn(splice(near, far));
+        client.write_all(&[1; 1000]).await.unwrap();
+        assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 50_000);
+        tunnel.await.unwrap();
+    }
+}
