@@ -12,7 +12,7 @@ use std::borrow::Cow;
 pub fn comparable<'o>(definition: &Definition, old: &'o Value, new: &Value) -> Cow<'o, Value> {
     let mut out = Cow::Borrowed(old);
     let (Value::Object(was), Value::Object(now)) = (old, new) else { return out };
-    if definition.fields.is_empty() {
+    if definition.fields.is_empty() || was.is_clone_of(now) {
         return out;
     }
     for (key, was, now) in was.join(now) {

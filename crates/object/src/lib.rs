@@ -28,6 +28,7 @@ pub mod field;
 pub mod go;
 pub mod json;
 mod key;
+mod members;
 pub mod metadata;
 pub mod names;
 mod scan;
@@ -41,9 +42,10 @@ mod version;
 pub mod webhook;
 pub mod yaml;
 
+pub use members::Map;
 pub use status::Status;
 pub use told::Told;
-pub use value::{Map, Value};
+pub use value::Value;
 
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]

@@ -115,9 +115,8 @@ impl Shared {
     /// An object came or changed.
     fn put(&self, object: Value) {
         let subscribers = self.subscribers.lock();
-        let new = Arc::new(object);
-        let old = self.objects.write().put(new.clone());
-        tell(&subscribers, &Change { old, new: Some(new) });
+        let change = self.objects.write().put(object);
+        tell(&subscribers, &change);
     }
 
     /// An object went.
@@ -256,6 +255,12 @@ impl Cache {
         if !self.shared.objects.read().has_index(name) {
             self.shared.objects.write().add_index(name, texts);
         }
+    }
+
+    /// Returns the number of objects that an index has under a text.
+    #[doc(hidden)]
+    pub fn count_indexed(&self, index: &str, text: &str) -> usize {
+        self.shared.objects.read().count(index, text)
     }
 
     /// The objects that an index has under this text, by namespace and name.

@@ -4,7 +4,7 @@ use super::Change;
 use object::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// `NAMESPACE/NAME`, or `NAME` for an object without a namespace.
 pub fn key(object: &Value) -> String {
@@ -20,6 +20,8 @@ type Sorted = BTreeMap<Arc<str>, Arc<Value>>;
 #[derive(Default)]
 pub(super) struct Objects {
     all: Sorted,
+    /// The object that changed last.
+    latest: Weak<Value>,
     indexes: HashMap<&'static str, Index>,
 }
 
@@ -66,8 +68,12 @@ impl Found {
 }
 
 impl Index {
-    fn put(&mut self, key: &Arc<str>, object: &Arc<Value>) {
-        for text in (self.texts)(object) {
+    fn put(&mut self, key: &Arc<str>, old: Option<&Value>, object: &Arc<Value>) {
+        let texts = (self.texts)(object);
+        if let Some(outdated) = old.map(self.texts).filter(|old| *old != texts) {
+            self.remove(key, outdated);
+        }
+        for text in texts {
             match self.found.get_mut(text.as_str()) {
                 Some(found) => found.put(key, object),
                 None => _ = self.found.insert(text.into(), Found::One(key.clone(), object.clone())),
@@ -75,8 +81,8 @@ impl Index {
         }
     }
 
-    fn remove(&mut self, key: &str, object: &Value) {
-        for text in (self.texts)(object) {
+    fn remove(&mut self, key: &str, texts: Vec<String>) {
+        for text in texts {
             if self.found.get_mut(text.as_str()).is_some_and(|found| found.remove(key)) {
                 self.found.remove(text.as_str());
             }
@@ -85,22 +91,30 @@ impl Index {
 }
 
 impl Objects {
-    /// Puts an object in; gives what was there in its place.
-    pub(super) fn put(&mut self, object: Arc<Value>) -> Option<Arc<Value>> {
-        let key: Arc<str> = key(&object).into();
-        let old = self.all.insert(key.clone(), object.clone());
-        for index in self.indexes.values_mut() {
-            if let Some(old) = &old {
-                index.remove(&key, old);
-            }
-            index.put(&key, &object);
+    /// Adds or replaces an object.
+    ///
+    /// Its parts share memory with the equal parts of its previous version, of the object that changed last, and of a
+    /// neighbour by name. The Pods of one template then need less than half of their size.
+    pub(super) fn put(&mut self, mut object: Value) -> Change {
+        let key = key(&object);
+        let mut before = self.all.range::<str, _>((Bound::Unbounded, Bound::Included(key.as_str()))).rev().peekable();
+        let previous = before.next_if(|(known, _)| ***known == *key);
+        let latest = self.latest.upgrade();
+        let similar = [previous.map(|(_, it)| it), latest.as_ref(), before.next().map(|(_, it)| it)];
+        for other in similar.into_iter().flatten() {
+            object.share_with(other);
         }
-        old
+        let key = previous.map_or_else(|| key.as_str().into(), |(known, _)| known.clone());
+        let new = Arc::new(object);
+        self.latest = Arc::downgrade(&new);
+        let old = self.all.insert(key.clone(), new.clone());
+        self.indexes.values_mut().for_each(|index| index.put(&key, old.as_deref(), &new));
+        Change { old, new: Some(new) }
     }
 
     pub(super) fn remove(&mut self, key: &str) -> Option<Arc<Value>> {
         let old = self.all.remove(key)?;
-        self.indexes.values_mut().for_each(|index| index.remove(key, &old));
+        self.indexes.values_mut().for_each(|index| index.remove(key, (index.texts)(&old)));
         Some(old)
     }
 
@@ -114,8 +128,7 @@ impl Objects {
             if !item.meta_str("resourceVersion").is_empty() && self.all.get(key(&item).as_str()).is_some_and(same) {
                 continue;
             }
-            let new = Arc::new(item);
-            changes.push(Change { old: self.put(new.clone()), new: Some(new) });
+            changes.push(self.put(item));
         }
         changes
     }
@@ -144,8 +157,16 @@ impl Objects {
 
     pub(super) fn add_index(&mut self, name: &'static str, texts: fn(&Value) -> Vec<String>) {
         let mut index = Index { texts, found: HashMap::new() };
-        self.all.iter().for_each(|(key, object)| index.put(key, object));
+        self.all.iter().for_each(|(key, object)| index.put(key, None, object));
         self.indexes.insert(name, index);
+    }
+
+    pub(super) fn count(&self, index: &str, text: &str) -> usize {
+        match self.indexes.get(index).and_then(|index| index.found.get(text)) {
+            None => 0,
+            Some(Found::One(..)) => 1,
+            Some(Found::Many(all)) => all.len(),
+        }
     }
 
     pub(super) fn indexed(&self, index: &str, text: &str) -> Vec<Arc<Value>> {

@@ -199,7 +199,14 @@ async fn list(api: &Api, selection: &Selection, reduce: Reduce) -> Result<(Vec<V
             }
             page => page?,
         };
-        items.extend(page.items.into_iter().map(|object| trimmed(object, reduce)));
+        for object in page.items {
+            let mut object = trimmed(object, reduce);
+            // Sharing at once keeps the peak of a long list near the size of the cache.
+            if let Some(neighbour) = items.last() {
+                object.share_with(neighbour);
+            }
+            items.push(object);
+        }
         if page.continue_token.is_empty() {
             return Ok((items, page.resource_version));
         }

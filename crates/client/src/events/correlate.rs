@@ -24,8 +24,8 @@ pub(super) enum Step {
     Count(Map),
 }
 
-/// What it takes to be the same event.
-type Key = Vec<String>;
+/// The identifying fields of an Event, each followed by a byte that no UTF-8 text contains.
+type Key = Vec<u8>;
 
 #[derive(Default)]
 pub(super) struct Correlator {
@@ -152,10 +152,14 @@ impl Correlator {
 /// The source and the object of an event, and these texts of it.
 fn key(event: &Value, more: &[&[&str]]) -> Key {
     let object = ["kind", "namespace", "name", "uid", "apiVersion"];
-    let text = |path: &[&str]| event.str_at(path).unwrap_or_default().to_owned();
-    let mut out = vec![text(&["source", "component"]), text(&["source", "host"])];
-    out.extend(object.iter().map(|part| text(&["involvedObject", part])));
-    out.extend(more.iter().map(|path| text(path)));
+    let mut out = Vec::with_capacity(256);
+    let mut add = |path: &[&str]| {
+        out.extend_from_slice(event.str_at(path).unwrap_or_default().as_bytes());
+        out.push(0xff);
+    };
+    ["component", "host"].iter().for_each(|part| add(&["source", part]));
+    object.iter().for_each(|part| add(&["involvedObject", part]));
+    more.iter().for_each(|path| add(path));
     out
 }
 

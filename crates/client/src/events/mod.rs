@@ -5,9 +5,11 @@
 
 mod correlate;
 
+use crate::client::Call;
 use crate::resources::EVENTS;
 use crate::{Api, Client, Clock, Patch, PatchParams};
 use correlate::{Correlator, Step};
+use http::Method;
 use object::{Map, Value, map};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -183,8 +185,10 @@ async fn send(api: &Api, correlator: &mut Correlator, event: Value, now: jiff::T
             }
         }
     }
-    match api.create(event.namespace(), &event).await {
-        Ok(created) => correlator.created(key, &created),
+    // The response has nothing new, so it is not decoded.
+    let target = EVENTS.path(event.namespace(), "", "");
+    match api.client().bytes(Call { method: Method::POST, body: Some(&event), ..Call::get(target) }).await {
+        Ok(_) => correlator.created(key, &event),
         // Nothing comes into a namespace that goes away.
         Err(error) => tracing::debug!(%error, "failed to create an event"),
     }

@@ -382,20 +382,9 @@ fn describe(object: &Value) -> String {
     format!("{}/{}; {}", text("namespace"), text("name"), Kind::of(object))
 }
 
-/// A copy without `managedFields`, which are a good part of many objects: they are not copied first.
+/// Returns a copy without `managedFields`.
 fn without_managers(object: &Value) -> Value {
-    let Some(members) = object.as_object() else { return object.clone() };
-    let strip = |(key, value): (&str, &Value)| {
-        let value = match (key, value) {
-            ("metadata", Value::Object(metadata)) => {
-                let kept = metadata.iter().filter(|(key, _)| *key != "managedFields");
-                Value::Object(
-                    kept.map(|(key, value)| (CompactString::from(key), value.clone())).collect::<Vec<_>>().into(),
-                )
-            }
-            _ => value.clone(),
-        };
-        (CompactString::from(key), value)
-    };
-    Value::Object(members.iter().map(strip).collect::<Vec<_>>().into())
+    let mut copy = object.clone();
+    copy.remove_at(&["metadata", "managedFields"]);
+    copy
 }

@@ -68,31 +68,34 @@ impl Decoder {
     /// A structure whose members are sorted by their names.
     pub(super) fn sorted_structure(&mut self, definition: &'static Definition, members: Map) -> Result<Map, String> {
         let outer = std::mem::replace(&mut self.structure, definition.type_name());
-        let mut out: Vec<(_, Value)> = Vec::with_capacity(members.len() + 2);
+        let mut out = Map::with_capacity(members.len() + 2);
         // Both the members and the fields are sorted: one walk over both.
         let mut fields = definition.fields.iter().peekable();
-        for (key, value) in members {
+        for (key, value) in members.into_members() {
             while let Some(field) = fields.next_if(|f| order(f.name, &key).is_lt()) {
-                out.extend(field.zero().map(|zero| (field.name.into(), zero)));
+                if let Some(zero) = field.zero() {
+                    out.push(field.name.into(), zero);
+                }
             }
             let Some(field) = fields.next_if(|f| same(f.name, &key)) else {
                 self.report(Issue::Unknown, &key);
                 continue;
             };
             if matches!((&field.schema.ty, &value), (Type::String, Value::String(text)) if !text.is_empty()) {
-                out.push((key, value));
+                out.push(key, value);
                 continue;
             }
-            match self.field(field, value, None)? {
-                Some(value) => out.push((key, value)),
-                None => out.extend(field.zero().map(|zero| (key, zero))),
+            if let Some(value) = self.field(field, value, None)?.or_else(|| field.zero()) {
+                out.push(key, value);
             }
         }
         for field in fields {
-            out.extend(field.zero().map(|zero| (field.name.into(), zero)));
+            if let Some(zero) = field.zero() {
+                out.push(field.name.into(), zero);
+            }
         }
         self.structure = outer;
-        Ok(out.into())
+        Ok(out)
     }
 
     /// A structure whose members are in the order of the text; what repeats a field goes on with what it holds already.

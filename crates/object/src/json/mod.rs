@@ -116,9 +116,8 @@ impl<'t> Reader<'t> {
             self.members.push((key, value));
             more = self.another(b'}', "after object key:value pair")?;
         }
-        let members = self.members.split_off(first);
-        let count = members.len();
-        let members = Map::from(members);
+        let count = self.members.len() - first;
+        let members = Map::drain(&mut self.members, first);
         self.repeats |= members.len() < count;
         Ok(Value::Object(members))
     }
