@@ -43,7 +43,8 @@ impl Opened {
         let (mut etcd, mut way_back) = (None, WayBack::None);
         let store: Arc<dyn Store> = match args.common.backend_with(data_dir, keys.transformer())? {
             _ if let Some(dir) = scratch => Arc::new(Embedded::open_unsynced(dir, options, deferred.clone())?),
-            _ if in_memory => Arc::new(Embedded::in_memory(options)),
+            // Without a disk to wait for, a writer thread would only add two context switches to each write.
+            _ if in_memory => Arc::new(Embedded::in_memory_on_runtime(options)),
             Backend::Directory(dir, transformer) => {
                 way_back = WayBack::Backup(data_dir.to_owned(), transformer);
                 Arc::new(Embedded::open_with(dir, options, deferred.clone()).map_err(with_remedy)?)
