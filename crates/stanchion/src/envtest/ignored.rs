@@ -14,7 +14,6 @@ const FIXED: &[(&str, &[&str])] = &[
     ("audit-log-format", &["json"]),
     ("disable-http2-serving", &["false"]),
     ("emulated-version", &[]),
-    ("enable-bootstrap-token-auth", &["false"]),
     ("enable-garbage-collector", &["true"]),
     ("enable-logs-handler", &["false"]),
     ("enable-priority-and-fairness", &["false"]),
@@ -29,8 +28,7 @@ const FIXED: &[(&str, &[&str])] = &[
 ];
 
 /// Common flags that are ignored with a warning, whatever their value. Flags that are listed nowhere are treated alike.
-pub const UNSUPPORTED: &str = "etcd-servers-overrides http2-max-streams-per-connection kubelet-certificate-authority \
-    kubelet-client-certificate kubelet-client-key kubelet-preferred-address-types kubelet-timeout tls-cipher-suites";
+pub const UNSUPPORTED: &str = "etcd-servers-overrides http2-max-streams-per-connection tls-cipher-suites";
 
 /// Returns whether the server behaves as a flag requests although it ignores the flag.
 pub fn is_harmless(name: &str, value: &str) -> bool {

@@ -42,6 +42,11 @@ pub struct Args {
 }
 
 impl Args {
+    /// Enables a plugin, unless --disable-admission-plugins lists it.
+    pub fn enable(&mut self, plugin: Plugin) {
+        self.enable_admission_plugins.push(plugin.name().to_owned());
+    }
+
     /// Returns the enabled plugins and their configuration.
     pub fn read(&self) -> Result<(Plugins, Configuration), Error> {
         let plugins = Plugins::new(&self.enable_admission_plugins, &self.disable_admission_plugins)?;

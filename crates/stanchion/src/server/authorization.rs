@@ -7,6 +7,7 @@ use crate::cluster::{Credentials, Kubeconfig};
 use apiserver::authorize::{
     AlwaysAllow, AlwaysDeny, Answer, Authorizer, ReviewClient, Union, WebhookAuthorizer, WebhookOptions,
 };
+use apiserver::internal::NodeAuthorizer;
 use apiserver::rbac::Rbac;
 use apiserver::webhooks::{Endpoint, WebhookClient};
 use bytes::Bytes;
@@ -51,11 +52,28 @@ pub struct Args {
     /// Time to cache any other webhook response; 0 disables caching
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = object::duration::go, env = "STANCHION_AUTHORIZATION_WEBHOOK_CACHE_UNAUTHORIZED_TTL")]
     authorization_webhook_cache_unauthorized_ttl: Duration,
+
+    #[arg(skip)]
+    requires_node_mode: bool,
 }
 
 impl Args {
+    /// Adds the Node authorizer, unless the flags or the configuration file list it.
+    pub fn require_node_mode(&mut self) {
+        self.requires_node_mode = true;
+    }
+
     /// Returns the configured authorizers, in order.
     pub fn read(&self) -> Result<Vec<Link>, FlagError> {
+        let mut links = self.listed()?;
+        if self.requires_node_mode && !links.iter().any(|link| matches!(link, Link::Node)) {
+            // It comes last, so that it cannot bypass a webhook that denies a request.
+            links.push(Link::Node);
+        }
+        Ok(links)
+    }
+
+    fn listed(&self) -> Result<Vec<Link>, FlagError> {
         if let Some(path) = &self.authorization_config {
             if self.authorization_mode != [Mode::Rbac] || self.authorization_webhook_config_file.is_some() {
                 tracing::warn!("--authorization-config takes precedence over the other --authorization flags");
@@ -99,7 +117,7 @@ pub async fn open(
     for link in links {
         match link {
             Link::Rbac => chain.push(Rbac::open(store.clone()).await?),
-            Link::Node => tracing::warn!("the Node authorization mode grants no permissions; use RBAC for nodes"),
+            Link::Node => chain.push(Arc::new(NodeAuthorizer::open(store.clone()).await?)),
             Link::AlwaysAllow => chain.push(Arc::new(AlwaysAllow)),
             Link::AlwaysDeny => chain.push(Arc::new(AlwaysDeny)),
             Link::Webhook(Webhook { kubeconfig, timeout, options }) => {

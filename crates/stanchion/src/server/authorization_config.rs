@@ -18,7 +18,7 @@ pub enum Mode {
     #[value(name = "RBAC", alias = "rbac")]
     #[serde(rename = "RBAC")]
     Rbac,
-    /// Accepted for compatibility; grants no permissions
+    /// Allow each kubelet the objects that its Pods need
     #[value(name = "Node", alias = "node")]
     Node,
     /// A remote service that decides on SubjectAccessReviews

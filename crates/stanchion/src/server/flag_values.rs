@@ -1,6 +1,8 @@
 //! Parsing of flag values and of the files that flags name.
 
 use super::Error;
+use rustls::sign::CertifiedKey;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use std::path::{Path, PathBuf};
 
 /// A flag cannot be applied.
@@ -22,6 +24,18 @@ pub fn load<T, E: Into<Error>>(
 ) -> Result<T, FlagError> {
     let loaded = std::fs::read(path).map_err(Error::from).and_then(|bytes| parse(&bytes).map_err(Into::into));
     loaded.map_err(|source| FlagError::File { flag, path: path.to_owned(), source })
+}
+
+/// Loads a client certificate and its key. Each is given as a flag and its file.
+pub fn load_identity(
+    certificate: (&'static str, &Path),
+    key: (&'static str, &Path),
+) -> Result<CertifiedKey, FlagError> {
+    let key = load(key.0, key.1, PrivateKeyDer::from_pem_slice)?;
+    load(certificate.0, certificate.1, |pem| -> Result<_, Error> {
+        let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
+        Ok(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?)
+    })
 }
 
 /// Parses a boolean in any of the spellings that Go's flag parser accepts.

@@ -1,10 +1,10 @@
 //! Flags for the aggregation layer: how this server authenticates to extension API servers.
 
 use super::Error;
-use super::flag_values::{FlagError, load};
+use super::flag_values::{FlagError, load, load_identity};
 use apiserver::settings::FrontProxy;
 use rustls::sign::CertifiedKey;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use rustls_pki_types::{CertificateDer, pem::PemObject};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -94,11 +94,7 @@ impl Args {
             }
             return Ok(None);
         };
-        let key = load("proxy-client-key-file", key, PrivateKeyDer::from_pem_slice)?;
-        load("proxy-client-cert-file", certificate, |pem| -> Result<_, Error> {
-            let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>()?;
-            Ok(Some(CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())?))
-        })
+        load_identity(("proxy-client-cert-file", certificate), ("proxy-client-key-file", key)).map(Some)
     }
 }
 

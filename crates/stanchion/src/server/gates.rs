@@ -11,6 +11,7 @@ pub(super) const MUTATING_POLICIES: &str = "MutatingAdmissionPolicy";
 
 /// The gates that the server implements in both positions, besides those of [`Gate`].
 const IMPLEMENTED: &str = "\
+    AllowInsecureKubeletCertificateSigningRequests AuthorizeNodeWithSelectors \
     AuthorizePodWebsocketUpgradeCreatePermission CRDObservedGenerationTracking CSIServiceAccountTokenSecrets \
     ClearingNominatedNodeNameAfterBinding ComponentFlagz ComponentStatusz ConstrainedImpersonation \
     ContainerRestartRules DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints \
