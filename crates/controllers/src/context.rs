@@ -3,6 +3,7 @@
 use crate::caches::Caches;
 use crate::certificates::Authority;
 use crate::in_process::InProcess;
+use crate::nodes::NodeSettings;
 use crate::simulated::{KubeletMode, Simulated};
 use apiserver::{Clock, Server};
 use client::cache::Selection;
@@ -46,6 +47,7 @@ pub struct Context {
     caches: Arc<Caches>,
     settings: Arc<Settings>,
     kubelet_mode: KubeletMode,
+    node_settings: Option<Arc<NodeSettings>>,
 }
 
 impl std::fmt::Debug for Context {
@@ -65,6 +67,7 @@ impl Context {
             caches: Arc::default(),
             settings: Arc::new(settings),
             kubelet_mode: KubeletMode::default(),
+            node_settings: None,
         }
     }
 
@@ -74,10 +77,20 @@ impl Context {
         Context { kubelet_mode, ..self }
     }
 
+    /// Returns a context in which the node controllers can be started too.
+    #[doc(hidden)]
+    pub fn with_nodes(self, settings: NodeSettings) -> Self {
+        Context { node_settings: Some(Arc::new(settings)), ..self }
+    }
+
     /// Returns the context with a wrapper around the transport of its requests. Call this before any cache is opened.
     #[doc(hidden)]
     pub fn wrap_transport(self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
         Context { client: self.client.wrap_transport(wrap), ..self }
+    }
+
+    pub(crate) fn node_settings(&self) -> Option<Arc<NodeSettings>> {
+        self.node_settings.clone()
     }
 
     pub(crate) fn kubelet_mode(&self) -> KubeletMode {

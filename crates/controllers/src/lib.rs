@@ -22,6 +22,8 @@
 //! The rules of a controller (what to create, what to delete, which status) are functions without I/O.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod batch;
+mod bootstrap_tokens;
 mod caches;
 mod certificates;
 mod context;
@@ -33,6 +35,8 @@ mod garbage;
 mod in_process;
 mod job;
 mod namespaces;
+mod nodes;
+mod pages;
 mod pod_control;
 mod pods;
 mod policy_status;
@@ -40,6 +44,7 @@ mod quota;
 mod registry;
 mod root_ca;
 mod runner;
+mod selectors;
 mod service_accounts;
 mod service_cidrs;
 mod services;
@@ -62,5 +67,7 @@ pub use simulated::Simulated;
 /// Items that only the other crates of Stanchion use. They can change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::nodes::{NodeSettings, PodRange, PodRangeError};
+    pub use crate::registry::NODE_CONTROLLERS;
     pub use crate::simulated::KubeletMode;
 }

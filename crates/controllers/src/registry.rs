@@ -42,7 +42,18 @@ const fn inside(name: &'static str) -> Entry {
     Entry { name, area: Area::Base, start: None }
 }
 
-/// All controllers.
+/// The controllers for real nodes. They would disturb tests that create Nodes without a kubelet, so they start only
+/// after [`Context::with_nodes`].
+pub const NODE_CONTROLLERS: &[Entry] = &[
+    keyed::<crate::bootstrap_tokens::Cleaner>(Area::Base),
+    keyed::<crate::bootstrap_tokens::Signer>(Area::Base),
+    keyed::<crate::nodes::Lifecycle>(Area::Workloads),
+    keyed::<crate::nodes::PodCidrs>(Area::Workloads),
+    keyed::<crate::nodes::PodGarbageCollector>(Area::Workloads),
+    keyed::<crate::nodes::TaintEviction<false>>(Area::Workloads),
+];
+
+/// All controllers, except those for real nodes.
 pub const REGISTRY: &[Entry] = &[
     keyed::<crate::certificates::Approver>(Area::Base),
     keyed::<crate::certificates::Cleaner>(Area::Base),
@@ -69,7 +80,7 @@ pub const REGISTRY: &[Entry] = &[
     keyed::<crate::simulated::Nodes>(Area::Simulated),
     keyed::<crate::simulated::Provisioner>(Area::Simulated),
     keyed::<crate::simulated::Scheduler>(Area::Simulated),
-    keyed::<crate::simulated::TaintEviction>(Area::Simulated),
+    keyed::<crate::nodes::TaintEviction<true>>(Area::Simulated),
     keyed::<crate::volumes::AttributesClassProtection>(Area::Workloads),
     keyed::<crate::volumes::Binder>(Area::Workloads),
     keyed::<crate::volumes::ClaimProtection>(Area::Workloads),

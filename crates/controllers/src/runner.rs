@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::controller::{Controller, Wiring};
-use crate::registry::REGISTRY;
+use crate::registry::{NODE_CONTROLLERS, REGISTRY};
 use client::internal::in_current_term;
 use runtime::runner::{namespace_lane, work};
 use std::sync::Arc;
@@ -23,7 +23,8 @@ impl Running {
 
 /// Starts the controllers whose names are wanted. Must be called inside a runtime.
 pub fn start(context: &Context, wanted: impl Fn(&str) -> bool) -> Vec<Running> {
-    let chosen = REGISTRY.iter().filter(|entry| wanted(entry.name));
+    let for_nodes = context.node_settings().map_or(&[][..], |_| NODE_CONTROLLERS);
+    let chosen = REGISTRY.iter().chain(for_nodes).filter(|entry| wanted(entry.name));
     chosen.filter_map(|entry| entry.start.map(|start| start(&context.for_controller(entry.name)))).collect()
 }
 

@@ -2,25 +2,20 @@
 //! objects go through the same states as in a cluster.
 
 mod balancers;
-mod eviction;
-mod fit;
 mod kubelet;
-mod node_health;
 mod nodes;
 mod provisioner;
-mod requests;
 mod scheduler;
 
 pub(crate) use balancers::Balancers;
-pub(crate) use eviction::TaintEviction;
 pub(crate) use kubelet::Kubelet;
 pub(crate) use nodes::Nodes;
 pub(crate) use provisioner::Provisioner;
 pub(crate) use scheduler::Scheduler;
 
+use crate::nodes::{BY_NODE, health as node_health, index_by_node};
 use apiserver::internal::simulated::is_simulated;
 use client::{Cache, Queue};
-use kinds::read::Read;
 use std::time::Duration;
 
 /// The settings of the simulation.
@@ -52,15 +47,8 @@ pub enum KubeletMode {
 }
 
 /// Returns the reason and message of the warning for a Pod that runs only because the kubelet is lenient.
-fn would_fail(cause: &str) -> (&'static str, String) {
+pub(crate) fn would_fail(cause: &str) -> (&'static str, String) {
     ("WouldFail", format!("This Pod would fail in a cluster, and with --simulated-kubelet strict: {cause}"))
-}
-
-/// The index of Pods by node name.
-const BY_NODE: &str = "node";
-
-fn index_by_node(pods: &Cache) {
-    pods.index(BY_NODE, |pod| vec![pod.sub("spec").text("nodeName").to_owned()]);
 }
 
 /// Queues the Pods that an index has under a value.

@@ -1,31 +1,34 @@
-//! Evicts Pods from simulated nodes with `NoExecute` taints, as upstream's `taint-eviction-controller` does.
+//! `taint-eviction-controller`: deletes the Pods that do not tolerate a `NoExecute` taint of their node.
 
-use super::{BY_NODE, KubeletMode, enqueue_pods, index_by_node, is_simulated, would_fail};
+use super::{BY_NODE, conditions_patch, index_by_node, node_name, with_disruption};
 use crate::fit::tolerates;
+use crate::simulated::{KubeletMode, would_fail};
 use crate::{Context, Controller, Wiring, pods};
+use apiserver::internal::simulated::is_simulated;
 use client::events::{EventType, Recorder};
 use client::resources::{NODES, PODS};
-use client::{Api, Cache, DeleteParams, Patch, PatchParams, Result};
+use client::{Cache, DeleteParams, Result};
 use jiff::Timestamp;
 use kinds::read::Read;
-use object::{Value, map};
+use object::Value;
 use parking_lot::Mutex;
+use runtime::internal::controller::{Error, Handle, Live, ignore_gone};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest delay in the queue. A toleration can last longer than a timer can.
-const LONGEST_WAIT: Duration = Duration::from_secs(24 * 60 * 60);
+const LONGEST_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Evicts Pods in strict mode, and otherwise records a warning at the time of the eviction.
-pub struct TaintEviction {
+/// Evicts Pods from the simulated nodes, or from all others. A lenient simulation only records a warning.
+pub struct TaintEviction<const SIMULATED: bool> {
     context: Context,
     pods: Arc<Cache>,
     nodes: Arc<Cache>,
-    api: Api,
     recorder: Recorder,
+    scope: fn(&Value) -> bool,
     /// The Pods that a taint affects, by key.
-    countdowns: Mutex<HashMap<String, Countdown>>,
+    countdowns: Arc<Mutex<HashMap<String, Countdown>>>,
 }
 
 #[derive(Clone, Debug)]
@@ -36,31 +39,31 @@ struct Countdown {
     is_done: bool,
 }
 
-impl Controller for TaintEviction {
-    const NAME: &'static str = "simulated-taint-eviction";
+impl<const SIMULATED: bool> Controller for TaintEviction<SIMULATED> {
+    const NAME: &'static str = if SIMULATED { "simulated-taint-eviction" } else { "taint-eviction-controller" };
     const WORKERS: usize = 2;
+    const LONGEST_WAIT: Duration = Duration::from_secs(20);
 
     fn new(wiring: &mut Wiring) -> Self {
-        let context = wiring.context().clone();
-        let (pods, nodes) = (wiring.cache(&PODS), wiring.cache(&NODES));
+        let (context, pods, nodes) = (wiring.context().clone(), wiring.cache(&PODS), wiring.cache(&NODES));
+        let scope = if SIMULATED { is_simulated } else { context.node_settings().unwrap_or_default().scope() };
+        let countdowns = Arc::<Mutex<HashMap<String, Countdown>>>::default();
         index_by_node(&pods);
-        wiring.on(&pods, |change, queue| {
-            let placement = |pod: &Option<Arc<Value>>| {
-                let (pod, spec) = pod.as_deref().map(|pod| (pod, pod.sub("spec")))?;
-                Some((pod.meta_str("uid").to_owned(), spec.sub("nodeName").clone(), spec.sub("tolerations").clone()))
-            };
-            if placement(&change.old) != placement(&change.new) {
-                queue.add(change.key());
+        let (all, running) = (nodes.clone(), countdowns.clone());
+        wiring.on(&pods, move |change, queue| {
+            let (key, node) = (change.key(), all.get_key(node_name(change.object())));
+            if !evicting_taints(node.as_deref(), scope).is_empty() || running.lock().contains_key(&key) {
+                queue.add(key);
             }
         });
         let all = pods.clone();
         wiring.on(&nodes, move |change, queue| {
-            if change.old.as_deref().map(evicting_taints) != change.new.as_deref().map(evicting_taints) {
-                enqueue_pods(&all, BY_NODE, change.object().name(), queue);
+            if evicting_taints(change.old.as_deref(), scope) != evicting_taints(change.new.as_deref(), scope) {
+                all.indexed(BY_NODE, change.object().name()).iter().for_each(|pod| queue.add(client::cache::key(pod)));
             }
         });
-        let (api, recorder) = (context.api(&PODS), context.recorder("taint-eviction-controller"));
-        TaintEviction { context, pods, nodes, api, recorder, countdowns: Mutex::default() }
+        let recorder = context.recorder("taint-eviction-controller");
+        TaintEviction { context, pods, nodes, recorder, scope, countdowns }
     }
 
     async fn sync(&self, key: &str) -> Result<Option<Duration>> {
@@ -68,10 +71,11 @@ impl Controller for TaintEviction {
             self.countdowns.lock().remove(key);
             return Ok(None);
         };
-        let is_strict = self.context.kubelet_mode() == KubeletMode::Strict;
-        let node = self.nodes.get("", pod.sub("spec").text("nodeName"));
-        let Some(limit) = node.and_then(|node| tolerated_for(&pod, &evicting_taints(&node))) else {
-            if self.countdowns.lock().remove(key).is_some() && is_strict {
+        let deletes = !SIMULATED || self.context.kubelet_mode() == KubeletMode::Strict;
+        let node = self.nodes.get_key(node_name(&pod));
+        let taints = evicting_taints(node.as_deref(), self.scope);
+        let Some(limit) = tolerated_for(&pod, &taints) else {
+            if self.countdowns.lock().remove(key).is_some() && deletes {
                 self.record(&pod, &format!("Cancelling deletion of Pod {key}"));
             }
             return Ok(None);
@@ -80,11 +84,10 @@ impl Controller for TaintEviction {
         let elapsed = self.context.now().duration_since(countdown.since).try_into().unwrap_or_default();
         let left = if limit.is_zero() { limit } else { countdown.limit.saturating_sub(elapsed) };
         if countdown.is_done || !left.is_zero() {
-            return Ok((!countdown.is_done).then(|| left.min(LONGEST_WAIT)));
+            return Ok((!countdown.is_done).then(|| left.min(LONGEST_DELAY)));
         }
-        if is_strict {
-            self.record(&pod, &format!("Marking for deletion Pod {key}"));
-            self.evict(&pod).await?;
+        if deletes {
+            ignore_gone(self.evict(&Handle::new(&self.context.api(&PODS), pod), &taints).await)?;
         } else {
             let (reason, message) = would_fail("a NoExecute taint of its node evicts it");
             self.recorder.event(&pod, EventType::Warning, reason, &message);
@@ -95,7 +98,7 @@ impl Controller for TaintEviction {
     }
 }
 
-impl TaintEviction {
+impl<const SIMULATED: bool> TaintEviction<SIMULATED> {
     /// Returns the countdown of a Pod, and starts it if necessary. As upstream, a running one keeps its limit.
     fn countdown(&self, key: &str, pod: &Value, limit: Duration) -> Countdown {
         let new = Countdown { uid: pod.meta_str("uid").to_owned(), since: self.context.now(), limit, is_done: false };
@@ -109,29 +112,27 @@ impl TaintEviction {
         self.recorder.event(pod, EventType::Normal, "TaintManagerEviction", message);
     }
 
-    async fn evict(&self, pod: &Value) -> Result<()> {
-        let (namespace, name, uid) = (pod.namespace(), pod.name(), pod.meta_str("uid"));
-        let condition = map! {
-            "type" => "DisruptionTarget", "status" => "True", "reason" => "DeletionByTaintManager",
-            "message" => "Taint manager: deleting due to NoExecute taint",
-            "lastTransitionTime" => pods::seconds(self.context.now()),
-        };
-        // The UID protects a successor with the same name.
-        let patch = map! { "metadata" => map! { "uid" => uid }, "status" => map! { "conditions" => vec![condition] } };
-        let outcome = async {
-            self.api.patch(namespace, name, &Patch::Strategic(patch.into()), &PatchParams::status()).await?;
-            self.api.delete(namespace, name, &DeleteParams { uid: uid.to_owned(), ..DeleteParams::default() }).await
-        };
-        match outcome.await {
-            Err(error) if !error.is_not_found() => Err(error),
-            _ => Ok(()),
+    /// Deletes a Pod, if the server confirms its tolerations and the taints of its node.
+    async fn evict(&self, pod: &Handle, taints: &[&Value]) -> Result<(), Error> {
+        let live = pod.confirm().await?;
+        let node = Live::read(&self.context.api(&NODES), "", node_name(&live)).await?;
+        if evicting_taints(node.as_deref(), self.scope) != taints
+            || tolerated_for(&live, taints) != tolerated_for(pod.seen(), taints)
+        {
+            return Err(Error::Stale(pod.describe()));
         }
+        self.record(&live, &format!("Marking for deletion Pod {}", pod.key()));
+        let (reason, message) = ("DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint");
+        let now = self.context.now();
+        pod.patch_status(|latest| Some(conditions_patch(with_disruption(latest, reason, message, now)))).await?;
+        pod.delete(DeleteParams::default()).await?;
+        Ok(())
     }
 }
 
-fn evicting_taints(node: &Value) -> Vec<&Value> {
-    let taints = node.sub("spec").list("taints").iter();
-    taints.filter(|taint| is_simulated(node) && taint.text("effect") == "NoExecute").collect()
+fn evicting_taints(node: Option<&Value>, scope: fn(&Value) -> bool) -> Vec<&Value> {
+    let taints = node.filter(|node| scope(node)).into_iter().flat_map(|node| node.sub("spec").list("taints"));
+    taints.filter(|taint| taint.text("effect") == "NoExecute").collect()
 }
 
 /// Returns how long a Pod tolerates the taints, or `None` for no limit. Each taint uses its first matching toleration.
