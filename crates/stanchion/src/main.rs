@@ -14,6 +14,7 @@ mod envtest;
 mod explore;
 mod help;
 mod manager;
+mod node;
 mod ownership;
 mod permit;
 mod process;
@@ -35,7 +36,7 @@ use std::process::ExitCode;
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-/// A Kubernetes 1.33 API server with tenants and Applications, in one binary.
+/// A Kubernetes API server (1.33 to 1.37) with tenants and Applications, in one binary.
 #[derive(Debug, Parser)]
 #[command(
     name = "stanchion",
@@ -58,21 +59,23 @@ enum Command {
     Manager(Box<manager::Args>),
     /// Validate manifests offline, as the API server would
     Check(check::Args),
-    /// Download the remote Helm charts of a repository for check
+    /// Download the remote Helm charts of a repository for `stanchion check`
     Charts(check::charts::Args),
-    /// Save the CRDs and admission policies of a cluster for check
+    /// Save the CRDs and admission policies of a cluster for `stanchion check`
     Schemas(schemas::Args),
-    /// Open a local page for Applications, permits and traces
+    /// Open a local page for Applications, tenants, permits and traces
     Console(console::Args),
     /// Deploy and inspect Applications
     App(app::Args),
     /// List, inspect, validate and apply definitions of components, traits, policies and workflow steps
     Def(def::Args),
-    /// Manage the member clusters that Applications deploy to
+    /// Join, list and detach the managed clusters that Applications deploy to
     Cluster(clusters::Args),
+    /// Join machines to a server that runs with --workloads real
+    Node(node::Args),
     /// Request, review and expire permits
     Permit(permit::Args),
-    /// Show the rules and quota usage of a tenant's namespace
+    /// Show a tenant's rules, quota usage and trusted objects
     Tenant(tenant::Args),
     /// Show the field managers of an object, or preview a server-side apply
     Ownership(ownership::Args),
@@ -142,6 +145,7 @@ fn run(command: Command) -> Outcome {
         Command::App(args) => app::run(args),
         Command::Def(args) => def::run(args).map(|()| ExitCode::SUCCESS),
         Command::Cluster(args) => clusters::run(args).map(|()| ExitCode::SUCCESS),
+        Command::Node(args) => node::run(args).map(|()| ExitCode::SUCCESS),
         Command::Permit(args) => permit::run(args).map(|()| ExitCode::SUCCESS),
         Command::Tenant(args) => tenant::run(args).map(|()| ExitCode::SUCCESS),
         Command::Ownership(args) => ownership::run(args).map(|()| ExitCode::SUCCESS),

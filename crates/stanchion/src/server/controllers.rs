@@ -1,11 +1,11 @@
 //! Which controllers run.
 
-use ::controllers::internal::KubeletMode;
-use ::controllers::{Area, Entry, REGISTRY};
+use ::controllers::internal::{KubeletMode, NODE_CONTROLLERS};
+use ::controllers::{Area, REGISTRY};
 use clap::ValueEnum;
 
 /// Whether workloads do something.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Workloads {
     /// Workloads are stored but not reconciled
     Off,
@@ -13,6 +13,8 @@ pub enum Workloads {
     Controllers,
     /// Pods are also scheduled to simulated nodes; no container runs
     Simulated,
+    /// Containers run on nodes that join with kubeadm; requires kube-scheduler
+    Real,
 }
 
 /// The values of `--simulated-kubelet`.
@@ -36,11 +38,10 @@ impl Controllers {
     /// Reads the words of a list; the error says which names there are. `*` means the workloads' controllers only if
     /// they are asked for.
     pub fn new(words: &[String], workloads: Workloads) -> Result<Self, String> {
-        let known = |name: &str| REGISTRY.iter().any(|entry| entry.name == name);
+        let names: Vec<&str> = REGISTRY.iter().chain(NODE_CONTROLLERS).map(|entry| entry.name).collect();
         for word in words {
             let name = word.strip_prefix('-').unwrap_or(word);
-            if name != "*" && !known(name) {
-                let names: Vec<&str> = REGISTRY.iter().map(|entry| entry.name).collect();
+            if name != "*" && !names.contains(&name) {
                 return Err(format!(
                     "--controllers: unknown controller {name:?}; supported values: {}",
                     names.join(", ")
@@ -66,17 +67,14 @@ impl Controllers {
 
     /// Whether the controller of this name runs.
     pub fn has(&self, name: &str) -> bool {
-        REGISTRY.iter().any(|entry| entry.name == name && self.chosen(entry))
-    }
-
-    fn chosen(&self, entry: &Entry) -> bool {
         let given = |word: &str| self.words.iter().any(|w| w == word);
-        let meant = match entry.area {
-            Area::Base => true,
-            Area::Workloads => self.workloads >= Workloads::Controllers,
-            Area::Simulated => self.workloads >= Workloads::Simulated,
+        let is_default = match REGISTRY.iter().find(|entry| entry.name == name).map(|entry| entry.area) {
+            Some(Area::Base) => true,
+            Some(Area::Workloads) => self.workloads != Workloads::Off,
+            Some(Area::Simulated) => self.workloads == Workloads::Simulated,
+            None => self.workloads == Workloads::Real && NODE_CONTROLLERS.iter().any(|entry| entry.name == name),
         };
-        given(entry.name) || !given(&format!("-{}", entry.name)) && given("*") && meant
+        given(name) || !given(&format!("-{name}")) && given("*") && is_default
     }
 }
 
@@ -87,7 +85,7 @@ mod tests {
     fn running(words: &[&str], workloads: Workloads) -> Vec<&'static str> {
         let words: Vec<String> = words.iter().map(|w| (*w).to_owned()).collect();
         let list = Controllers::new(&words, workloads).unwrap();
-        REGISTRY.iter().map(|entry| entry.name).filter(|name| list.has(name)).collect()
+        REGISTRY.iter().chain(NODE_CONTROLLERS).map(|entry| entry.name).filter(|name| list.has(name)).collect()
     }
 
     #[test]
@@ -99,6 +97,14 @@ mod tests {
         assert!(running(&["-*"], Workloads::Simulated).is_empty() && running(&[], Workloads::Simulated).is_empty());
         let base: Vec<&str> = REGISTRY.iter().filter(|e| e.area == Area::Base).map(|e| e.name).collect();
         assert_eq!(running(&["*"], Workloads::Off), base);
+    }
+
+    #[test]
+    fn node_controllers_run_with_real_workloads_or_by_name() {
+        let (name, real) = ("node-lifecycle-controller", running(&["*"], Workloads::Real));
+        assert!(real.contains(&name) && real.contains(&"job-controller") && !real.contains(&"simulated-nodes"));
+        assert!(!running(&["*"], Workloads::Controllers).contains(&name));
+        assert!(running(&["*", name], Workloads::Controllers).contains(&name));
     }
 
     #[test]

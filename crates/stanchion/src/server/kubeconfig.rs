@@ -8,12 +8,7 @@ use std::path::Path;
 /// Writes a kubeconfig that reaches the server at `url` as its administrator; the credentials are inside it, so the
 /// file can be copied anywhere. `serving` is the file of the server's certificate.
 pub fn write_admin(path: &Path, url: &str, pki: &Pki, serving: &Path) -> Result<(), PkiError> {
-    let mut trusted = read(&pki.file("ca.crt"))?;
-    if serving != pki.file("server.crt") {
-        // The issuer of a supplied certificate is unknown, so clients trust the certificate itself.
-        trusted.extend(first_certificate(&read(serving)?).map(|pem| format!("{pem}\n")));
-    }
-    let (authority, certificate) = (STANDARD.encode(trusted), STANDARD.encode(read(&pki.file("admin.crt"))?));
+    let (authority, certificate) = (authority_data(pki, serving)?, STANDARD.encode(read(&pki.file("admin.crt"))?));
     let key = read(&pki.file("admin.key"))?;
     let key = STANDARD.encode(to_sec1(&key).unwrap_or(key));
     let text = format!(
@@ -38,6 +33,16 @@ current-context: stanchion
 "
     );
     replace(path, &text)
+}
+
+/// Returns the `certificate-authority-data` for a server with the certificate in the file `serving`.
+pub fn authority_data(pki: &Pki, serving: &Path) -> Result<String, PkiError> {
+    let mut trusted = read(&pki.file("ca.crt"))?;
+    if serving != pki.file("server.crt") {
+        // The issuer of a supplied certificate is unknown, so clients trust the certificate itself.
+        trusted.extend(first_certificate(&read(serving)?).map(|pem| format!("{pem}\n")));
+    }
+    Ok(STANDARD.encode(trusted))
 }
 
 /// Like [`write_admin`], but on a full disk it succeeds, and writes the file once there is space.

@@ -16,8 +16,11 @@ mod kubeconfig;
 pub mod logging;
 mod manager;
 mod network;
+mod node_access;
+mod nodes;
 mod oidc;
 pub mod pki;
+mod real;
 mod registration;
 mod reload;
 mod restart;
@@ -120,6 +123,9 @@ pub struct Args {
     #[command(flatten)]
     network: network::Args,
 
+    #[command(flatten)]
+    node_access: node_access::Args,
+
     /// Controllers to run: * enables all, NAME enables one, -NAME disables one
     #[arg(
         long,
@@ -139,9 +145,17 @@ pub struct Args {
     #[arg(long, value_name = "MODE", value_enum, default_value = "lenient", env = "STANCHION_SIMULATED_KUBELET")]
     simulated_kubelet: controllers::Kubelet,
 
-    /// Number of nodes with --workloads simulated
+    /// Number of nodes with --workloads simulated, at most 25000
     #[arg(long, value_name = "NUMBER", default_value_t = 3, env = "STANCHION_SIMULATED_NODES")]
+    // Further nodes would repeat the addresses of the first ones.
+    #[arg(value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(0..=25_000))]
     simulated_nodes: usize,
+
+    /// Number of pods at which --workloads simulated refuses further ones, at most 260000
+    #[arg(long, value_name = "NUMBER", default_value_t = 260_000, env = "STANCHION_SIMULATED_POD_LIMIT")]
+    // The simulated kubelet has 262,144 addresses.
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=260_000))]
+    simulated_pod_limit: u64,
 
     /// Time a simulated pod takes to become ready, such as 500ms
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = object::duration::go, env = "STANCHION_SIMULATED_POD_START")]
@@ -150,6 +164,12 @@ pub struct Args {
     /// Time a simulated pod takes to complete, for example in a Job
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = object::duration::go, env = "STANCHION_SIMULATED_POD_RUN")]
     simulated_pod_run: std::time::Duration,
+
+    #[command(flatten)]
+    nodes: nodes::Args,
+
+    #[command(flatten)]
+    real: real::Args,
 
     #[command(flatten)]
     admission: admission::Args,
@@ -253,6 +273,9 @@ pub fn run(mut args: Args) -> Result<(), Error> {
     if version::selected() < args.kubernetes_version {
         args.features.postpone_later_gates();
     }
+    if args.workloads == controllers::Workloads::Real {
+        args.enable_node_access();
+    }
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(crate::process::STACK).build()?;
     let outcome = runtime.block_on(serve(args, received, verbosity, started));
@@ -274,6 +297,7 @@ async fn serve(
     let mut ending = Ending::catch()?;
     let hangup = signal(SignalKind::hangup())?;
     let features = args.features.read()?;
+    let programs = args.real.programs(args.workloads)?;
     let testing = args.testing.read(args.in_memory)?;
     // Before anything is written, too: of two servers at one address the second one leaves no traces.
     let has_restarted = received.is_some();
@@ -290,6 +314,7 @@ async fn serve(
     let _lock = (!args.is_rehearsal).then(|| storage::lock(&folder.path)).transpose()?;
     let pki = pki::Pki { folder: folder.path.join("pki") };
     pki.ensure(&names(&args))?;
+    args.node_access.apply(&mut cluster, &pki)?;
     let (scratch, requested) = (args.scratch_store.as_deref(), args.kubernetes_version);
     let (mut storage, is_encrypted) =
         storage::Opened::open(&args.storage, &folder.path, args.in_memory, scratch, requested).await?;
@@ -333,6 +358,8 @@ async fn serve(
     };
     let settings = Settings { queues, ..settings(&args, &pki)? };
     let (url, kubeconfig) = (url(address), folder.path.join("admin.kubeconfig"));
+    let nodes = args.nodes.read(&controllers, &cluster.service_cidrs)?;
+    let kubeadm = real::kubeadm::Cluster::of(&args, address, &cluster, &nodes, &settings.root_ca)?;
     if args.is_rehearsal {
         return Ok(None);
     }
@@ -356,10 +383,16 @@ async fn serve(
             _ => return Err(error.into()),
         },
     };
+    if args.workloads == controllers::Workloads::Simulated {
+        server.limit_pods(args.simulated_pod_limit);
+    }
     if args.manager {
         manager::install(&server).await;
     } else {
         manager::open_unmanaged(&unmanaged, &server).await;
+    }
+    if let Some(kubeadm) = kubeadm {
+        kubeadm.publish(&server).await;
     }
     testing.start(&server, is_encrypted).await?;
     let managed = args.manager.then(|| {
@@ -367,7 +400,8 @@ async fn serve(
         manager::Setup { admission: managed, metrics: measured, applications }
     });
     let (stop, stopped) = watch::channel(false);
-    let work = work::Work { server: server.clone(), settings, controllers, managed };
+    let access = real::Access { url: url.clone(), pki: pki.clone(), serving: files.certificate.clone() };
+    let work = work::Work { server: server.clone(), settings, controllers, nodes, programs, access, managed };
     let mut working = work.start(args.storage.is_shared(), stopped.clone());
     let serving = tokio::spawn(listener.serve(server.clone(), stopped, DRAIN));
 
@@ -515,7 +549,7 @@ fn names(args: &Args) -> Vec<String> {
     ]
     .map(str::to_owned)
     .to_vec();
-    names.extend(args.network.certificate_names());
+    names.extend(args.network.certificate_names(args.listen));
     let listen = args.listen.ip();
     if !listen.is_unspecified() {
         names.push(listen.to_string());

@@ -16,7 +16,9 @@ const LIFE: Duration = Duration::days(365);
 /// Certificates with less than this left are made anew at start.
 const RENEW_BEFORE: Duration = Duration::days(30);
 /// The certificates that the CA issues.
-const LEAVES: [&str; 2] = ["server.crt", "admin.crt"];
+const LEAVES: [&str; 4] = ["server.crt", "admin.crt", "kube-scheduler.crt", "kube-controller-manager.crt"];
+/// The programs that get a client certificate when the server first runs them.
+const COMPONENTS: [&str; 2] = ["kube-scheduler", "kube-controller-manager"];
 
 /// Where the certificates are.
 #[derive(Clone, Debug)]
@@ -120,14 +122,7 @@ impl Pki {
     /// Issues the serving and admin certificates if they are missing or expire soon, or if one of the host names and
     /// addresses in `names` is not covered.
     pub fn renew(&self, names: &[String]) -> Result<(), PkiError> {
-        let now = OffsetDateTime::now_utc();
-        let (authority_file, authority_key_file) = (self.file("ca.crt"), self.file("ca.key"));
-        let authority_key = KeyPair::from_pem(&read(&authority_key_file)?).map_err(at(&authority_key_file))?;
-        let text = read(&authority_file)?;
-        if !is_of(&text, &authority_key) {
-            return Err(PkiError::Strange { certificate: authority_file, key: authority_key_file });
-        }
-        let authority = Issuer::from_ca_cert_pem(&text, authority_key).map_err(at(&authority_file))?;
+        let (now, authority) = (OffsetDateTime::now_utc(), self.authority()?);
         if !self.is_fresh("server", now, names) {
             self.issue(
                 "server",
@@ -136,9 +131,29 @@ impl Pki {
             )?;
         }
         if !self.is_fresh("admin", now, &[]) {
-            self.issue("admin", admin_params(now), &authority)?;
+            self.issue("admin", client_params("kubernetes-admin", Some(apiserver::auth::MASTERS), now), &authority)?;
         }
-        Ok(())
+        let mut issued = COMPONENTS.into_iter().filter(|name| self.file(&format!("{name}.crt")).exists());
+        issued.try_for_each(|name| self.ensure_component(name))
+    }
+
+    /// Issues `NAME.crt` for the user `system:NAME`, if it is missing or expires soon.
+    pub fn ensure_component(&self, name: &str) -> Result<(), PkiError> {
+        let now = OffsetDateTime::now_utc();
+        if self.is_fresh(name, now, &[]) {
+            return Ok(());
+        }
+        self.issue(name, client_params(&format!("system:{name}"), None, now), &self.authority()?)
+    }
+
+    fn authority(&self) -> Result<Issuer<'static, KeyPair>, PkiError> {
+        let (certificate, key_file) = (self.file("ca.crt"), self.file("ca.key"));
+        let key = KeyPair::from_pem(&read(&key_file)?).map_err(at(&key_file))?;
+        let text = read(&certificate)?;
+        if !is_of(&text, &key) {
+            return Err(PkiError::Strange { certificate, key: key_file });
+        }
+        Issuer::from_ca_cert_pem(&text, key).map_err(at(&certificate))
     }
 
     /// The key that signs the tokens of service accounts, in PKCS #8 form. It is made once and never renewed: tokens that
@@ -190,8 +205,8 @@ fn at(path: &Path) -> impl FnOnce(rcgen::Error) -> PkiError {
     move |source| PkiError::Certificate { path, source }
 }
 
-fn admin_params(now: OffsetDateTime) -> CertificateParams {
-    let mut params = params("kubernetes-admin", Some(apiserver::auth::MASTERS), now, LIFE);
+fn client_params(user: &str, group: Option<&str>, now: OffsetDateTime) -> CertificateParams {
+    let mut params = params(user, group, now, LIFE);
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     params.use_authority_key_identifier_extension = true;

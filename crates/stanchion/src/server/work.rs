@@ -2,7 +2,8 @@
 //! one of them does it: the one that is elected.
 
 use super::controllers::Controllers;
-use super::manager;
+use super::{manager, real};
+use ::controllers::internal::NodeSettings;
 use ::controllers::{Context, InProcess, Settings, start};
 use ::manager::Manager;
 use ::manager::election::identity;
@@ -15,7 +16,7 @@ use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 /// The lease's name, and the program's, as upstream calls them.
 const NAME: &str = "kube-controller-manager";
@@ -25,6 +26,9 @@ pub(super) struct Work {
     pub(super) server: Arc<Server>,
     pub(super) settings: Settings,
     pub(super) controllers: Controllers,
+    pub(super) nodes: NodeSettings,
+    pub(super) programs: Vec<real::Program>,
+    pub(super) access: real::Access,
     /// What the manager works with, if there is one.
     pub(super) managed: Option<manager::Setup>,
 }
@@ -72,9 +76,13 @@ impl Work {
         election.run(stop, lead).await;
     }
 
-    fn controllers(&self) -> Vec<::controllers::Running> {
-        let context = Context::new(self.server.clone(), self.settings.clone());
-        start(&context.with_kubelet_mode(self.controllers.kubelet_mode), |name| self.controllers.has(name))
+    /// Starts the controllers and the supervised programs. Dropping the result ends them.
+    fn controllers(&self) -> (Vec<::controllers::Running>, JoinSet<()>) {
+        let context = Context::new(self.server.clone(), self.settings.clone())
+            .with_kubelet_mode(self.controllers.kubelet_mode)
+            .with_nodes(self.nodes.clone());
+        let programs = self.programs.iter().map(|program| program.clone().supervise(self.access.clone()));
+        (start(&context, |name| self.controllers.has(name)), programs.collect())
     }
 
     async fn open(&self) -> Option<Manager> {

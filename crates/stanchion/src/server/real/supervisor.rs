@@ -1,0 +1,152 @@
+//! Keeps one of upstream's programs running, and passes its messages to the server's log.
+
+use super::Access;
+use crate::server::kubeconfig;
+use crate::server::pki::{self, PkiError};
+use object::internal::version;
+use std::io::{self, BufRead, BufReader, Read};
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+const FIRST_DELAY: Duration = Duration::from_secs(1);
+const LONGEST_DELAY: Duration = Duration::from_secs(30);
+/// Kills its process group when its input closes. That happens even if the server is killed.
+const GUARD: &str = "trap '' HUP INT TERM; read line; kill -9 0";
+
+/// kube-scheduler or kube-controller-manager.
+#[derive(Clone)]
+pub struct Program {
+    pub(super) name: &'static str,
+    pub(super) path: PathBuf,
+    pub(super) arguments: Vec<String>,
+}
+
+/// Why a program does not run.
+#[derive(Debug, thiserror::Error)]
+enum Stopped {
+    #[error("has no credentials: {0}")]
+    Credentials(#[from] PkiError),
+    #[error("failed to start: {0}")]
+    Start(#[from] io::Error),
+    #[error("ended with {0}")]
+    Silently(ExitStatus),
+    #[error("ended with {0}: {1}")]
+    WithMessage(ExitStatus, String),
+}
+
+impl Program {
+    /// Runs the program, and restarts it with exponential backoff. Dropping the future kills it.
+    pub(in crate::server) async fn supervise(self, access: Access) {
+        let restarting = async {
+            let mut delay = FIRST_DELAY;
+            loop {
+                let started = Instant::now();
+                let Err(stopped) = self.run(&access).await;
+                if started.elapsed() > LONGEST_DELAY {
+                    delay = FIRST_DELAY;
+                }
+                tracing::error!(path = %self.path.display(), "{} {stopped}; restarting it in {delay:?}", self.name);
+                tokio::time::sleep(delay).await;
+                delay = LONGEST_DELAY.min(delay * 2);
+            }
+        };
+        tokio::join!(restarting, self.check_version());
+    }
+
+    async fn run(&self, access: &Access) -> Result<std::convert::Infallible, Stopped> {
+        let mut command = Command::new(&self.path);
+        // Only the elected server runs the programs, so they need no election of their own.
+        command
+            .arg("--kubeconfig")
+            .arg(self.write_kubeconfig(access)?)
+            .args(["--leader-elect=false", "--secure-port=0"]);
+        command.args(&self.arguments).env_remove("HTTPS_PROXY").env_remove("https_proxy");
+        let name = self.name;
+        let (status, message) = run_guarded(command, move |line| log(name, line)).await?;
+        // The last message of a program that was killed does not explain its end.
+        let is_explained = status.code().is_some() && !message.is_empty();
+        Err(if is_explained { Stopped::WithMessage(status, message) } else { Stopped::Silently(status) })
+    }
+
+    /// Writes a kubeconfig that names the files of the certificate, because client-go reloads those after a renewal.
+    fn write_kubeconfig(&self, Access { url, pki, serving }: &Access) -> Result<PathBuf, PkiError> {
+        let name = self.name;
+        pki.ensure_component(name)?;
+        let text = format!(
+            "apiVersion: v1
+kind: Config
+clusters: [{{name: stanchion, cluster: {{server: '{url}', certificate-authority-data: {}}}}}]
+users: [{{name: {name}, user: {{client-certificate: {name}.crt, client-key: {name}.key}}}}]
+contexts: [{{name: stanchion, context: {{cluster: stanchion, user: {name}}}}}]
+current-context: stanchion
+",
+            kubeconfig::authority_data(pki, serving)?
+        );
+        let path = pki.file(&format!("{name}.kubeconfig"));
+        if pki::read(&path).ok().as_ref() != Some(&text) {
+            pki::write(&path, &text, 0o600)?;
+        }
+        Ok(path)
+    }
+
+    /// Warns about a version outside upstream's skew policy. A newer program waits forever for APIs that are not served.
+    async fn check_version(&self) {
+        let mut command = Command::new(&self.path);
+        command.arg("--version");
+        let Ok((_, reported)) = run_guarded(command, |_| {}).await else { return };
+        let served = version::selected();
+        let minor = |version: &str| version.split('.').nth(1)?.parse::<i64>().ok();
+        if let Some((own, other)) = minor(&served.to_string()).zip(minor(&reported))
+            && !(own - 1..=own).contains(&other)
+        {
+            tracing::error!(
+                "{} is {reported}, which may not work with this server: install version {served}, or see --kubernetes-version",
+                self.path.display()
+            );
+        }
+    }
+}
+
+/// Runs a command until it ends or the future is dropped. Returns its status, and the line that best explains that.
+async fn run_guarded(
+    mut command: Command,
+    each_line: impl Fn(&str) + Send + 'static,
+) -> io::Result<(ExitStatus, String)> {
+    let ((watched, _lifeline), (output, input)) = (io::pipe()?, io::pipe()?);
+    let mut guard = Command::new("/bin/sh");
+    guard.args(["-c", GUARD]).process_group(0).stdin(watched).stdout(Stdio::null()).stderr(Stdio::null());
+    let mut guard = guard.spawn()?;
+    command.process_group(guard.id().cast_signed()).stdin(Stdio::null()).stdout(input.try_clone()?).stderr(input);
+    tokio::task::spawn_blocking(move || guard.wait());
+    let mut child = command.spawn()?;
+    // The output ends only when no copy of the pipe is left.
+    drop(command);
+    tokio::task::spawn_blocking(move || {
+        let message = read_lines(output, each_line);
+        Ok((child.wait()?, message))
+    })
+    .await?
+}
+
+/// Returns the last line, or the one that a stack trace or a usage text follows.
+fn read_lines(output: impl Read, each_line: impl Fn(&str)) -> String {
+    let mut message = String::new();
+    for line in BufReader::new(output).split(b'\n').map_while(Result::ok).filter(|line| !line.is_empty()) {
+        let line = String::from_utf8_lossy(&line);
+        each_line(&line);
+        if !["panic: ", "fatal error: ", "Error: "].iter().any(|prefix| message.starts_with(prefix)) {
+            message = line.into_owned();
+        }
+    }
+    message
+}
+
+/// Logs klog's errors as warnings, and all other lines as information.
+fn log(program: &str, line: &str) {
+    match (line.as_bytes(), line.split_once("] ")) {
+        ([b'E' | b'F', b'0'..=b'9', ..], Some((_, message))) => tracing::warn!(program, "{message}"),
+        _ => tracing::info!(program, "{line}"),
+    }
+}
