@@ -9,6 +9,9 @@ use std::fmt;
 /// The label that assigns a namespace or an object to a tenant.
 pub const TENANT: &str = "capsule.clastix.io/tenant";
 
+/// The label that makes the kubelet of a node `ready`, `unready` or `silent`.
+pub const KUBELET: &str = "kubelet";
+
 /// An object's name, written as `Kind/namespace/name` or `Kind/name`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
@@ -34,7 +37,8 @@ impl Id {
     /// Returns the group version of a kind that the generated users write.
     pub fn api_version(&self) -> &'static str {
         match self.kind.as_str() {
-            "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" => "v1",
+            "Namespace" | "ConfigMap" | "Secret" | "PersistentVolumeClaim" | "Pod" | "Service" | "Node" => "v1",
+            "Lease" => "coordination.k8s.io/v1",
             "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
             "Job" => "batch/v1",
             "RoleBinding" => "rbac.authorization.k8s.io/v1",

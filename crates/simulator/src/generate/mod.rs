@@ -7,6 +7,7 @@ mod builtin;
 mod dice;
 mod limits;
 mod manifests;
+mod nodes;
 mod permits;
 mod replications;
 mod tenants;
@@ -32,7 +33,7 @@ struct Workload {
     next: fn(&mut Dice) -> (User, Operation),
 }
 
-const WORKLOADS: [Workload; 8] = [
+const WORKLOADS: [Workload; 9] = [
     tenants::WORKLOAD,
     replications::WORKLOAD,
     applications::WORKLOAD,
@@ -41,6 +42,7 @@ const WORKLOADS: [Workload; 8] = [
     limits::POOLS,
     limits::QUOTAS,
     builtin::WORKLOAD,
+    nodes::WORKLOAD,
 ];
 
 pub fn workload_names() -> Vec<&'static str> {

@@ -82,6 +82,11 @@ pub fn view(state: &State) -> View {
         let count = pods.entry(format!(".{}", text(pod, "/status/phase"))).or_insert(json!(0));
         *count = json!(count.as_u64().unwrap_or_default() + 1);
     }
+    for (id, node) in state.of_kind("Node") {
+        let taints = items(node, "/spec/taints").iter().map(|taint| [text(taint, "/key"), text(taint, "/effect")]);
+        let spec = json!({"taints": taints.collect::<BTreeSet<_>>(), "subnets": items(node, "/spec/podCIDRs").len()});
+        view.insert(id.clone(), flatten(&json!({"spec": spec, "status": project(node)["status"]}), |_| false));
+    }
     for (_, tracker) in state.of_kind("ResourceTracker") {
         let [namespace, name] = ["app.oam.dev/namespace", "app.oam.dev/name"].map(|key| label(tracker, key).to_owned());
         view.entry(Id { kind: "ResourceTracker".to_owned(), namespace, name }).or_default();

@@ -3,9 +3,12 @@
 mod approvals;
 pub mod convergence;
 mod data;
+mod grants;
 mod isolation;
 mod jobs;
 mod limits;
+mod nodes;
+mod replicas;
 
 use crate::outcome::Report;
 use crate::scenario::Operation;
@@ -29,7 +32,10 @@ pub fn invariants() -> Vec<Box<dyn Invariant>> {
         Box::<data::Claims>::default(),
         Box::<approvals::Gates>::default(),
         Box::<approvals::Permits>::default(),
+        Box::<grants::Grants>::default(),
         Box::<jobs::Jobs>::default(),
+        Box::<replicas::Replicas>::default(),
+        Box::<nodes::Nodes>::default(),
         Box::new(isolation::Isolation),
         Box::new(limits::Limits),
     ]

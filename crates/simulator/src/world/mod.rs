@@ -1,6 +1,7 @@
 //! The system under test: a server, its built-in controllers, the manager and a member cluster.
 
 mod certificate;
+mod kubelets;
 mod link;
 mod managers;
 pub mod network;
@@ -16,6 +17,7 @@ use apiserver::auth::UserInfo;
 use apiserver::webhooks::WebhookClient;
 use application::multicluster::{Access, Connector};
 use client::{Client, Transport};
+use controllers::internal::NodeSettings;
 use controllers::{Context, InProcess, Settings, Simulated};
 use link::{Link, Process};
 use manager::admission::in_server::Managed;
@@ -81,7 +83,11 @@ impl World {
             downtime: Arc::default(),
             tasks: JoinSet::new(),
         };
-        world.tasks.spawn_local(world.run_controllers());
+        let has_nodes = target == Actor::Controllers;
+        world.tasks.spawn_local(world.run_controllers(has_nodes.then(kubelets::settings).transpose()?));
+        if has_nodes {
+            world.tasks.spawn_local(kubelets::run(world.client(User::Admin).with_user_agent("kubelet")));
+        }
         let deployment = world.deployment();
         if topology == Topology::InServer {
             world.tasks.spawn_local(deployment.run_in_server(admission, world.term.clone()));
@@ -186,7 +192,7 @@ impl World {
         Deployment { server, network, connector, downtime }
     }
 
-    fn run_controllers(&self) -> impl Future<Output = ()> + use<> {
+    fn run_controllers(&self, nodes: Option<NodeSettings>) -> impl Future<Output = ()> + use<> {
         let (server, network) = (self.server.clone(), self.network.clone());
         let (current, downtime) = (self.controllers.clone(), self.downtime.clone());
         async move {
@@ -194,7 +200,7 @@ impl World {
                 let process = current.lock().clone();
                 let settings =
                     Settings { simulated: Simulated { nodes: 2, ..Simulated::default() }, ..Settings::default() };
-                let context = Context::new(server.clone(), settings).wrap_transport(|inner| {
+                let mut context = Context::new(server.clone(), settings).wrap_transport(|inner| {
                     Arc::new(Link {
                         inner,
                         network: network.clone(),
@@ -202,6 +208,9 @@ impl World {
                         ends: vec![process.clone()],
                     })
                 });
+                if let Some(nodes) = &nodes {
+                    context = context.with_nodes(nodes.clone());
+                }
                 let running = controllers::start(&context, |_| true);
                 process.death().await;
                 drop(running);

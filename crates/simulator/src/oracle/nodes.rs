@@ -1,0 +1,80 @@
+//! Nodes share no subnet, only a silent node becomes unreachable, and only a tainted or missing node loses Pods.
+
+use super::Invariant;
+use crate::id::{Id, KUBELET, items, label, text, uid};
+use crate::outcome::Report;
+use crate::scenario::Operation;
+use crate::state::{Commit, State};
+use crate::user::Accepted;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+#[derive(Default)]
+pub struct Nodes {
+    /// The nodes that have been silent since the last recovery.
+    silent: BTreeSet<Id>,
+    /// The UIDs of the Pods that a user has deleted, or whose node has been tainted or missing since the last recovery.
+    removable: BTreeSet<String>,
+}
+
+impl Invariant for Nodes {
+    fn operation(&mut self, _: &State, operation: &Operation, accepted: &Accepted) {
+        if matches!(operation, Operation::Delete(_)) {
+            self.removable.insert(uid(&accepted.seen).to_owned());
+        }
+    }
+
+    fn commit(&mut self, state: &State, Commit { id, before, after }: &Commit, report: &Report) {
+        match (id.kind.as_str(), before, after) {
+            ("Node", _, Some(node)) => {
+                let subnet = text(node, "/spec/podCIDR");
+                let holders = state.of_kind("Node").filter(|(_, other)| text(other, "/spec/podCIDR") == subnet);
+                if !subnet.is_empty() && holders.count() > 1 {
+                    report.violate("shared: Pod subnet", format!("{id} shares {subnet}"));
+                }
+                if is_unreachable(node) && !before.as_deref().is_some_and(is_unreachable) {
+                    report.count("checked unreachable node");
+                    if !self.silent.contains(id) {
+                        report.violate("unreachable: Node", format!("{id} has sent every heartbeat"));
+                    }
+                }
+            }
+            ("Pod", Some(pod), None) if is_pinned(pod) => {
+                report.count("checked Pod eviction");
+                if !self.removable.contains(uid(pod)) {
+                    report.violate("evicted: Pod", format!("{id} was deleted from a healthy node"));
+                }
+            }
+            ("Node" | "Pod", ..) => {}
+            _ => return,
+        }
+        self.note_causes(state);
+    }
+
+    fn recovered(&mut self, state: &State) {
+        *self = Nodes::default();
+        self.note_causes(state);
+    }
+}
+
+impl Nodes {
+    fn note_causes(&mut self, state: &State) {
+        let silent = state.of_kind("Node").filter(|(_, node)| label(node, KUBELET) == "silent");
+        self.silent.extend(silent.map(|(id, _)| id.clone()));
+        for (_, pod) in state.of_kind("Pod").filter(|(_, pod)| is_pinned(pod)) {
+            let node = state.get(&Id::new("Node", text(pod, "/spec/nodeName")));
+            if node.is_none_or(|node| items(node, "/spec/taints").iter().any(|taint| taint["effect"] == "NoExecute")) {
+                self.removable.insert(uid(pod).to_owned());
+            }
+        }
+    }
+}
+
+/// Returns whether a user has placed a Pod on a node.
+fn is_pinned(pod: &Value) -> bool {
+    pod["spec"]["nodeName"] == label(pod, "app")
+}
+
+fn is_unreachable(node: &Value) -> bool {
+    items(node, "/status/conditions").iter().any(|it| it["type"] == "Ready" && it["status"] == "Unknown")
+}
