@@ -73,11 +73,19 @@ webhookService:
 # Serves /healthz, /readyz and /metrics.
 healthCheck:
   port: 9440
+# The other probes begin when this one has succeeded, so a start on a busy node may take five minutes.
+startupProbe:
+  periodSeconds: 2
+  timeoutSeconds: 10
+  failureThreshold: 150
 readinessProbe:
   periodSeconds: 5
+  timeoutSeconds: 5
 livenessProbe:
   initialDelaySeconds: 10
   periodSeconds: 10
+  timeoutSeconds: 10
+  failureThreshold: 6
 
 serviceAccount:
   create: true

@@ -114,6 +114,9 @@ spec:
           containerPort: {{ .Values.webhookService.port }}
         - name: metrics
           containerPort: {{ .Values.healthCheck.port }}
+        {{- with .Values.startupProbe }}
+        startupProbe: {{ merge (dict "httpGet" (dict "path" "/healthz" "port" "metrics")) . | toJson }}
+        {{- end }}
         readinessProbe: {{ merge (dict "httpGet" (dict "path" "/readyz" "port" "metrics")) (.Values.readinessProbe | default dict) | toJson }}
         livenessProbe: {{ merge (dict "httpGet" (dict "path" "/healthz" "port" "metrics")) (.Values.livenessProbe | default dict) | toJson }}
         lifecycle:
