@@ -12,7 +12,7 @@ client_jobs() {
     job tenancy/embedded "$client_needs" clients/tenancy/run
     job tenancy/inherited "$client_needs" clients/tenancy/run inherited
     job chart "$client_needs $control_plane_needs helm curl openssl" packaging/helm/test
-    job console "$client_needs node chromium" clients/console/run
+    job console "$client_needs node chromium helm" clients/console/run
     job helm-releases/embedded-4 "$client_needs docker-registry" clients/install/with helm 4 clients/helmchart/suite.py embedded
     job helm-releases/embedded-3 "$client_needs" clients/install/with helm 3 clients/helmchart/suite.py embedded releases. operations. previews_name provenance.
     job helm-releases/webhooks "$client_needs $control_plane_needs openssl" clients/install/with helm 4 clients/helmchart/suite.py webhooks provenance. \
@@ -30,13 +30,15 @@ client_jobs() {
     done
     job limits "linux-x86_64 python3" clients/limits/maximal.py --bytes 150000 --sample 10
     job kubevela/recorded python3 compat/kubevela replay
+    job node-authorizer python3 compat/node-authorizer replay
     job docs/index "$client_needs" docs/run --index
+    job real-nodes/programs "$client_needs ps" clients/kubelet/programs.sh
     job explore python3 clients/explore/suite.py
     job kopf "$client_needs python3-venv" clients/kopf/kopf.sh
     job planted/kopf "$client_needs python3-venv" clients/planted/planted.sh kopf
     job planted/queue "$client_needs python3-venv" clients/planted/planted.sh queue
     job node/client "node npm" clients/node/run
-    job python/client python3-venv clients/python/run
+    job python/client "$client_needs python3-venv" clients/python/run
     for minor in 1.33 1.32 1.31 1.30; do
         for script in clients/kubectl/*.sh; do
             job "kubectl-$minor/$(basename "$script" .sh)" "$client_needs curl openssl" clients/install/with kubectl "$minor" "$script"
@@ -45,4 +47,9 @@ client_jobs() {
     for major in 3 4; do
         job "helm-$major" "$client_needs" clients/install/with helm "$major" clients/helm/helm.sh
     done
+}
+
+# An emulated machine needs a core to itself.
+guest_jobs() {
+    exclusive_job real-nodes/node "${guest_needs:?} jq curl" clients/kubelet/node.sh
 }

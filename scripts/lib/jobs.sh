@@ -41,6 +41,13 @@ job() {
     run_job "$name" "$log" "$@" &
 }
 
+# exclusive_job NAME NEEDS COMMAND...: like job, but no other job runs at the same time.
+exclusive_job() {
+    wait
+    job "$@"
+    wait
+}
+
 run_job() {
     local name=$1 log=$2 start=$SECONDS status=0 passed failed limit=()
     shift 2

@@ -4,12 +4,18 @@
 # Where scripts/setup installs programs.
 export PATH=$PWD/target/tools/test/bin:$PWD/target/tools/debian/bin:$PATH
 
+# What clients/kubelet/guest needs.
+# shellcheck disable=SC2034 # The scripts that source this file use it.
+guest_needs="root linux-x86_64 tap-devices qemu-system-x86_64 mmdebstrap mke2fs python3 kubeadm"
+
 # has NEED: returns whether a prerequisite is available. Any name that is not listed here is a program.
 has() {
     case $1 in
     "permission to mount a tmpfs") can_mount ;;
     "the corpus in STANCHION_SHARED") [ -d "${STANCHION_SHARED:-../shared}/conformance" ] ;;
     linux-x86_64) [ "$(uname -sm)" = "Linux x86_64" ] ;;
+    root) [ "$(id -u)" = 0 ] ;;
+    tap-devices) unshare --net ip tuntap add tap0 mode tap 2>/dev/null ;;
     python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
     *" "*) echo "scripts/lib/needs.sh does not know the prerequisite \"$1\"" >&2 && return 1 ;;
     *) command -v "$1" >/dev/null ;;
