@@ -68,6 +68,9 @@ pub(crate) fn response(
     on_end: impl FnOnce() + Send + 'static,
 ) -> Response {
     let ((head, body), completion) = (response.into_parts(), Completion::default());
+    if hyper::body::Body::is_end_stream(&body) {
+        completion.complete();
+    }
     let state = (body, Some(on_end), completion.clone());
     let frames = stream::unfold(state, |(mut body, mut on_end, completion)| async move {
         let frame = body.frame().await.transpose().ok()?;
@@ -89,9 +92,10 @@ pub(crate) fn response(
 /// Connects a client to a backend that has responded with 101, and returns that response.
 pub(crate) fn tunnel(client: OnUpgrade, mut response: http::Response<Incoming>) -> Response {
     let backend = hyper::upgrade::on(&mut response);
+    let is_websocket = items(response.headers(), header::UPGRADE).any(|name| name.eq_ignore_ascii_case("websocket"));
     tokio::spawn(async move {
         if let Ok((client, backend)) = tokio::try_join!(client, backend) {
-            splice(TokioIo::new(client), TokioIo::new(backend)).await;
+            splice(TokioIo::new(client), TokioIo::new(backend), is_websocket.then(Frames::default)).await;
         }
     });
     response.map(|_| Body::Whole(Bytes::new()))
@@ -99,15 +103,15 @@ pub(crate) fn tunnel(client: OnUpgrade, mut response: http::Response<Incoming>) 
 
 /// Copies in both directions. Unlike in `copy_bidirectional`, a failure of one does not discard the data of the other:
 /// a command can exit without reading its input, and its output and exit code must still arrive.
-async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite) {
+async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite, frames: Option<Frames>) {
     let ((from_client, to_client), (from_backend, to_backend)) = (tokio::io::split(client), tokio::io::split(backend));
     let mut input = pin!(async {
         let mut from_client = from_client;
-        copy(&mut from_client, to_backend).await;
+        copy(&mut from_client, to_backend, None).await;
         // Closing a socket with unread input resets it, which discards the output that is still in transit.
-        copy(from_client, tokio::io::sink()).await;
+        copy(from_client, tokio::io::sink(), None).await;
     });
-    let mut output = pin!(copy(from_backend, to_client));
+    let mut output = pin!(copy(from_backend, to_client, frames));
     let _ = tokio::select! {
         () = &mut input => tokio::time::timeout(LINGER, output).await,
         () = &mut output => tokio::time::timeout(LINGER, input).await,
@@ -115,14 +119,49 @@ async fn splice(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + A
 }
 
 /// Copies until either side ends or fails, and then closes the writer.
-async fn copy(mut reader: impl AsyncRead + Unpin, mut writer: impl AsyncWrite + Unpin) {
+async fn copy(mut reader: impl AsyncRead + Unpin, mut writer: impl AsyncWrite + Unpin, mut frames: Option<Frames>) {
     let mut buffer = vec![0; 16 * 1024];
     while let Ok(count @ 1..) = reader.read(&mut buffer).await {
-        if writer.write_all(&buffer[..count]).await.is_err() || writer.flush().await.is_err() {
-            return;
+        let mut rest = &buffer[..count];
+        while !rest.is_empty() {
+            let (piece, after) = rest.split_at(frames.as_mut().map_or(rest.len(), |frames| frames.advance(rest)));
+            if writer.write_all(piece).await.is_err() || writer.flush().await.is_err() {
+                return;
+            }
+            rest = after;
         }
     }
     let _ = writer.shutdown().await;
+}
+
+/// Finds the ends of a server's WebSocket frames, so that no two share a TLS record. The Python client polls its socket
+/// before each frame, and would not notice one that it has already decrypted.
+#[derive(Default)]
+struct Frames {
+    header: Vec<u8>,
+    payload_left: u64,
+}
+
+impl Frames {
+    /// Consumes the bytes at the start of `data` that belong to the current frame, and returns their number.
+    fn advance(&mut self, data: &[u8]) -> usize {
+        let mut rest = data;
+        while let (0, [byte, after @ ..]) = (self.payload_left, rest) {
+            self.header.push(*byte);
+            rest = after;
+            self.payload_left = match self.header[..] {
+                [_, length @ 0..126] => length.into(),
+                [_, 126, high, low] => u16::from_be_bytes([high, low]).into(),
+                [_, _, ref length @ ..] if let Ok(length) = length.try_into() => u64::from_be_bytes(length),
+                _ => continue,
+            };
+            self.header.clear();
+            break;
+        }
+        let payload = self.payload_left.min(rest.len() as u64);
+        self.payload_left -= payload;
+        data.len() - rest.len() + payload as usize
+    }
 }
 
 fn end_to_end(headers: &HeaderMap) -> HeaderMap {
@@ -137,12 +176,32 @@ fn end_to_end(headers: &HeaderMap) -> HeaderMap {
 mod tests {
     use super::*;
 
+    #[test]
+    fn frame_ends_are_found_across_reads() {
+        let data = [
+            &[0x82, 0][..],
+            &[0x82, 1, 9],
+            &[0x82, 126, 0, 2, 9, 9],
+            &[0x82, 127, 0, 0, 0, 0, 0, 0, 0, 1, 9],
+            &[0x88, 0],
+        ]
+        .concat();
+        for cut in 1..data.len() {
+            let (mut frames, mut position, mut ends) = (Frames::default(), 0, std::collections::BTreeSet::new());
+            while position < data.len() {
+                position += frames.advance(if position < cut { &data[position..cut] } else { &data[position..] });
+                ends.insert(position);
+            }
+            assert_eq!(ends, [2, 5, 11, 22, 24, cut].into());
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn output_arrives_although_the_backend_has_stopped_reading() {
         let ((mut client, near), (mut backend, far)) = (tokio::io::duplex(16), tokio::io::duplex(100_000));
         backend.write_all(&[7; 50_000]).await.unwrap();
         drop(backend);
-        let tunnel = tokio::spawn(splice(near, far));
+        let tunnel = tokio::spawn(splice(near, far, None));
         client.write_all(&[1; 1000]).await.unwrap();
         assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 50_000);
         tunnel.await.unwrap();
