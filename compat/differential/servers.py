@@ -54,6 +54,7 @@ class Server:
             "Authorization": "Bearer admintoken",
             "Content-Type": MEDIA_TYPES.get(step.get("type", ""), "application/json"),
             "User-Agent": "kcompat/1.0",
+            **step.get("headers", {}),
         }
         body = step.get("body")
         data = body if body is None or isinstance(body, bytes) else compact(body)

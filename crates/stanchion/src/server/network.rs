@@ -102,6 +102,18 @@ mod tests {
     }
 
     #[test]
+    fn a_wildcard_is_replaced_by_an_address_that_the_certificate_covers() {
+        use clap::{Args as _, FromArgMatches};
+        for listen in ["0.0.0.0:1", "[::]:1"].map(|text| text.parse().unwrap()) {
+            let matches = Args::augment_args(clap::Command::new("server")).get_matches_from(["server"]);
+            let args = Args::from_arg_matches(&matches).unwrap();
+            let ip = args.advertised(listen).ip();
+            assert!(ip.is_ipv4() && !ip.is_unspecified(), "{ip}");
+            assert!(args.certificate_names(listen).any(|name| name == ip.to_string()));
+        }
+    }
+
+    #[test]
     fn a_certificate_name_has_no_port() {
         for (text, host) in [("a.test:1", Some("a.test")), ("[::1]:1", Some("::1")), ("::1", Some("::1")), ("é", None)]
         {

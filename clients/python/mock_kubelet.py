@@ -1,0 +1,120 @@
+"""A kubelet's HTTP API on the loopback interface. It runs nothing, and records the requests that it receives."""
+
+import base64
+import hashlib
+import io
+import json
+import ssl
+import struct
+import tarfile
+import threading
+from collections.abc import Iterator
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import NamedTuple
+from urllib.parse import parse_qs, urlsplit
+
+FILE = bytes(range(256)) * 8192
+STDOUT, STATUS, END_OF_INPUT = 1, 3, b"\xff\x00"
+
+
+class Received(NamedTuple):
+    line: str
+    headers: str
+    body: bytes
+    certificate: str
+
+
+class Kubelet(ThreadingHTTPServer):
+    """Without TLS, it stands in for a Pod."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.received: list[Received] = []
+        self.disconnected = threading.Event()
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    server: Kubelet
+
+    def serve(self) -> None:
+        self.close_connection = True
+        peer = self.connection.getpeercert() if isinstance(self.connection, ssl.SSLSocket) else None
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.received.append(Received(f"{self.command} {self.path}", str(self.headers), body, str(peer or "")))
+        url = urlsplit(self.path)
+        query, last = parse_qs(url.query), url.path.split("/")[-1]
+        if last.isdigit():
+            self.reply(int(last), b"the reason\n", Location=query.get("to", ["/"])[0])
+        elif self.headers["Upgrade"] == "SPDY/3.1":
+            self.head(101, {"Connection": "Upgrade", "Upgrade": "SPDY/3.1"})
+            self.wfile.write(self.rfile.read(4).upper())
+        elif self.headers["Upgrade"]:
+            self.websocket(query)
+        elif "follow" in query or last == "broken":
+            self.head(200, {"Transfer-Encoding": "chunked"})
+            self.wfile.write(b"6\r\nfirst\n\r\n")
+            if last != "broken":
+                self.rfile.read(1)
+                self.server.disconnected.set()
+        else:
+            self.reply(200, b"hello\n")
+
+    do_GET = do_HEAD = do_OPTIONS = do_POST = do_PUT = do_PATCH = do_DELETE = serve
+
+    def log_message(self, format: str, *args: object) -> None:
+        pass
+
+    def head(self, code: int, headers: dict[str, str]) -> None:
+        self.send_response(code)
+        for name, value in headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+
+    def reply(self, code: int, body: bytes, **headers: str) -> None:
+        self.head(code, {"Content-Length": str(len(body)), **headers})
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def websocket(self, query: dict[str, list[str]]) -> None:
+        key = self.headers["Sec-WebSocket-Key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+        accept, protocol = base64.b64encode(hashlib.sha1(key.encode()).digest()).decode(), self.headers["Sec-WebSocket-Protocol"]
+        self.head(101, {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Accept": accept, "Sec-WebSocket-Protocol": protocol})
+        messages = self.messages()
+        if "port" in query:
+            for channel, port in enumerate(port for port in query["port"][0].split(",") for _ in ("data", "error")):
+                self.send(channel, struct.pack("<H", int(port)))
+            for message in messages:
+                self.send(message[0], message[1:].upper())
+            return
+        stdin = b"".join(message[1:] for message in iter(messages.__next__, END_OF_INPUT)) if "input" in query else b""
+        command = query.get("command", ["attached"])
+        self.send(STDOUT, archive(command[-1]) if command[0] == "tar" else " ".join(command).encode() + stdin)
+        failure = {"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": [{"reason": "ExitCode", "message": "3"}]}}
+        self.send(STATUS, json.dumps(failure if command == ["fail"] else {"status": "Success"}).encode())
+        self.wfile.write(b"\x88\x02\x03\xe8")
+        list(messages)
+
+    def send(self, channel: int, data: bytes) -> None:
+        for start in range(0, len(data), 30000):
+            payload = bytes([channel]) + data[start : start + 30000]
+            length = bytes([len(payload)]) if len(payload) < 126 else struct.pack("!BH", 126, len(payload))
+            self.wfile.write(b"\x82" + length + payload)
+
+    def messages(self) -> Iterator[bytes]:
+        """Yield the client's messages, which must be shorter than 126 bytes, until it closes the WebSocket."""
+        while (head := self.rfile.read(6)) and head[0] != 0x88:
+            payload = bytes(byte ^ head[2 + index % 4] for index, byte in enumerate(self.rfile.read(head[1] & 127)))
+            if head[0] in (0x81, 0x82):
+                yield payload
+
+
+def archive(path: str) -> bytes:
+    buffer, entry = io.BytesIO(), tarfile.TarInfo(path.lstrip("/"))
+    entry.size = len(FILE)
+    with tarfile.open(fileobj=buffer, mode="w") as tar:
+        tar.addfile(entry, io.BytesIO(FILE))
+    return buffer.getvalue()

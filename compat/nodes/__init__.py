@@ -1,0 +1,1 @@
+"""A seeded comparison of what nodes may do."""
